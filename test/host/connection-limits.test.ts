@@ -2,13 +2,15 @@
 import assert from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { test } from 'node:test';
+import { startCluster } from 'kvorum';
 import { clusterOptions, readFlags } from '../../src/cli/flags.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
 import { connectionLimits, connectionsPerListener, isLoopback } from '../../src/host/config/connection-limits.js';
 import { resolveOptions } from '../../src/host/resolve-options.js';
 import { StartError } from '../../src/host/start-error.js';
 import { FrameType, settingsOf } from '../http2/peer.js';
+import { withTestDefaults } from '../support/cluster.js';
 import { Attacker } from './abuse/attacker.js';
+import { ONE_THREAD } from './threads.js';
 
 const { connectionsMax, ...defaults } = connectionLimits({}, 3, 3);
 
@@ -81,7 +83,9 @@ test('a cluster warns about insecure non-loopback listeners and announces the st
     .flat()
     .find(one => one !== undefined && one.family === 'IPv4' && !one.internal);
   const urls = ['http://127.0.0.1:0', 'http://localhost:0', `http://${other?.address ?? '0.0.0.0'}:0`];
-  await using cluster = await Cluster.start({ listenClientUrls: urls, maxConcurrentStreams: 7, logLevel: 'silent' });
+  await using cluster = await startCluster(
+    withTestDefaults({ ...ONE_THREAD, listenClientUrls: urls, maxConcurrentStreams: 7, logLevel: 'silent' }),
+  );
   assert.equal(cluster.exposure, cluster.insecureListenerWarning, 'deprecated alias');
   assert.match(
     cluster.insecureListenerWarning ?? '',

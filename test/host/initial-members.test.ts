@@ -10,9 +10,11 @@ import {
   type InitialMember,
   startCluster,
 } from 'kvorum';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { startTestCluster } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
+import { ONE_THREAD } from './threads.js';
 
 const defaultMember: InitialMember = {
   name: 'default',
@@ -21,7 +23,7 @@ const defaultMember: InitialMember = {
 };
 
 test('a named member has the ID that etcd gives it', async context => {
-  const cluster = await startTestCluster(context, { initialMembers: [defaultMember] });
+  const cluster = await startTestCluster(context, { ...ONE_THREAD, initialMembers: [defaultMember] });
   assert.deepEqual(
     cluster.members.map(({ name, id }) => [name, id]),
     [['default', '8e9e05c52164694d']],
@@ -34,7 +36,10 @@ test('a member serves and lists each of its client URLs', needsPosix('listens on
   const path = temporaryDirectory(context);
   const socket = `unix://${join(path, 'etcd.sock')}`;
   const listenClientUrls = ['http://127.0.0.1:0', 'HTTP://LocalHost:0', socket];
-  const cluster = await startTestCluster(context, { initialMembers: [{ ...defaultMember, listenClientUrls }] });
+  const cluster = await startTestCluster(context, {
+    ...ONE_THREAD,
+    initialMembers: [{ ...defaultMember, listenClientUrls }],
+  });
   const [member] = await cluster.client().memberList();
   const urls = member?.clientUrls ?? [];
   assert.equal(urls.length, 3);
@@ -53,16 +58,17 @@ test('a member serves and lists each of its client URLs', needsPosix('listens on
 test('a start that fails on an additional address releases the first address', async context => {
   const other = await startTestCluster(context, { members: 1 });
   const [taken] = other.endpoints as [string];
-  const free = taken.replace(/\d+$/, port => String(Number(port) - 1));
+  const free = `http://127.0.0.1:${(await freePorts(1))[0]}`;
   const initialMembers = [{ ...defaultMember, listenClientUrls: [free, taken] }];
   await assert.rejects(startCluster({ initialMembers }), { code: 'KVORUM_ADDRESS_IN_USE' });
-  await startTestCluster(context, { initialMembers: [{ ...defaultMember, listenClientUrls: [free] }] });
+  await startTestCluster(context, { ...ONE_THREAD, initialMembers: [{ ...defaultMember, listenClientUrls: [free] }] });
 });
 
 test('any string can be a member name, and unsynced data survives a killed member', async context => {
   const path = temporaryDirectory(context);
   for (const name of ['Node_1', 'lock', '../../up', 'zwölf monkeys <b>', 'x'.repeat(300)]) {
     const options = {
+      ...ONE_THREAD,
       dataDir: join(path, String(name.length)),
       unsafeNoFsync: true,
       initialMembers: [{ ...defaultMember, name }],
@@ -99,7 +105,7 @@ test('a member with autoStart: false stays down until it is started', async cont
     listenClientUrls: ['http://127.0.0.1:0'],
     autoStart: name !== 'b',
   }));
-  const cluster = await startTestCluster(context, { initialMembers });
+  const cluster = await startTestCluster(context, { ...ONE_THREAD, initialMembers });
   await cluster.client().put('greeting', 'hello');
   const [, late] = cluster.members;
   assert.deepEqual(
@@ -119,7 +125,7 @@ test('the deprecated names founders, startsLater, Founder and EdgeOptions still 
     startsLater: name === 'b',
   }));
   const limits: EdgeOptions = { maxConcurrentStreams: 7 } satisfies ConnectionLimitOptions;
-  const cluster = await startTestCluster(context, { founders, ...limits });
+  const cluster = await startTestCluster(context, { ...ONE_THREAD, founders, ...limits });
   assert.deepEqual(
     cluster.members.map(({ running }) => running),
     [true, false, true],
@@ -128,7 +134,7 @@ test('the deprecated names founders, startsLater, Founder and EdgeOptions still 
 });
 
 test('a fork keeps the names of initialMembers and listens on other ports', async context => {
-  const cluster = await startTestCluster(context, { initialMembers: [defaultMember] });
+  const cluster = await startTestCluster(context, { ...ONE_THREAD, initialMembers: [defaultMember] });
   await using fork = await cluster.fork();
   assert.deepEqual(
     fork.members.map(({ name }) => name),

@@ -1,25 +1,26 @@
 /** Log outputs: etcd's keys, both formats, and outputs that are slow, full or closed. */
 import assert from 'node:assert/strict';
-import { execFileSync, type StdioOptions, spawn } from 'node:child_process';
+import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, constants, mkdtempSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, constants, openSync, readFileSync } from 'node:fs';
 import { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { afterEach, beforeEach, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { logMemberRecord, openLog } from '../../src/host/logger.js';
-import { removeDirectory } from '../support/directory.js';
+import { readOutput } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { needsLinux, needsPosix } from '../support/platform.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const module = new URL('../../src/host/logger.js', import.meta.url).href;
 
 let base = '';
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
+
+beforeEach(t => {
+  base = temporaryDirectory(t as TestContext);
 });
-afterEach(() => removeDirectory(base));
 
 /** Reads the records of a file, and checks and removes their timestamps. */
 function records(file: string): unknown[] {
@@ -85,25 +86,28 @@ test('a full disk drops log records without throwing', needsLinux('writes to /de
 
 /**
  * Runs a program that has a `logger` on stderr, a shell pipe that is not read until the program has
- * written to stdout.
+ * written to stdout. Its stdin ends when it has reported dropped records.
  */
 async function run(program: string): Promise<{ lines: string[]; code: number | null }> {
   const pipe = join(base, 'pipe');
-  execFileSync('mkfifo', [pipe]);
+  await readOutput('mkfifo', [pipe]);
   const reader = openSync(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
   const writer = openSync(pipe, constants.O_WRONLY);
   const source = `
     const { openLog } = await import(${JSON.stringify(module)});
     const { logger } = openLog({ level: 'info', format: 'json', outputs: ['default'] });
     ${program}`;
-  const stdio: StdioOptions = ['ignore', 'pipe', writer];
-  const child = spawn(process.execPath, ['--input-type=module', '-e', source], { stdio });
+  const stdio: StdioOptions = ['pipe', 'pipe', writer];
+  const child = spawn(process.execPath, ['--input-type=module', '-e', source], { stdio, timeout: HANG_TIMEOUT_MS });
   closeSync(writer);
   const exited = once(child, 'exit') as Promise<[number | null]>;
   await once(child.stdout as Readable, 'data');
   const chunks: Buffer[] = [];
   const stderr = new Socket({ fd: reader, writable: false });
-  for await (const chunk of stderr) chunks.push(chunk as Buffer);
+  for await (const chunk of stderr) {
+    chunks.push(chunk as Buffer);
+    if (Buffer.concat(chunks.slice(-2)).includes('"dropped"')) child.stdin?.end();
+  }
   stderr.destroy();
   (child.stdout as Readable).destroy();
   const [code] = await exited;
@@ -121,7 +125,7 @@ test(
     const timer = setInterval(() => {
       logger.info('more');
     }, 5);
-    setTimeout(() => clearInterval(timer), 500);`);
+    process.stdin.on('end', () => clearInterval(timer)).resume();`);
     assert.equal(code, 0);
     const read = lines.map(line => JSON.parse(line) as { msg: string; dropped?: number });
     const dropped = read.reduce((sum, record) => sum + (record.dropped ?? 0), 0);

@@ -1,20 +1,19 @@
 /** The Node.js options of a program apply to the program, not to the threads of its clusters. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { inheritedOptions } from '../../src/host/exec-argv.js';
+import { readOutput } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 
 const library = new URL('../../lib/src/index.js', import.meta.url).href;
 
 let base = '';
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
+
+beforeEach(t => {
+  base = temporaryDirectory(t as TestContext);
 });
-afterEach(() => rmSync(base, { recursive: true, force: true }));
 
 /** Starts a one-member cluster and uses every kind of thread: member, task and password hashing. */
 const useThreads = `
@@ -23,15 +22,8 @@ const useThreads = `
   await cluster.snapshot(${JSON.stringify('SNAPSHOT')});
   await cluster.client().user.add('ann', 'secret');`;
 
-async function run(args: readonly string[], environment: NodeJS.ProcessEnv = {}): Promise<void> {
-  const env = { ...process.env, ...environment };
-  const child = spawn(process.execPath, args, { cwd: base, env, stdio: ['ignore', 'ignore', 'pipe'] });
-  let text = '';
-  child.stderr.on('data', chunk => {
-    text += String(chunk);
-  });
-  const [code] = (await once(child, 'close')) as [number | null];
-  assert.equal(code, 0, text);
+async function run(args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<void> {
+  await readOutput(process.execPath, args, { cwd: base, env });
 }
 
 test("a preloaded module that starts a cluster is not run again by the cluster's threads", async () => {

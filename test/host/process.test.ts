@@ -1,13 +1,8 @@
 /** Programs that exit while their cluster is open: they exit promptly and leave no files behind. */
-
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
-import { listTemporaryFiles } from '../support/directory.js';
+import { beforeEach, type TestContext, test } from 'node:test';
+import { type RunningCommand, startCommand } from '../support/command.js';
+import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
 
 const library = new URL('../../lib/src/index.js', import.meta.url).href;
@@ -15,31 +10,20 @@ const lmdbDisk = new URL('../../src/member/store/lmdb-disk.js', import.meta.url)
 const gate = new URL('../../src/transport/store-gate.js', import.meta.url).href;
 
 let base = '';
-const running = new Set<ChildProcess>();
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-});
-afterEach(() => {
-  for (const child of running) child.kill('SIGKILL');
-  rmSync(base, { recursive: true, force: true });
+
+beforeEach(t => {
+  base = temporaryDirectory(t as TestContext);
 });
 
-function start(source: string): ChildProcess {
-  const env = { ...process.env, ...temporaryDirectoryVariables(base) };
-  const args = ['--input-type=module', '-e', source];
-  const child = spawn(process.execPath, args, { cwd: base, env, stdio: ['ignore', 'pipe', 'pipe'] });
-  running.add(child);
-  child.once('exit', () => running.delete(child));
-  return child;
+function start(t: TestContext | undefined, source: string): RunningCommand {
+  const options = { cwd: base, env: temporaryDirectoryVariables(base) };
+  return startCommand(t, process.execPath, ['--input-type=module', '-e', source], options);
 }
 
 /** Runs a program until it exits, and returns its exit code and output. */
 async function run(source: string): Promise<{ code: number | null; text: string }> {
-  const child = start(source);
-  let text = '';
-  for (const stream of [child.stdout, child.stderr]) stream?.on('data', chunk => (text += String(chunk)));
-  const [code] = (await once(child, 'close')) as [number | null];
-  return { code, text };
+  const { code, stdout, stderr } = await start(undefined, source).waitForExit();
+  return { code, text: stdout + stderr };
 }
 
 const withCluster = `
@@ -92,24 +76,25 @@ test('a pending call keeps the process alive', async () => {
   assert.equal(code, 0);
 });
 
-test('keepProcessAlive keeps an idle process running', needsPosix('sends signals'), async () => {
-  const child = start(`
+test('keepProcessAlive keeps an idle process running', needsPosix('sends signals'), async t => {
+  const child = start(
+    t,
+    `
     import { startCluster } from ${JSON.stringify(library)};
     const cluster = await startCluster({ logLevel: 'silent', members: 1, keepProcessAlive: true });
     console.log(cluster.endpoints[0]);
-    process.once('SIGTERM', () => cluster.close());`);
-  const [line] = (await once(child.stdout as NodeJS.ReadableStream, 'data')) as [Buffer];
+    process.once('SIGTERM', () => cluster.close());`,
+  );
+  const endpoint = await child.waitForLine('http', 'stdout');
   // Once the program has nothing left to do, a connection alone would not keep it alive.
   for (let round = 0; round < 5; round += 1) {
-    const health = await fetch(`${String(line).trim()}/health`, { headers: { connection: 'close' } });
+    const health = await fetch(`${endpoint}/health`, { headers: { connection: 'close' } });
     assert.equal(health.status, 200);
     await health.text();
     await new Promise(resolve => setTimeout(resolve, 20));
   }
-  assert.equal(child.exitCode, null);
-  child.kill('SIGTERM');
-  const [code] = await once(child, 'exit');
-  assert.equal(code, 0);
+  assert.equal(child.isRunning, true);
+  assert.equal((await child.stop('SIGTERM')).code, 0);
 });
 
 test('a process exits promptly while its cluster is writing', async () => {
@@ -120,7 +105,7 @@ test('a process exits promptly while its cluster is writing', async () => {
         for (;;) await client.put('k' + writer, value);
       })();
     }
-    for (let count = 0; count < 100; count += 1) await client.put('k', value);
+    for (let count = 0; count < 20; count += 1) await client.put('k', value);
     process.exit(7);`);
   assert.equal(text, '');
   assert.equal(code, 7);

@@ -22,6 +22,8 @@ import {
   headersFrame,
   settingsFrame,
 } from '../../http2/peer.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
+import { withDeadline } from '../../support/wait.js';
 
 export class Attacker {
   readonly socket: Socket;
@@ -102,11 +104,16 @@ export class Attacker {
 
   /** Resolves when `condition` holds or the connection closes. Checks again whenever data arrives. */
   async until(condition: () => boolean): Promise<void> {
-    while (!this.#closed && !condition()) {
-      await new Promise<void>(resolve => {
-        this.#wake = resolve;
-      });
-    }
+    const wait = async () => {
+      while (!this.#closed && !condition()) {
+        await new Promise<void>(resolve => {
+          this.#wake = resolve;
+        });
+      }
+    };
+    await withDeadline(wait(), () => `${condition} or the close; last outcome: ${this.outcome()}`, {
+      timeoutMs: SLOW_STEP_TIMEOUT_MS,
+    });
   }
 
   /** Waits for the server to close the connection and returns the outcome. */

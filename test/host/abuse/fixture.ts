@@ -6,11 +6,14 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import type { RunningCommand } from '../../support/command.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
 import { packageRoot } from '../../support/package-root.js';
-import { type ServerProcess, startServer } from '../../support/server-process.js';
+import { startServer } from '../../support/server.js';
+import { eventually } from '../../support/wait.js';
 import type { ResourceUsage } from './server.js';
 
 const program = fileURLToPath(new URL('./server.js', import.meta.url));
@@ -21,12 +24,14 @@ const { scripts } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), '
 };
 const nodeFlags = scripts.start.split(' ').filter(word => word.startsWith('--'));
 
+const READY_PATTERN = /^\{"endpoints"/;
+
 export class AbuseFixture {
   readonly endpoints: readonly string[];
   readonly #control: string;
-  readonly #server: ServerProcess;
+  readonly #server: RunningCommand;
 
-  private constructor(server: ServerProcess, endpoints: readonly string[], control: string) {
+  private constructor(server: RunningCommand, endpoints: readonly string[], control: string) {
     this.#server = server;
     this.endpoints = endpoints;
     this.#control = control;
@@ -35,9 +40,8 @@ export class AbuseFixture {
   /** Starts the server. The caller must call `end`. */
   static async start(): Promise<AbuseFixture> {
     const flags = [...nodeFlags, '--expose-gc', program];
-    const { server, ready } = await startServer('abused kvorum', process.execPath, flags, line =>
-      line.startsWith('{"endpoints"') ? (JSON.parse(line) as { endpoints: string[]; control: string }) : undefined,
-    );
+    const server = await startServer(undefined, process.execPath, flags, READY_PATTERN);
+    const ready = JSON.parse(await server.waitForLine(READY_PATTERN)) as { endpoints: string[]; control: string };
     const writer = await GrpcClient.connect(ready.endpoints[0] as string);
     await writer.unary('/etcdserverpb.KV/Put', encodeMessage('PutRequest', { key: largeKey, value: largeValue }));
     writer.close();
@@ -60,26 +64,23 @@ export class AbuseFixture {
   }
 
   /**
-   * Polls until at most `sockets` connections are open and, for a limited number of polls, until memory is at most
-   * `memoryBytes`. A close takes time to be noticed, and buffers stay pooled for a few seconds.
+   * Polls until at most `sockets` connections are open and memory is at most `memoryBytes`, and rejects at the deadline.
+   * A close takes time to be noticed, and buffers stay pooled for a few seconds.
    */
   async usageWithin(sockets: number, memoryBytes: number): Promise<ResourceUsage> {
     let peakBytes = 0;
-    for (let polls = 0; ; polls += 1) {
+    const read = async () => {
       const usage = await this.usage();
       peakBytes = Math.max(peakBytes, usage.peakBytes);
-      const isBack = usage.memoryBytes <= memoryBytes || polls >= MEMORY_POLLS_MAX;
-      if (usage.sockets <= sockets && isBack) return { ...usage, peakBytes };
-    }
+      return { ...usage, peakBytes };
+    };
+    return await eventually(read, usage => usage.sockets <= sockets && usage.memoryBytes <= memoryBytes);
   }
 
-  end(): Promise<void> {
-    return this.#server.end();
+  async end(): Promise<void> {
+    await this.#server.stop();
   }
 }
-
-/** Each poll takes about 30 ms. */
-const MEMORY_POLLS_MAX = 500;
 
 /** Keys that the good client writes; attackers watch them. */
 export const goodKey = Buffer.from('good');
@@ -95,29 +96,34 @@ export class GoodClient {
   readonly failures: string[] = [];
   readonly #client: GrpcClient;
   readonly #called: (latencyMs: number) => void;
+  readonly #pauseMs: number;
   readonly #loops: Promise<void>[];
   #stopping = false;
-  #onCalls: () => void = () => undefined;
 
-  private constructor(client: GrpcClient, called: (latencyMs: number) => void) {
+  private constructor(client: GrpcClient, called: (latencyMs: number) => void, pauseMs: number) {
     this.#client = client;
+    this.#pauseMs = pauseMs;
     this.#called = called;
     this.#loops = Array.from({ length: PACING.loops }, (_, at) => this.#loop(at));
   }
 
-  /** `called` receives the latency of each call. */
+  /** Starts a client that calls without pauses. `called` receives the latency of each call. */
   static async start(endpoint: string, called: (latencyMs: number) => void = () => undefined): Promise<GoodClient> {
-    return new GoodClient(await GrpcClient.connect(endpoint), called);
+    return new GoodClient(await GrpcClient.connect(endpoint), called, 0);
+  }
+
+  /** Starts a client whose loops pause after each call, which saves CPU time. */
+  static async startPaced(endpoint: string, pauseMs: number): Promise<GoodClient> {
+    return new GoodClient(await GrpcClient.connect(endpoint), () => undefined, pauseMs);
   }
 
   /** Resolves when `calls` more calls have completed, or one has failed. */
   async served(calls: number): Promise<void> {
     const wanted = this.calls + calls;
-    while (this.calls < wanted && this.failures.length === 0) {
-      await new Promise<void>(resolve => {
-        this.#onCalls = resolve;
-      });
-    }
+    await eventually(
+      () => this.calls,
+      done => done >= wanted || this.failures.length > 0,
+    );
   }
 
   async stop(): Promise<void> {
@@ -132,6 +138,7 @@ export class GoodClient {
     const range = encodeMessage('RangeRequest', { key });
     for (let turn = 0; !this.#stopping; turn++) {
       await this.#call(turn % 2 === 0 ? 'Put' : 'Range', turn % 2 === 0 ? put : range);
+      if (this.#pauseMs > 0) await delay(this.#pauseMs);
     }
   }
 
@@ -146,6 +153,5 @@ export class GoodClient {
     }
     this.calls += 1;
     this.#called(performance.now() - startedMs);
-    this.#onCalls();
   }
 }

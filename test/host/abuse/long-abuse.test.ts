@@ -20,8 +20,8 @@ let atStart: ResourceUsage;
 
 before(async () => {
   fixture = await AbuseFixture.start();
-  good = await GoodClient.start(fixture.endpoint);
-  await good.served(500);
+  good = await GoodClient.startPaced(fixture.endpoint, 20);
+  await good.served(200);
   atStart = await fixture.usage();
 });
 

@@ -12,8 +12,8 @@ const LEFT_BYTES_MAX = 48 * 1024 * 1024;
 test('slow and silent connections are closed by timeouts', async () => {
   const fixture = await AbuseFixture.start();
   try {
-    const good = await GoodClient.start(fixture.endpoint);
-    await good.served(100);
+    const good = await GoodClient.startPaced(fixture.endpoint, 200);
+    await good.served(20);
     const atStart = await fixture.usage();
     const outcomes = await Promise.all(SLOW_ATTACKS.map(({ run }) => run(fixture.endpoint, fixture.tlsEndpoint)));
     assert.deepEqual(

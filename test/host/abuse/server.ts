@@ -11,6 +11,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { startCluster } from 'kvorum';
+import { NO_ELECTIONS } from '../../support/timeouts.js';
 
 export interface ResourceUsage {
   /** Open connections. */
@@ -27,6 +28,7 @@ const SAMPLE_MS = 20;
 if (process.argv[1] === import.meta.filename) {
   const cluster = await startCluster({
     listenClientUrls: ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'https://127.0.0.1:0'],
+    ...NO_ELECTIONS,
     tls: true,
     logLevel: 'error',
   });

@@ -1,223 +1,137 @@
+/** The Lock and Election services: their handling of a call, and their behavior for a client. */
 import assert from 'node:assert/strict';
-import type { EtcdClient, EtcdError } from 'kvorum';
-import { bytesToHex, utf8Encode } from '../../../src/base/bytes.js';
-import type { CallOptions } from '../../../src/client/channel.js';
+import { after, before, test } from 'node:test';
+import { type Cluster, connect, startCluster } from 'kvorum';
+import { utf8Encode } from '../../../src/base/bytes.js';
+import { openConcurrency } from '../../../src/host/api/concurrency.js';
+import type { Call, CallListener } from '../../../src/host/grpc/call.js';
 import { GrpcCode } from '../../../src/wire/errors.js';
 import { Method, methodByNumber } from '../../../src/wire/methods.js';
-import { decode, encode, type Message, type MessageInput, type MessageName } from '../../../src/wire/schema.js';
-import { againstEveryServer } from '../../client/targets.js';
+import { decode, encode } from '../../../src/wire/schema.js';
+import { eventually } from '../../support/wait.js';
+import { CASES } from './concurrency-cases.js';
 
-/** Makes a unary call and decodes its response. */
-async function call<Request extends MessageName, Response extends MessageName>(
-  client: EtcdClient,
-  method: Method,
-  [requestName, responseName]: readonly [Request, Response],
-  request: MessageInput<Request>,
-  options?: CallOptions,
-): Promise<Message<Response>> {
-  assert.equal(methodByNumber(method)?.request, requestName);
-  return decode(responseName, await client.channel.unary(method, encode(requestName, request), options));
-}
+/** A fake call that records its messages and always reports backpressure. */
+class FakeCall implements Call {
+  readonly path = '';
+  readonly metadata = { get: () => undefined, getAll: () => [], getBytes: () => undefined, names: () => [] };
+  readonly deadlineMs = undefined;
+  readonly peer = { address: '', port: 0, commonName: undefined };
+  readonly unsentBytes = 0;
+  readonly messages: Uint8Array[] = [];
+  readonly ended: Promise<string>;
+  #onEnd!: (how: string) => void;
 
-const LOCK_NAMES = ['v3lockpb.LockRequest', 'v3lockpb.LockResponse'] as const;
-const UNLOCK_NAMES = ['v3lockpb.UnlockRequest', 'v3lockpb.UnlockResponse'] as const;
-const CAMPAIGN_NAMES = ['v3electionpb.CampaignRequest', 'v3electionpb.CampaignResponse'] as const;
-const PROCLAIM_NAMES = ['v3electionpb.ProclaimRequest', 'v3electionpb.ProclaimResponse'] as const;
-const LEADER_NAMES = ['v3electionpb.LeaderRequest', 'v3electionpb.LeaderResponse'] as const;
-const RESIGN_NAMES = ['v3electionpb.ResignRequest', 'v3electionpb.ResignResponse'] as const;
+  constructor() {
+    this.ended = new Promise(resolve => {
+      this.#onEnd = resolve;
+    });
+  }
 
-function lock(client: EtcdClient, name: string, lease: bigint, options?: CallOptions) {
-  return call(client, Method.Lock, LOCK_NAMES, { name: utf8Encode(name), lease }, options);
-}
+  reply(message: Uint8Array): void {
+    this.messages.push(message.slice());
+    this.#onEnd('reply');
+  }
 
-function campaign(client: EtcdClient, name: string, lease: bigint, value: string, options?: CallOptions) {
-  const request = { name: utf8Encode(name), lease, value: utf8Encode(value) };
-  return call(client, Method.Campaign, CAMPAIGN_NAMES, request, options);
-}
+  sendMessage(message: Uint8Array): boolean {
+    this.messages.push(message.slice());
 
-async function grant(client: EtcdClient): Promise<bigint> {
-  return (await client.leaseGrant({ ttlSeconds: 100 })).id;
-}
+    return false;
+  }
 
-function text(bytes: Uint8Array | undefined): string {
-  return new TextDecoder().decode(bytes);
-}
+  end(code: number, text: string): void {
+    this.#onEnd(`${code} ${text}`);
+  }
 
-/** Resolves when `count` keys are below the prefix. */
-async function untilKeys(client: EtcdClient, prefix: string, count: number): Promise<void> {
-  const watch = client.watch({ prefix });
-  await watch.created;
-  const events = watch[Symbol.asyncIterator]();
-  while ((await client.getAll({ prefix })).count !== count) await events.next();
-  watch.cancel();
-}
-
-const unknown = (message: string) => ({ code: GrpcCode.Unknown, message });
-
-againstEveryServer({
-  'Lock is exclusive, names its key after the lease and is reentrant': async target => {
-    const client = target.client();
-    const [first, second] = [await grant(client), await grant(client)];
-    const { revision } = await client.put('before', '');
-    const held = await lock(client, 'l', first);
-    assert.equal(text(held.key), `l/${first.toString(16)}`);
-    assert.equal(Number(held.header?.revision), revision + 1);
-    assert.notEqual(held.header?.cluster_id, 0n);
-    const again = await lock(client, 'l', first);
-    assert.deepEqual([text(again.key), Number(again.header?.revision)], [text(held.key), revision + 1]);
-    const waiting = lock(client, 'l', second);
-    await untilKeys(client, 'l/', 2);
-    const unlocked = await call(client, Method.Unlock, UNLOCK_NAMES, { key: held.key });
-    assert.equal(Number(unlocked.header?.revision), revision + 3);
-    const next = await waiting;
-    assert.equal(text(next.key), `l/${second.toString(16)}`);
-    assert.equal(Number(next.header?.revision), revision + 3);
-    await call(client, Method.Unlock, UNLOCK_NAMES, { key: next.key });
-    await call(client, Method.Unlock, UNLOCK_NAMES, { key: next.key });
-    assert.equal((await client.getAll({ prefix: 'l/' })).count, 0);
-  },
-
-  'Lock grants a 60 s lease by default and accepts a negative lease ID': async target => {
-    const client = target.client();
-    const { key } = await lock(client, 'own', 0n);
-    const lease = (await client.get(key))!.lease;
-    assert.equal(text(key), `own/${lease.toString(16)}`);
-    assert.equal((await client.leaseTimeToLive(lease))?.grantedTtlSeconds, 60);
-    await client.leaseRevoke(lease);
-    await client.leaseGrant({ ttlSeconds: 100, id: -255n });
-    assert.equal(text((await lock(client, 'own', -255n)).key), 'own/-ff');
-    await client.leaseRevoke(-255n);
-  },
-
-  'errors have the code Unknown and the text of the inner call': async target => {
-    const client = target.client();
-    await assert.rejects(lock(client, 'l', 99n), unknown('etcdserver: requested lease not found'));
-    await assert.rejects(campaign(client, 'l', 99n, 'v'), unknown('etcdserver: requested lease not found'));
-    await assert.rejects(call(client, Method.Unlock, UNLOCK_NAMES, {}), unknown('etcdserver: key is not provided'));
-    const nobody = { name: utf8Encode('nobody') };
-    await assert.rejects(call(client, Method.Leader, LEADER_NAMES, nobody), unknown('election: no leader'));
-    const missing = unknown('"leader" field must be provided');
-    await assert.rejects(call(client, Method.Proclaim, PROCLAIM_NAMES, {}), missing);
-    await assert.rejects(call(client, Method.Resign, RESIGN_NAMES, {}), missing);
-    const leader = { name: utf8Encode('nobody'), key: utf8Encode('nobody/1'), rev: 5, lease: await grant(client) };
-    await assert.rejects(call(client, Method.Proclaim, PROCLAIM_NAMES, { leader }), unknown('election: not leader'));
-    await call(client, Method.Resign, RESIGN_NAMES, { leader });
-  },
-
-  'Lock fails if its lease is revoked while it waits': async target => {
-    const client = target.client();
-    const [first, second] = [await grant(client), await grant(client)];
-    const { key } = await lock(client, 'ended', first);
-    const waiting = lock(client, 'ended', second);
-    waiting.catch(() => {});
-    await untilKeys(client, 'ended/', 2);
-    await client.leaseRevoke(second);
-    await client.delete(key);
-    // etcd before 3.5 does not check, and returns a lock that is not held.
-    if (target.server !== 'etcd 3.4') await assert.rejects(waiting, unknown('mutex: session is expired'));
-    else await waiting;
-  },
-
-  'a canceled or timed-out waiter leaves no key': async target => {
-    const client = target.client();
-    const { key } = await lock(client, 'quit', await grant(client));
-    for (const attempt of [
-      (lease: bigint, options: CallOptions) => lock(client, 'quit', lease, options),
-      (lease: bigint, options: CallOptions) => campaign(client, 'quit', lease, 'v', options),
-    ]) {
-      const controller = new AbortController();
-      const reason = new Error('enough');
-      const cancelled = attempt(await grant(client), { signal: controller.signal });
-      cancelled.catch(() => {});
-      await untilKeys(client, 'quit/', 2);
-      controller.abort(reason);
-      await assert.rejects(cancelled, reason);
-      await untilKeys(client, 'quit/', 1);
-      const lease = await grant(client);
-      // The client and etcd's handler (whose errors are all Unknown) race to notice the deadline.
-      await assert.rejects(attempt(lease, { timeoutMs: 150 }), ({ code, message }: EtcdError) => {
-        assert.equal(message, 'context deadline exceeded');
-        return code === GrpcCode.DeadlineExceeded || (code === GrpcCode.Unknown && target.server !== 'kvorum');
-      });
-      // On a busy machine, the deadline can pass during etcd's transaction, which then leaves its key.
-      if (target.server !== 'kvorum') await client.leaseRevoke(lease);
-      await untilKeys(client, 'quit/', 1);
-    }
-    assert.notEqual(await client.get(key), undefined);
-  },
-
-  'Campaign, Proclaim, Leader and Resign hand over leadership': async target => {
-    const client = target.client();
-    const [first, second] = [await grant(client), await grant(client)];
-    const won = await campaign(client, 'e', first, 'one');
-    assert.deepEqual(
-      [text(won.leader?.name), text(won.leader?.key), won.leader?.lease, won.leader?.rev],
-      ['e', `e/${first.toString(16)}`, first, won.header?.revision],
+  async message(count: number): Promise<void> {
+    await eventually(
+      () => this.messages.length,
+      length => length >= count,
     );
-    const again = await campaign(client, 'e', first, 'one!');
-    assert.equal(again.leader?.rev, won.leader?.rev);
-    const name = utf8Encode('e');
-    const leader = async () => (await call(client, Method.Leader, LEADER_NAMES, { name })).kv;
-    assert.deepEqual([text((await leader())?.value), (await leader())?.create_revision], ['one!', won.leader?.rev]);
-    const waiting = campaign(client, 'e', second, 'two');
-    await untilKeys(client, 'e/', 2);
-    await call(client, Method.Proclaim, PROCLAIM_NAMES, { leader: won.leader, value: utf8Encode('uno') });
-    assert.equal(text((await leader())?.value), 'uno');
-    assert.equal((await leader())?.lease, first);
-    await call(client, Method.Resign, RESIGN_NAMES, { leader: won.leader });
-    assert.equal(text((await waiting).leader?.key), `e/${second.toString(16)}`);
-    assert.equal(text((await leader())?.value), 'two');
-    const late = call(client, Method.Proclaim, PROCLAIM_NAMES, { leader: won.leader, value: utf8Encode('no') });
-    await assert.rejects(late, unknown('election: not leader'));
-  },
+  }
+}
 
-  'Observe streams every value and leader until the client cancels': async target => {
-    const client = target.client();
-    const values: string[] = [];
-    let wake = (): void => {};
-    const until = async (count: number): Promise<void> => {
-      while (values.length < count) {
-        await new Promise<void>(resolve => {
-          wake = resolve;
-        });
-      }
-    };
-    const listener = {
-      message: (bytes: Uint8Array): void => {
-        const { header, kv } = decode('v3electionpb.LeaderResponse', bytes);
-        assert.notEqual(header?.member_id, 0n);
-        assert.ok(header!.revision >= kv!.mod_revision, 'the header is older than its key-value pair');
-        values.push(text(kv?.value));
-        wake();
-      },
-      end: (error: Error | undefined): void => assert.fail(`ended: ${error}`),
-    };
-    const stream = client.channel.stream(Method.Observe, listener);
-    stream.send(encode('v3electionpb.LeaderRequest', { name: utf8Encode('o') }));
-    stream.halfClose();
-    const { leader } = await campaign(client, 'o', await grant(client), 'one');
-    await until(1);
-    await call(client, Method.Proclaim, PROCLAIM_NAMES, { leader, value: utf8Encode('two') });
-    await until(2);
-    await call(client, Method.Resign, RESIGN_NAMES, { leader });
-    const other = await campaign(client, 'o', await grant(client), 'three');
-    await until(3);
-    assert.deepEqual(values, ['one', 'two', 'three']);
-    stream.cancel();
-    await call(client, Method.Resign, RESIGN_NAMES, { leader: other.leader });
-  },
-
-  'Lock shares its queue with client.lock()': async target => {
-    const client = target.client();
-    const lease = await grant(client);
-    const { key } = await lock(client, 'shared', lease);
-    const waiting = client.lock('shared');
-    await untilKeys(client, 'shared/', 2);
-    await call(client, Method.Unlock, UNLOCK_NAMES, { key });
-    const held = await waiting;
-    const served = lock(client, 'shared', lease);
-    await untilKeys(client, 'shared/', 2);
-    await held.unlock();
-    assert.equal(bytesToHex((await served).key), bytesToHex(key));
-  },
+let cluster: Cluster;
+before(async () => {
+  cluster = await startCluster({ members: 1, logLevel: 'silent', keepProcessAlive: true });
 });
+after(() => cluster.close());
+
+function open(method: Method, call: FakeCall): CallListener {
+  return openConcurrency(call, methodByNumber(method)!, cluster.client());
+}
+
+function valuesOf(call: FakeCall): string[] {
+  return call.messages.map(bytes => new TextDecoder().decode(decode('v3electionpb.LeaderResponse', bytes).kv?.value));
+}
+
+test('Observe sends the next message only after drain', async () => {
+  const client = cluster.client();
+  const leadership = await client.election('o').campaign('one');
+  const call = new FakeCall();
+  const listener = open(Method.Observe, call);
+  listener.message(encode('v3electionpb.LeaderRequest', { name: utf8Encode('o') }));
+  await call.message(1);
+  // A second observer proves that the new values were available.
+  const other = client.election('o').observe();
+  assert.equal((await other.next()).value?.value, 'one');
+  for (const value of ['two', 'three']) {
+    await leadership.proclaim(value);
+    assert.equal((await other.next()).value?.value, value);
+  }
+  assert.deepEqual(valuesOf(call), ['one']);
+  listener.drain?.();
+  await call.message(2);
+  assert.deepEqual(valuesOf(call), ['one', 'two']);
+  listener.drain?.();
+  await call.message(3);
+  assert.deepEqual(valuesOf(call), ['one', 'two', 'three']);
+  // Canceling while it waits for drain stops the work and ends the call.
+  listener.cancel('client');
+  assert.equal(await call.ended, '1 context canceled');
+  await other.return();
+  await leadership.resign();
+});
+
+test('a canceled Lock ends only after its key is deleted', async () => {
+  const client = cluster.client();
+  const held = await client.lock('l');
+  const call = new FakeCall();
+  const listener = open(Method.Lock, call);
+  const lease = (await client.leaseGrant({ ttlSeconds: 100 })).id;
+  const own = `l/${lease.toString(16)}`;
+  const watch = client.watch(own);
+  await watch.created;
+  listener.message(encode('v3lockpb.LockRequest', { name: utf8Encode('l'), lease }));
+  assert.equal((await watch[Symbol.asyncIterator]().next()).value?.type, 'put');
+  watch.cancel();
+  listener.cancel('deadline');
+  await call.ended;
+  assert.equal(await client.get(own), undefined);
+  await held.unlock();
+});
+
+test('a call fails with no message, two messages, a malformed message or an early cancel', async () => {
+  const none = new FakeCall();
+  open(Method.Leader, none).halfClose();
+  assert.equal(await none.ended, '13 kvorum: a unary call without a request message');
+  const two = new FakeCall();
+  const listener = open(Method.Observe, two);
+  const request = encode('v3electionpb.LeaderRequest', { name: utf8Encode('nobody') });
+  listener.message(request);
+  listener.message(request);
+  assert.equal(await two.ended, '13 kvorum: more than one request message for a unary call');
+  const bad = new FakeCall();
+  open(Method.Campaign, bad).message(Uint8Array.of(0x0a, 0x05));
+  assert.equal(await bad.ended, `${GrpcCode.Internal} grpc: error unmarshalling request: unexpected EOF`);
+  const early = new FakeCall();
+  open(Method.Lock, early).cancel('client');
+  assert.equal(await early.ended, '1 context canceled');
+});
+
+for (const [title, run] of Object.entries(CASES)) {
+  test(title, async () => {
+    using client = connect({ endpoints: cluster.endpoints });
+    await run({ server: 'kvorum', client });
+  });
+}

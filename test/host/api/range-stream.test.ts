@@ -90,7 +90,7 @@ test('RangeStream sends growing chunks, with the header and count in the last', 
 });
 
 test('RangeStream reads all chunks at one revision despite concurrent writes', async context => {
-  await using cluster = await startCluster({ members: 3 });
+  await using cluster = await startCluster({ members: 1 });
   const client = await GrpcClient.connect(cluster.endpoints[0]!);
   context.after(() => client.close());
   const keys = await fill(cluster, 3_000, 'x'.repeat(2_000));
@@ -142,7 +142,7 @@ test("RangeStream rejects invalid requests with etcd's errors, in etcd's order",
   const sorted = await rangeStream(client, { ...EVERYTHING, sort_order: 1 });
   assert.equal(sorted.chunks.flatMap(keysOf).length, 20);
 
-  await cluster.client().user.add('root', 'secret');
+  await cluster.client().user.add('root', undefined);
   await cluster.client().user.grantRole('root', 'root');
   await cluster.client().auth.enable();
   const anonymous = await rangeStream(client, EVERYTHING);

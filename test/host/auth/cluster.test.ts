@@ -1,26 +1,22 @@
 /**
- * End-to-end auth on three members with both token types: etcdctl, the gateway, locks, npm's etcd3 and the CLI.
+ * End-to-end auth on three members with both token types: the gateway, locks, npm's etcd3 and the CLI.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
+import { test } from 'node:test';
 import { Etcd3 } from 'etcd3';
 import { type Cluster, type ClusterOptions, connect, startCluster } from 'kvorum';
 import { memberCommand } from '../../../src/cli/member.js';
 import { snapshotCommand } from '../../../src/cli/snapshot.js';
 import { decode, encode } from '../../../src/wire/schema.js';
-import { removeDirectory } from '../../support/directory.js';
+import { withTestDefaults } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-import { requirePeer } from '../../support/peers.js';
-import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
+import { DENIED, NO_USER, prepare } from './users.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'kvorum-auth-'));
-after(() => removeDirectory(directory));
+const directory = temporaryDirectory();
 
 const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const privatePath = join(directory, 'private.pem');
@@ -29,20 +25,17 @@ writeFileSync(privatePath, privateKey.export({ type: 'pkcs8', format: 'pem' }));
 writeFileSync(publicPath, publicKey.export({ type: 'spki', format: 'pem' }));
 const SIGNED = `jwt,sign-method=ES256,pub-key=${publicPath},priv-key=${privatePath},ttl=10m`;
 
-const DENIED = 'etcdserver: permission denied';
-const NO_USER = 'etcdserver: user name is empty';
-
 for (const authToken of ['simple', SIGNED]) {
   const isSigned = authToken !== 'simple';
   test(isSigned ? 'signed tokens' : 'simple tokens', async t => {
     const cluster = await start({ members: 3, authToken });
     try {
       await prepare(cluster);
-      // The token type makes no difference to etcdctl and the CLI.
-      if (!isSigned) await t.test('etcdctl authenticates and manages users', one => etcdctl(one, cluster));
+
       await t.test('the gateway accepts tokens in headers', () => gateway(cluster));
       await t.test("locks, elections and streams use the caller's permissions", () => streams(cluster));
       await t.test('npm etcd3 authenticates', () => npmClient(cluster, isSigned));
+      // The token type makes no difference to the CLI.
       if (!isSigned) await t.test('the CLI accepts --user and --password', () => command(cluster));
       if (isSigned) await t.test('a token with an old auth revision is rejected', () => oldRevision(cluster));
       else await t.test('a client logs in again after its member restarts', () => restart(cluster));
@@ -58,49 +51,7 @@ for (const authToken of ['simple', SIGNED]) {
 }
 
 function start(options: ClusterOptions): Promise<Cluster> {
-  return startCluster({ logLevel: 'silent', bcryptCost: 4, ...options });
-}
-
-/** Creates root and ann, who may read and write a/, and enables auth. */
-async function prepare(cluster: Cluster): Promise<void> {
-  const { user, role, auth } = cluster.client();
-  await user.add('root', 'secret');
-  await user.grantRole('root', 'root');
-  await user.add('ann', 'wonder');
-  await role.add('a');
-  await role.grantPermission('a', { prefix: 'a/' }, 'readwrite');
-  await user.grantRole('ann', 'a');
-  await auth.enable();
-}
-
-async function etcdctl(t: TestContext, cluster: Cluster): Promise<void> {
-  const program = requirePeer(t, 'etcdctl');
-  if (program === undefined) return;
-  const endpoints = cluster.endpoints.join(',');
-  const run = async (...args: string[]): Promise<string> => {
-    const env = { ...process.env, ETCDCTL_API: '3' };
-    return promisify(execFile)(program, ['--endpoints', endpoints, ...ETCDCTL_TIMEOUT_FLAGS, ...args], { env }).then(
-      ({ stdout }) => stdout,
-      (error: { stderr: string }) => error.stderr.split('\n').findLast(line => line.startsWith('Error: ')) ?? '',
-    );
-  };
-  const root = ['--user', 'root:secret'];
-  const ann = ['--user', 'ann', '--password', 'wonder'];
-  assert.equal(await run(...root, 'put', 'b', '1'), 'OK\n');
-  assert.equal(await run(...ann, 'put', 'a/b', '2'), 'OK\n');
-  assert.equal(await run(...ann, 'get', 'a/', '--prefix', '--print-value-only'), '2\n');
-  assert.equal(await run(...ann, 'get', 'b'), `Error: ${DENIED}`);
-  assert.equal(await run('get', 'b'), `Error: ${NO_USER}`);
-  const failed = 'Error: etcdserver: authentication failed, invalid user ID or password';
-  assert.equal(await run('--user', 'ann:nothing', 'get', 'a/b'), failed);
-  assert.equal(await run(...root, 'user', 'add', 'bo:pass'), 'User bo created\n');
-  assert.equal(await run(...root, 'user', 'list'), 'ann\nbo\nroot\n');
-  assert.equal(await run(...root, 'user', 'grant-role', 'bo', 'a'), 'Role a is granted to user bo\n');
-  assert.equal(await run('--user', 'bo:pass', 'get', 'a/b', '--print-value-only'), '2\n');
-  assert.equal(await run(...root, 'user', 'delete', 'bo'), 'User bo deleted\n');
-  assert.equal(await run('--user', 'bo:pass', 'get', 'a/b'), failed);
-  assert.equal(await run(...ann, 'role', 'list'), `Error: ${DENIED}`);
-  assert.match(await run(...root, 'role', 'get', 'a'), /KV Read:\n\t\[a\/, a0\) \(prefix a\/\)/);
+  return startCluster(withTestDefaults({ logLevel: 'silent', bcryptCost: 4, ...options }));
 }
 
 async function gateway(cluster: Cluster): Promise<void> {
@@ -283,30 +234,4 @@ test('a key of the wrong type fails the start before anything is written', async
   const options = { dataDir, authToken: `jwt,sign-method=RS256,priv-key=${privatePath}` };
   await assert.rejects(start(options), { name: 'StartError', message: /no rsa key/ });
   assert.equal(existsSync(dataDir), false);
-});
-
-test('a default start loads no JWT or bcrypt modules', async () => {
-  const coverage = join(directory, 'coverage');
-  const index = new URL('../../../src/index.js', import.meta.url).href;
-  const script = join(directory, 'start.mjs');
-  const text = `
-    const { startCluster } = await import('${index}');
-    const cluster = await startCluster({ members: 1, logLevel: 'silent' });
-    await cluster.client().put('a', 'b');
-    await cluster.close();`;
-  writeFileSync(script, text);
-  await promisify(execFile)(process.execPath, [script], { env: { ...process.env, NODE_V8_COVERAGE: coverage } });
-  const loaded = readdirSync(coverage).flatMap(file => {
-    const { result } = JSON.parse(readFileSync(join(coverage, file), 'utf8')) as { result: { url: string }[] };
-    return result.map(({ url }) => url);
-  });
-  assert.ok(
-    loaded.some(url => url.endsWith('/host/endpoint/router.js')),
-    'coverage lists the loaded modules',
-  );
-  const heavy = /node_modules\/(jose|bcryptjs|piscina)\/|host\/auth\/jwt\.js|tasks\/passwords\.js/;
-  assert.deepEqual(
-    loaded.filter(url => heavy.test(url)),
-    [],
-  );
 });

@@ -3,15 +3,14 @@
  */
 import assert from 'node:assert/strict';
 import { createHmac, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { JwtTokens } from '../../../src/host/auth/jwt.js';
 import { parseTokenOptions, SIGN_METHODS } from '../../../src/host/auth/token-options.js';
+import { temporaryDirectory } from '../../support/directory.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'kvorum-jwt-'));
-after(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory();
 
 interface KeyFiles {
   readonly privateKey: string;

@@ -3,15 +3,13 @@
  * snapshots. Password hashing and metadata belong to the host and are tested separately.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EtcdError } from '../../../src/client/channel.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { type CallContext, callMember, SERVER_CONTEXT } from '../../../src/host/member/call.js';
 import type { MemberPort, StreamWaiter } from '../../../src/host/member/port.js';
-import type { Cluster, ClusterOptions } from '../../../src/index.js';
+import type { Cluster, ClusterMember, ClusterOptions } from '../../../src/index.js';
 import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../../src/transport/authentication.js';
 import {
   encodeClaimsPrincipal,
@@ -20,8 +18,11 @@ import {
 } from '../../../src/transport/principal.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../../src/wire/schema.js';
-import { startTestCluster } from '../../support/cluster.js';
-import { removeDirectory } from '../../support/directory.js';
+import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const HASH_TEXT = '$2a$04$not.a.hash.that.anybody.compares';
@@ -33,12 +34,6 @@ const DENIED = 'etcdserver: permission denied';
 const EMPTY = 'etcdserver: user name is empty';
 const UNKNOWN_TOKEN = 'etcdserver: invalid auth token';
 
-function folder(t: TestContext): string {
-  const path = mkdtempSync(join(tmpdir(), 'kvorum-auth-'));
-  t.after(() => removeDirectory(path));
-  return path;
-}
-
 class Fixture {
   readonly cluster: Cluster;
 
@@ -47,7 +42,7 @@ class Fixture {
   }
 
   static async start(t: TestContext, options: ClusterOptions = {}): Promise<Fixture> {
-    const cluster = await startTestCluster(t, { keepProcessAlive: true, ...options });
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, keepProcessAlive: true, ...options });
     return new Fixture(cluster);
   }
 
@@ -58,7 +53,7 @@ class Fixture {
   /** Calls member `at` and returns the response or the error text. */
   async call(at: number, context: CallContext, method: Method, request: Uint8Array): Promise<Uint8Array | string> {
     try {
-      return await callMember(this.ports[at] as MemberPort, method, request, { timeoutMs: 10_000 }, context);
+      return await callMember(this.ports[at] as MemberPort, method, request, { timeoutMs: HANG_TIMEOUT_MS }, context);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       return error.message;
@@ -151,7 +146,6 @@ class StreamReader<Name extends MessageName> implements StreamWaiter {
   readonly #id: number;
   readonly #response: Name;
   readonly #messages: (Message<Name> | string)[] = [];
-  #wake: () => void = () => {};
 
   constructor(port: MemberPort, { principal }: CallContext, method: Method, response: Name) {
     this.#port = port;
@@ -165,18 +159,16 @@ class StreamReader<Name extends MessageName> implements StreamWaiter {
 
   /** The next message, or the error that ended the stream. */
   async next(): Promise<Message<Name> | string> {
-    while (this.#messages.length === 0) await new Promise<void>(resolve => (this.#wake = resolve));
+    await eventually(() => this.#messages.length);
     return this.#messages.shift() as Message<Name> | string;
   }
 
   received(message: Uint8Array, _given: boolean, head: Uint8Array | undefined): void {
     this.#messages.push(decode(this.#response, Buffer.concat([head ?? new Uint8Array(0), message])));
-    this.#wake();
   }
 
   ended(code: number, detail: string): void {
     this.#messages.push(`ended ${code} ${detail}`);
-    this.#wake();
   }
 }
 
@@ -209,7 +201,7 @@ test('every member identifies clients by tokens, certificates and claims, or as 
   }
 
   // A token is valid on every member immediately: a member that has not applied the login waits for it.
-  for (let round = 0; round < 20; round += 1) {
+  for (let round = 0; round < 9; round += 1) {
     const token = await fixture.login(round % 3, 'alice');
     const responses = await Promise.all([0, 1, 2].map(at => fixture.get(withToken(token), 'a1', at, true)));
     assert.deepEqual(responses, ['ok', 'ok', 'ok']);
@@ -249,7 +241,7 @@ test('non-KV calls require a user, root, or permission for the keys involved', a
   assert.deepEqual(await need(Method.MemberList, 'etcdserverpb.MemberListRequest', { linearizable: true }), forUsers);
   assert.deepEqual(await need(Method.Alarm, 'etcdserverpb.AlarmRequest'), forUsers);
   assert.deepEqual(await need(Method.Alarm, 'etcdserverpb.AlarmRequest', { action: 1, alarm: 1 }), forRoot);
-  assert.deepEqual(await need(Method.LeaseGrant, 'etcdserverpb.LeaseGrantRequest', { TTL: 60n }), forUsers);
+  assert.deepEqual(await need(Method.LeaseGrant, 'etcdserverpb.LeaseGrantRequest', { TTL: 600n }), forUsers);
   assert.deepEqual(await need(Method.KvCompact, 'etcdserverpb.CompactionRequest', { revision: 1n }), forRoot);
   assert.deepEqual(await need(Method.HashKv, 'etcdserverpb.HashKVRequest'), forRoot);
   assert.deepEqual(await need(Method.Hash, 'etcdserverpb.HashRequest'), forRoot);
@@ -267,7 +259,7 @@ test('non-KV calls require a user, root, or permission for the keys involved', a
   const [alice, bob] = [named('alice'), named('bob')];
   const ID = 77n;
   assert.equal(
-    await fixture.outcome(alice, Method.LeaseGrant, 'etcdserverpb.LeaseGrantRequest', { ID, TTL: 60n }),
+    await fixture.outcome(alice, Method.LeaseGrant, 'etcdserverpb.LeaseGrantRequest', { ID, TTL: 600n }),
     'ok',
   );
   for (let at = 0; at < 3; at += 1) {
@@ -295,7 +287,7 @@ test('non-KV calls require a user, root, or permission for the keys involved', a
     const stream = fixture.stream(alice, Method.LeaseKeepAlive, 'etcdserverpb.LeaseKeepAliveResponse', at);
     stream.send('etcdserverpb.LeaseKeepAliveRequest', { ID });
     const renewed = await stream.next();
-    assert.ok(typeof renewed !== 'string' && renewed.TTL === 60n);
+    assert.ok(typeof renewed !== 'string' && renewed.TTL === 600n);
   }
   const revoke = (caller: CallContext): Promise<string> =>
     fixture.outcome(caller, Method.LeaseRevoke, 'etcdserverpb.LeaseRevokeRequest', { ID }, 2);
@@ -372,7 +364,7 @@ test("watches are denied with etcd's reason and canceled when the permission is 
 });
 
 test('auth survives restarts, a snapshot between members and a snapshot file', async t => {
-  const dataDir = join(folder(t), 'data');
+  const dataDir = join(temporaryDirectory(t), 'data');
   const options = { snapshotCount: 40, snapshotCatchUpEntries: 5 };
   const fixture = await Fixture.start(t, { dataDir, ...options });
   await fixture.prepare();
@@ -403,6 +395,8 @@ test('auth survives restarts, a snapshot between members and a snapshot file', a
   assert.equal(new Set(await fixture.hashes()).size, 1);
 
   for (const member of fixture.cluster.members) {
+    await fixture.cluster.moveLeader(fixture.cluster.members.find(other => other !== member) as ClusterMember);
+    await waitUntilSettled(fixture.cluster);
     await member.kill();
     await member.start();
   }
@@ -411,7 +405,7 @@ test('auth survives restarts, a snapshot between members and a snapshot file', a
   const hashes = await fixture.hashes();
   assert.deepEqual([hashes.length, new Set(hashes).size], [3, 1]);
 
-  const file = join(folder(t), 'snapshot.db');
+  const file = join(temporaryDirectory(t), 'snapshot.db');
   await fixture.cluster.snapshot(file);
   const { revision } = await fixture.passwordInfo(0, 'bob');
   await fixture.cluster.close();

@@ -2,18 +2,17 @@
  * Caller identification: the precedence of credentials, and caching.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { JwtTokens } from '../../../src/host/auth/jwt.js';
 import { PRINCIPALS_MAX, Principals } from '../../../src/host/auth/principals.js';
 import type { Call } from '../../../src/host/grpc/call.js';
 import { decodePrincipal, type Principal } from '../../../src/transport/principal.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { followGlobalTimers } from '../../support/mock-clock.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'kvorum-callers-'));
-after(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory();
 const secret = join(directory, 'secret');
 writeFileSync(secret, 'secret');
 const tokens = new JwtTokens({ method: 'HS256', publicKeyPath: undefined, privateKeyPath: secret, ttlMs: 60_000 });

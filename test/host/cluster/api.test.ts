@@ -9,15 +9,17 @@ import { ClosedError, GrpcCode, KvorumError, type KvorumErrorCode, StartError, s
 import { followerOf, startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { ONE_THREAD } from '../threads.js';
 
 /** Bypasses the type checker for an invalid argument. */
 const wrong = (value: unknown): never => value as never;
 
 test('waitForLeader returns the next leader right after a partition, and fails without a quorum', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
   const first = await cluster.waitForLeader();
   cluster.partition(first);
-  const second = await cluster.waitForLeader({ timeoutMs: 600_000 });
+  const second = await cluster.waitForLeader({ timeoutMs: HANG_TIMEOUT_MS });
   assert.notEqual(second, first);
   assert.equal(await cluster.waitForLeader({ not: first.name }), cluster.leader());
   await assert.rejects(cluster.waitForLeader({ not: second, timeoutMs: 0 }), { code: 'KVORUM_NO_LEADER' });
@@ -29,7 +31,7 @@ test('waitForLeader returns the next leader right after a partition, and fails w
 });
 
 test('a member can be named by object, name or id', async t => {
-  const cluster = await startTestCluster(t, { strictReconfigCheck: false });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, strictReconfigCheck: false });
   const member = followerOf(cluster);
   for (const reference of [member, member.name, member.id]) assert.equal(cluster.member(reference), member);
   await cluster.moveLeader(member.name);
@@ -41,7 +43,7 @@ test('a member can be named by object, name or id', async t => {
 });
 
 test('a pinned client sees only its member, across a partition and a restart', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, ONE_THREAD);
   const member = followerOf(cluster);
   const pinned = cluster.client({ member });
   await pinned.put('k', 'old');
@@ -56,8 +58,8 @@ test('a pinned client sees only its member, across a partition and a restart', a
 });
 
 test('console.log shows the name, role and endpoint of each member, and no internals', async t => {
-  const cluster = await startTestCluster(t);
-  await followerOf(cluster).kill();
+  const cluster = await startTestCluster(t, ONE_THREAD);
+  await followerOf(cluster).stop();
   const text = inspect(cluster);
   for (const member of cluster.members) {
     const role = member === cluster.leader() ? 'leader' : member.running ? 'follower' : 'down';

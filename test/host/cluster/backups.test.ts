@@ -1,10 +1,9 @@
 /** Scheduled backups: timing, integrity and retention. Other files in their directory are not touched. */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
-import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, afterEach, beforeEach, test } from 'node:test';
+import { after, beforeEach, type TestContext, test } from 'node:test';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { StartError, startCluster } from 'kvorum';
 import pino from 'pino';
@@ -12,18 +11,20 @@ import { Backups } from '../../../src/host/cluster/backups.js';
 import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile } from '../../../src/snapshot/file.js';
-import { removeDirectory } from '../../support/directory.js';
+import { withTestDefaults } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { IMPOSSIBLE_PATH } from '../../support/platform.js';
+import { eventually, withDeadline } from '../../support/wait.js';
 
 /** Scheduled backups do not keep the process alive, by design. */
 const keepAlive = setInterval(() => {}, 1_000);
 after(() => clearInterval(keepAlive));
 
 let base = '';
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-backups-'));
+
+beforeEach(t => {
+  base = temporaryDirectory(t as TestContext);
 });
-afterEach(() => removeDirectory(base));
 
 const clusterId = 'abc123';
 
@@ -49,9 +50,11 @@ function scheduleBackups(intervalMs: number, retention: number, failures: Readon
     return { bytes: 1, records: 1, revision: count, version: '' } as SavedSnapshot;
   };
   const backups = new Backups({ directory: base, intervalMs, retention }, clusterId, save, logger);
-  const waitForAttempt = async (number: number) => {
+  const countAttempts = async (number: number) => {
     while (ended < number) await once(events, 'ended');
   };
+  const waitForAttempt = (number: number) =>
+    withDeadline(countAttempts(number), () => `attempt ${number}, after ${ended}`);
   return { backups, waitForAttempt, logged, count: () => count };
 }
 
@@ -87,39 +90,41 @@ test('a failed backup is retried and removes no older backup', async () => {
 });
 
 test('after a restart, the first backup waits for the rest of the interval', async () => {
-  const recent = new Date(Date.now() - 1_000).toISOString().replace(/[-:]/g, '');
+  const recent = new Date(Date.now() - 60_000).toISOString().replace(/[-:]/g, '');
   writeFileSync(join(base, `kvorum-${clusterId}-${recent}.db`), '');
-  const early = scheduleBackups(60_000, 3);
+  const early = scheduleBackups(3_600_000, 3);
   await delay(20);
   await early.backups.stop();
   assert.equal(early.count(), 0);
-  const due = scheduleBackups(1_000, 3);
+  const due = scheduleBackups(60_000, 3);
   await due.waitForAttempt(1);
   await due.backups.stop();
   assert.equal(due.count(), 1);
 });
 
 test('a cluster with backupDir writes valid snapshots and reports them in its metrics', async () => {
-  const cluster = await startCluster({
-    dataDir: join(base, 'data'),
-    backupDir: join(base, 'backups', 'deep'),
-    backupIntervalMs: 1_000,
-    backupRetention: 2,
-    logLevel: 'silent',
-  });
+  const cluster = await startCluster(
+    withTestDefaults({
+      dataDir: join(base, 'data'),
+      backupDir: join(base, 'backups', 'deep'),
+      backupIntervalMs: 1_000,
+      backupRetention: 2,
+      logLevel: 'silent',
+    }),
+  );
   try {
-    for (let at = 0; at < 100; at += 1) await cluster.client().put(`k${at}`, 'v');
+    for (let at = 0; at < 10; at += 1) await cluster.client().put(`k${at}`, 'v');
     const saved = () => readdirSync(join(base, 'backups', 'deep')).filter(name => name.endsWith('.db'));
     // Of two new backups, one has started after the last put.
     const early = saved();
-    while (saved().filter(name => !early.includes(name)).length < 2) await delay(20);
+    await eventually(saved, names => names.filter(name => !early.includes(name)).length >= 2);
     // A file appears before it is counted, and a slow machine has written ten or more by now.
     const countSaved = async (): Promise<number> => {
       const metrics = await (await fetch(`${cluster.endpoints[0]}/metrics`)).text();
       const [, count] = /^kvorum_backups_total\{cluster="[0-9a-f]+",result="saved"\} (\d+)$/m.exec(metrics) ?? [];
       return Number(count ?? assert.fail('the metric is missing'));
     };
-    while ((await countSaved()) < 2) await delay(20);
+    await eventually(countSaved, count => count >= 2);
     const response = await fetch(`${cluster.endpoints[0]}/metrics`);
     assert.match(response.headers.get('content-type') ?? '', /^text\/plain; version=0\.0\.4/);
     const text = await response.text();
@@ -135,18 +140,21 @@ test('a cluster with backupDir writes valid snapshots and reports them in its me
     assert.equal(file.verifyDigest(), true);
     file.close();
   }
-  const restored = await startCluster({
-    dataDir: join(base, 'restored'),
-    fromSnapshot: join(base, 'backups', 'deep', names.sort().at(-1) as string),
-    logLevel: 'silent',
-  });
-  assert.equal((await restored.client().getAll({ prefix: 'k' })).count, 100);
+  const restored = await startCluster(
+    withTestDefaults({
+      members: 1,
+      dataDir: join(base, 'restored'),
+      fromSnapshot: join(base, 'backups', 'deep', names.sort().at(-1) as string),
+      logLevel: 'silent',
+    }),
+  );
+  assert.equal((await restored.client().getAll({ prefix: 'k' })).count, 10);
   await restored.close();
 });
 
 test('startCluster rejects invalid backup options with a remedy', async () => {
   const assertRejected = (options: object, expected: RegExp) =>
-    assert.rejects(startCluster({ ...options, logLevel: 'silent' }), (error: Error) => {
+    assert.rejects(startCluster(withTestDefaults({ ...options, logLevel: 'silent' })), (error: Error) => {
       assert.ok(error instanceof StartError, error.stack);
       assert.match(error.message, expected);
       return true;

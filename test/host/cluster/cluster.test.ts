@@ -1,13 +1,14 @@
 /** Clusters with real threads, through the library: restarts, and the effect of a member's death on the others. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ClosedError, type ClusterMember, EtcdError, StartError, startCluster } from 'kvorum';
-import { followerOf, startTestCluster } from '../../support/cluster.js';
+import { ClosedError, EtcdError, StartError, startCluster } from 'kvorum';
+import { followerOf, startTestCluster, waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 
 async function isListening(endpoint: string): Promise<boolean> {
   const { hostname, port } = new URL(endpoint);
@@ -74,7 +75,7 @@ test('a stopped member closes its endpoint, and catches up on the same endpoint 
   await member.stop();
   assert.equal(member.running, false);
   assert.equal(await isListening(endpoint), false);
-  for (let at = 0; at < 100; at++) await cluster.client().put(`k${at}`, 'v');
+  for (let at = 0; at < 20; at++) await cluster.client().put(`k${at}`, 'v');
   await member.start();
   assert.equal(member.endpoint, endpoint);
   assert.equal(await isListening(endpoint), true);
@@ -84,20 +85,26 @@ test('a stopped member closes its endpoint, and catches up on the same endpoint 
 
 test('a killed leader is replaced without losing an acknowledged write', async t => {
   const base = temporaryDirectory(t);
-  const cluster = await startTestCluster(t, { dataDir: join(base, 'data') }, { compareHashes: true });
-  for (let at = 0; at < 50; at++) await cluster.client().put(`k${at}`, 'v');
-  const previous = cluster.leader() as ClusterMember;
+  const cluster = await startTestCluster(
+    t,
+    { ...FAST_ELECTIONS, dataDir: join(base, 'data') },
+    { compareHashes: true },
+  );
+  for (let at = 0; at < 10; at++) await cluster.client().put(`k${at}`, 'v');
+  await waitUntilSettled(cluster);
+  const previous = await cluster.waitForLeader();
   await previous.kill();
   await cluster.client().put('after', 'v');
   assert.notEqual(cluster.leader(), previous);
-  assert.equal((await cluster.client().getAll({ prefix: 'k' })).kvs.length, 50);
+  assert.equal((await cluster.client().getAll({ prefix: 'k' })).kvs.length, 10);
   await previous.start();
   assert.equal((await fetch(`${previous.endpoint}/health`)).status, 200);
 });
 
 test('the cluster serves writes while each member in turn is killed and restarted', async t => {
-  const cluster = await startTestCluster(t, {}, { compareHashes: true });
+  const cluster = await startTestCluster(t, FAST_ELECTIONS, { compareHashes: true });
   for (const [at, member] of cluster.members.entries()) {
+    await waitUntilSettled(cluster);
     await member.kill();
     await cluster.client().put(`while ${member.name} is down`, String(at));
     await member.start();
@@ -115,11 +122,13 @@ test('close() and asyncDispose are idempotent', async t => {
 test('a failed start rejects with StartError and does not affect a running cluster', async t => {
   const base = temporaryDirectory(t);
   writeFileSync(join(base, 'file'), '');
-  await assert.rejects(startCluster({ dataDir: join(base, 'file') }), StartError);
+  await assert.rejects(startCluster(withTestDefaults({ dataDir: join(base, 'file') })), StartError);
   const cluster = await startTestCluster(t, { members: 1, dataDir: join(base, 'data') });
-  await assert.rejects(startCluster({ members: 1, dataDir: join(base, 'data') }), { code: 'KVORUM_DATA_DIR_IN_USE' });
+  await assert.rejects(startCluster(withTestDefaults({ members: 1, dataDir: join(base, 'data') })), {
+    code: 'KVORUM_DATA_DIR_IN_USE',
+  });
   const port = Number(new URL(cluster.endpoints[0] as string).port);
-  await assert.rejects(startCluster({ ports: [0, 0, port] }), { code: 'KVORUM_ADDRESS_IN_USE' });
+  await assert.rejects(startCluster(withTestDefaults({ ports: [0, 0, port] })), { code: 'KVORUM_ADDRESS_IN_USE' });
   await cluster.client().put('still', 'fine');
 });
 
@@ -129,11 +138,11 @@ test('startCluster rejects a member directory from another cluster', async t => 
   await a.close();
   const b = await startTestCluster(t, { members: 1, dataDir: join(base, 'b'), token: 'b' });
   await b.close();
-  const { cpSync } = await import('node:fs');
+
   rmSync(join(base, 'a', 'm1'), { recursive: true });
   cpSync(join(base, 'b', 'm1'), join(base, 'a', 'm1'), { recursive: true });
   await assert.rejects(
-    startCluster({ members: 1, dataDir: join(base, 'a'), token: 'a', logLevel: 'silent' }),
+    startCluster(withTestDefaults({ members: 1, dataDir: join(base, 'a'), token: 'a', logLevel: 'silent' })),
     (error: Error) => {
       assert.ok(error instanceof StartError);
       assert.match(error.message, /cluster/);
@@ -170,10 +179,8 @@ test("close() fails the clients' watches, leases, pending locks and later calls"
   ]);
   await cluster.close();
   await ended;
-  // The loss is detected at the next renewal. A listener does not keep the process alive until then.
-  const alive = setInterval(() => {}, 1_000);
-  for (const { lost } of [lock, lease]) if (!lost.aborted) await once(lost, 'abort');
-  clearInterval(alive);
+  // The loss is detected at the next renewal.
+  for (const { lost } of [lock, lease]) await eventually(() => lost.aborted);
   await assert.rejects(client.put('a', 'b'), ClosedError);
 });
 

@@ -1,24 +1,23 @@
 /** Damages the files of members, and checks that a cluster has recovered. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, truncateSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { after } from 'node:test';
 import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
-import { removeDirectory } from '../../support/directory.js';
-
-const base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-after(() => removeDirectory(base));
+import { withTestDefaults } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { ONE_THREAD } from '../threads.js';
 
 /** Returns a new directory, whose name needs quotes in a shell. It outlives the clusters of a test. */
 export function newDirectory(): string {
-  return mkdtempSync(join(base, "it's data-"));
+  return temporaryDirectory(undefined, { prefix: "it's data-" });
 }
 
 /** Returns the directory of a stopped cluster that has the key `k` with the value `v`. */
 export async function stoppedCluster(options: ClusterOptions = {}): Promise<string> {
   const dataDir = newDirectory();
-  await using cluster = await startCluster({ dataDir, logLevel: 'silent', ...options });
+  await using cluster = await startCluster(
+    withTestDefaults({ ...ONE_THREAD, dataDir, logLevel: 'silent', ...options }),
+  );
   await cluster.client().put('k', 'v');
   return dataDir;
 }

@@ -1,4 +1,4 @@
-/** Members with damaged files: the start without them, and `replaceMember`. */
+/** Members with damaged files: the start without them, and `replaceMember`. The last test has a thread for each member. */
 import assert from 'node:assert/strict';
 import {
   cpSync,
@@ -16,9 +16,11 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { Cell } from '../../../src/transport/control.js';
-import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { followerOf, leaderOf, startTestCluster, waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
 import { needsPosix } from '../../support/platform.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from './damage.js';
 
 const DAMAGES: Readonly<Record<string, (dataDir: string) => void>> = {
@@ -40,7 +42,13 @@ for (const [what, apply] of Object.entries(DAMAGES)) {
     const dataDir = await stoppedCluster();
     apply(dataDir);
     const log = join(newDirectory(), 'log');
-    const cluster = await startTestCluster(t, { dataDir, logLevel: 'error', logFormat: 'json', logOutputs: [log] });
+    const cluster = await startTestCluster(t, {
+      ...ONE_THREAD,
+      dataDir,
+      logLevel: 'error',
+      logFormat: 'json',
+      logOutputs: [log],
+    });
     const member = cluster.member('m2');
     const { id, endpoint } = member;
     assert.ok(member.damage?.includes(join(dataDir, 'm2')), member.damage);
@@ -64,7 +72,7 @@ for (const [what, apply] of Object.entries(DAMAGES)) {
 test('two damaged members of five are replaced under load, and a restart keeps every write', async t => {
   const dataDir = await stoppedCluster({ members: 5 });
   damage(dataDir, 'm1', 'm4');
-  const cluster = await startTestCluster(t, { dataDir, members: 5 });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir, members: 5 });
   let isReplacing = true;
   const replaced = Promise.all(['m1', 'm4'].map(name => cluster.replaceMember(name))).finally(() => {
     isReplacing = false;
@@ -75,13 +83,13 @@ test('two damaged members of five are replaced under load, and a restart keeps e
   await replaced;
   assert.equal(statSync(join(previousFiles(dataDir, 'm1')[0] as string, 'wal-0')).size, 0);
   await cluster.close();
-  await assertIntact(await startTestCluster(t, { dataDir, members: 5 }), String(count));
+  await assertIntact(await startTestCluster(t, { ...ONE_THREAD, dataDir, members: 5 }), String(count));
 });
 
 test('without a majority of the voters the start fails with the command that recovers the data', async () => {
   const dataDir = await stoppedCluster();
   damage(dataDir, 'm1', 'm3');
-  const start = () => startCluster({ dataDir, logLevel: 'silent' });
+  const start = () => startCluster(withTestDefaults({ ...ONE_THREAD, dataDir, logLevel: 'silent' }));
   await assert.rejects(start(), { code: 'KVORUM_DATA_DIR_CORRUPT', message: /kvorum member recover m2 --data-dir/ });
   damage(dataDir, 'm2');
   await assert.rejects(start(), { code: 'KVORUM_DATA_DIR_CORRUPT', message: /kvorum snapshot restore/ });
@@ -89,17 +97,17 @@ test('without a majority of the voters the start fails with the command that rec
 
 test('a damaged learner does not count against the quorum, and is replaced', async t => {
   const dataDir = await stoppedCluster({ members: 1 });
-  const first = await startTestCluster(t, { dataDir, members: 1 });
+  const first = await startTestCluster(t, { ...ONE_THREAD, dataDir, members: 1 });
   const { name } = await first.addMember({ learner: true });
   await first.close();
   damage(dataDir, name);
-  const cluster = await startTestCluster(t, { dataDir, members: 1 });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir, members: 1 });
   await cluster.replaceMember(name);
   assert.equal((await cluster.client({ member: name }).get('k', { serializable: true }))?.value, 'v');
 });
 
 test('replacing the leader keeps checkpoints and forks working, also in one thread', async t => {
-  const cluster = await startTestCluster(t, { threads: 'one' });
+  const cluster = await startTestCluster(t, ONE_THREAD);
   await cluster.client().put('k', 'v');
   const checkpoint = await cluster.checkpoint();
   await cluster.client().put('k', 'undone');
@@ -112,7 +120,7 @@ test('replacing the leader keeps checkpoints and forks working, also in one thre
 });
 
 test('a replaced member has the entries that it acknowledged, and has used its vote', async t => {
-  const cluster = await startTestCluster(t, { electionTimeoutMs: 500 });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
   const leader = leaderOf(cluster);
   const [replaced, other] = cluster.members.filter(member => member !== leader) as [MemberSupervisor, MemberSupervisor];
   await other.stop();
@@ -120,6 +128,7 @@ test('a replaced member has the entries that it acknowledged, and has used its v
   await assert.rejects(cluster.replaceMember(replaced), { code: 'KVORUM_NO_LEADER' });
   assert.equal(replaced.running, true);
   await other.start();
+  await waitUntilSettled(cluster);
   // Without messages, the member has only what its new files hold.
   cluster.partition([replaced]);
   await cluster.replaceMember(replaced);
@@ -134,7 +143,7 @@ test('a replaced member has the entries that it acknowledged, and has used its v
 test('a replacement that was killed between its renames starts over', async t => {
   const dataDir = await stoppedCluster();
   renameSync(join(dataDir, 'm2'), join(dataDir, '.m2.rebuilding'));
-  const cluster = await startTestCluster(t, { dataDir });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir });
   await cluster.replaceMember('m2');
   await assertIntact(cluster);
 });
@@ -147,7 +156,7 @@ test(
     mkdirSync(join(disk, 'm2'));
     rmSync(join(dataDir, 'm2'), { recursive: true });
     symlinkSync(join(disk, 'm2'), join(dataDir, 'm2'));
-    const cluster = await startTestCluster(t, { dataDir });
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir });
     await cluster.replaceMember('m2');
     await assertIntact(cluster);
     assert.equal(readlinkSync(join(dataDir, 'm2')), join(disk, 'm2'));
@@ -155,13 +164,13 @@ test(
 );
 
 test('automatic restarts end when a member finds damage', async t => {
-  const options = { dataDir: await stoppedCluster(), electionTimeoutMs: 10_000 };
+  const options = { dataDir: await stoppedCluster() };
   const cluster = await startTestCluster(t, options);
   const member = followerOf(cluster) as MemberSupervisor;
   // The failed sync kills the member, and the automatic restart finds the damage.
   writeFileSync(join(options.dataDir, member.name, 'stamp'), '');
   member.disk({ failNextSync: true });
-  await Promise.all([eventually(() => member.damage !== undefined), cluster.client().put('k', 'v')]);
+  await Promise.all([eventually(() => member.damage), cluster.client().put('k', 'v')]);
   assert.equal(member.handle.starts, 2);
   await cluster.replaceMember(member);
   assert.equal(member.handle.starts, 3);

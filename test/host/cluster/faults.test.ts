@@ -2,28 +2,19 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { type ClusterMember, GrpcCode } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
-import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
+import { followerOf, leaderOf, startTestCluster, useTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { eventually } from '../../support/wait.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { withDeadline } from '../../support/wait.js';
 import { call, clientFor } from '../maintenance/calls.js';
 
 /** Longer than any test may take, so a delay that does not end fails the test. */
 const FOREVER_MS = 2 ** 30;
-
-test('heal() and a shorter delay deliver the messages that a link is delaying', async t => {
-  const cluster = await startTestCluster(t);
-  for (const end of [() => cluster.heal(), () => cluster.setLinkFaults('m1', 'm2', { minDelayMs: 1 })]) {
-    await cluster.moveLeader('m1');
-    cluster.setLinkFaults('m1', 'm2', { minDelayMs: FOREVER_MS });
-    const { revision } = await cluster.client().put('k', 'v');
-    end();
-    assert.equal((await cluster.client({ member: 'm2' }).get('k'))?.modRevision, revision);
-  }
-});
 
 test('adding a member keeps a link cut', async t => {
   const cluster = await startTestCluster(t, { strictReconfigCheck: false });
@@ -49,9 +40,9 @@ test('start() during the restart after a failed sync leaves the member up with a
   const cluster = await startTestCluster(t, { dataDir: temporaryDirectory(t) });
   const member = followerOf(cluster);
   member.disk({ failNextSync: true });
-  const died = eventually(() => !member.running);
+  const { exited } = (member as MemberSupervisor).handle;
   await cluster.client().put('k', 'v');
-  await died;
+  await withDeadline(exited, 'the exit of the member');
   await member.start();
   await cluster.waitForLeader();
   await call(await clientFor(t, member), 'Maintenance/Status');
@@ -76,47 +67,62 @@ test('of overlapping starts, stops and kills, the last one decides', async t => 
   await assert.rejects(member.start(), { code: 'KVORUM_CLUSTER_CLOSED' });
 });
 
-test('a paused member acknowledges no ping and completes no handshake until it is resumed', async t => {
-  const cluster = await startTestCluster(t);
-  const member = followerOf(cluster);
-  const open = ({ endpoint }: ClusterMember) => {
-    const session = connect(endpoint).on('error', () => {});
-    t.after(() => session.destroy());
-    return session;
-  };
-  const [session, control] = [open(member), open(leaderOf(cluster))];
-  await Promise.all([once(session, 'remoteSettings'), once(control, 'remoteSettings')]);
-  await member.pause();
-  let responses = 0;
-  const waiting = [promisify(session.ping).call(session), once(open(member), 'remoteSettings')];
-  for (const response of waiting) void response.then(() => (responses += 1));
-  // The same thread completes these later round trips meanwhile.
-  await promisify(control.ping).call(control);
-  await (await fetch(`${member.endpoint}/metrics`)).text();
-  await cluster.client().put('k', 'v');
-  assert.equal(responses, 0);
-  member.resume();
-  await Promise.all(waiting);
-});
-
 test('a watch of cluster.client() moves away from a paused leader', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, FAST_ELECTIONS);
   const client = cluster.client();
   const watch = client.watch('k');
   await watch.created;
-  await leaderOf(cluster).pause();
+  await (await cluster.waitForLeader()).pause();
   await cluster.waitForLeader();
   await client.put('k', 'v');
   assert.equal((await watch[Symbol.asyncIterator]().next()).value?.kv.value, 'v');
   watch.cancel();
 });
 
-test('the deprecated disturb() takes rates in permille', async t => {
-  const cluster = await startTestCluster(t);
-  const leader = await cluster.waitForLeader();
-  const follower = cluster.members.find(member => member !== leader)!;
-  cluster.disturb(leader, follower, { dropPermille: 1_000 });
-  await cluster.client().put('k', 'v');
-  assert.equal(await cluster.client({ member: follower }).get('k', { serializable: true }), undefined);
-  assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 0.5 }), { code: 'KVORUM_INVALID_OPTION' });
+describe('link faults and pauses', () => {
+  const shared = useTestCluster();
+
+  test('heal() and a shorter delay deliver the messages that a link is delaying', async () => {
+    const { cluster } = shared;
+    for (const end of [() => cluster.heal(), () => cluster.setLinkFaults('m1', 'm2', { minDelayMs: 1 })]) {
+      await cluster.moveLeader('m1');
+      cluster.setLinkFaults('m1', 'm2', { minDelayMs: FOREVER_MS });
+      const { revision } = await cluster.client().put('k', 'v');
+      end();
+      assert.equal((await cluster.client({ member: 'm2' }).get('k'))?.modRevision, revision);
+    }
+  });
+
+  test('a paused member acknowledges no ping and completes no handshake until it is resumed', async t => {
+    const { cluster } = shared;
+    const member = followerOf(cluster);
+    const open = ({ endpoint }: ClusterMember) => {
+      const session = connect(endpoint).on('error', () => {});
+      t.after(() => session.destroy());
+      return session;
+    };
+    const [session, control] = [open(member), open(leaderOf(cluster))];
+    await Promise.all([once(session, 'remoteSettings'), once(control, 'remoteSettings')]);
+    await member.pause();
+    let responses = 0;
+    const waiting = [promisify(session.ping).call(session), once(open(member), 'remoteSettings')];
+    for (const response of waiting) void response.then(() => (responses += 1));
+    // The same thread completes these later round trips meanwhile.
+    await promisify(control.ping).call(control);
+    await (await fetch(`${member.endpoint}/metrics`)).text();
+    await cluster.client().put('k', 'v');
+    assert.equal(responses, 0);
+    member.resume();
+    await Promise.all(waiting);
+  });
+
+  test('the deprecated disturb() takes rates in permille', async () => {
+    const { cluster } = shared;
+    const leader = await cluster.waitForLeader();
+    const follower = cluster.members.find(member => member !== leader)!;
+    cluster.disturb(leader, follower, { dropPermille: 1_000 });
+    await cluster.client().put('k', 'v');
+    assert.equal(await cluster.client({ member: follower }).get('k', { serializable: true }), undefined);
+    assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 0.5 }), { code: 'KVORUM_INVALID_OPTION' });
+  });
 });

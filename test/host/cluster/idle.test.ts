@@ -6,17 +6,20 @@ import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { sharedClockMs } from '../../../src/transport/clock.js';
 import { Scalar } from '../../../src/transport/metric-cells.js';
 import { leaderOf, startTestCluster } from '../../support/cluster.js';
-import { eventually } from '../../support/wait.js';
+import { eventually, withDeadline } from '../../support/wait.js';
 
-const TIMING = { heartbeatIntervalMs: 20, electionTimeoutMs: 300 };
+const TIMING = { heartbeatIntervalMs: 50, electionTimeoutMs: 300 };
 
 /** A member that defers its next tick publishes a tick time that lies in the future. */
 function isIdle(member: ClusterMember): boolean {
   return (member as MemberSupervisor).handle.metrics.get(Scalar.tickedMs) > sharedClockMs();
 }
 
-function untilIdle(cluster: Cluster): Promise<void> {
-  return eventually(() => cluster.members.every(isIdle));
+async function untilIdle(cluster: Cluster): Promise<void> {
+  await eventually(
+    () => cluster.members.map(isIdle),
+    states => states.every(Boolean),
+  );
 }
 
 test('an idle cluster elects a new leader after each kind of fault, and is idle again after the repair', async t => {
@@ -46,9 +49,12 @@ test('a member with a watch and a long lease becomes idle, and still expires lea
   const seen: string[] = [];
   const lease = await client.leaseGrant({ ttlSeconds: 3 });
   await client.put('key', 'value', { lease: lease.id });
-  for await (const { events, isProgress } of watch.batches()) {
-    seen.push(...events.map(({ type }) => type));
-    if (isProgress && seen.length === 2) break;
-  }
+  const readUntilProgress = async () => {
+    for await (const { events, isProgress } of watch.batches()) {
+      seen.push(...events.map(({ type }) => type));
+      if (isProgress && seen.length === 2) break;
+    }
+  };
+  await withDeadline(readUntilProgress(), () => `progress after two events; seen: ${seen}`);
   assert.deepEqual(seen, ['put', 'delete']);
 });

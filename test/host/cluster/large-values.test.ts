@@ -7,6 +7,8 @@ import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { connect, type EtcdClient } from 'kvorum';
 import { startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { ONE_THREAD } from '../threads.js';
 
 /** Writes large values with every kind of request. Returns the values by key. */
 async function writeInEveryWay(client: EtcdClient, prefix: string): Promise<Map<string, string>> {
@@ -34,15 +36,17 @@ async function writeInEveryWay(client: EtcdClient, prefix: string): Promise<Map<
 }
 
 test('large values are intact after all members were killed, whichever member received them', async t => {
-  const cluster = await startTestCluster(t, { logLevel: 'error' }, { compareHashes: true });
+  const options = { ...ONE_THREAD, dataDir: temporaryDirectory(t), logLevel: 'error' } as const;
+  const cluster = await startTestCluster(t, options);
   const clients = cluster.members.map(({ endpoint }) => connect({ endpoints: endpoint }));
   t.after(() => {
     for (const client of clients) client.close();
   });
   const written = await Promise.all(clients.map((client, at) => writeInEveryWay(client, `${at}/`)));
   await Promise.all(cluster.members.map(member => member.kill()));
-  await Promise.all(cluster.members.map(member => member.start()));
+  await cluster.close();
+  const restarted = await startTestCluster(t, options, { compareHashes: true });
   for (const [key, value] of written.flatMap(values => [...values])) {
-    assert.ok((await cluster.client().get(key))?.value === value, key.slice(0, 20));
+    assert.ok((await restarted.client().get(key))?.value === value, key.slice(0, 20));
   }
 });

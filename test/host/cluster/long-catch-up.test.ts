@@ -1,17 +1,14 @@
 /** A member that restarts under load catches up in bounded turns. Uses real threads and the member's own metrics. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { type ClusterMember, connect, startCluster } from 'kvorum';
+import { withTestDefaults } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { scrape } from '../../support/exposition.js';
 
 test('a restarted member appends the entries that it missed in bounded batches', async context => {
-  const directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-  context.after(() => rmSync(directory, { recursive: true, force: true }));
-  const dataDir = join(directory, 'data');
-  await using cluster = await startCluster({ dataDir, logLevel: 'silent', snapshotCount: 1_000_000 });
+  const dataDir = temporaryDirectory(context);
+  await using cluster = await startCluster(withTestDefaults({ dataDir, logLevel: 'silent', snapshotCount: 1_000_000 }));
   const follower = cluster.members.find(member => member !== cluster.leader()) as ClusterMember;
   const client = cluster.client();
   await client.put('first', '');

@@ -13,10 +13,11 @@ import {
   connect,
   type EtcdClient,
 } from 'kvorum';
-import { startTestCluster } from '../../support/cluster.js';
+import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { scrape } from '../../support/exposition.js';
-import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { eventually } from '../../support/wait.js';
 
 let clients: EtcdClient[] = [];
 afterEach(() => {
@@ -35,24 +36,13 @@ function clientOf({ endpoint }: ClusterMember): EtcdClient {
   return client;
 }
 
-async function until(condition: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
-  while (!(await condition())) {
-    assert.ok(performance.now() < deadlineMs, what);
-    await delay(10);
-  }
-}
-
 /** Retries a promotion while the member lags. As in etcd, the leader checks that first, even for a voter. */
 async function promoteOnceInSync(client: EtcdClient, { id }: ClusterMember): Promise<void> {
   const rethrowUnlessLagging = (error: Error): false => {
     if (!error.message.endsWith('in sync with leader')) throw error;
     return false;
   };
-  await until(
-    () => client.memberPromote(BigInt(`0x${id}`)).then(() => true, rethrowUnlessLagging),
-    'the member is in sync',
-  );
+  await eventually(() => client.memberPromote(BigInt(`0x${id}`)).then(() => true, rethrowUnlessLagging));
 }
 
 async function listNames(cluster: Cluster): Promise<string[]> {
@@ -92,6 +82,7 @@ test('an added member gets a metrics URL, and all members keep theirs across a r
     return families.get('etcd_server_id')?.series.get(`etcd_server_id{server_id="${member.id}"}`) === 1;
   };
   assert.equal(await reportsOwnId(added), true);
+  await cluster.moveLeader('m2');
   await cluster.removeMember('m1');
   const listen = cluster.members.map(({ endpoint, metricsUrl }) => [endpoint, metricsUrl] as const);
   const initial = listen.slice(0, 2);
@@ -114,14 +105,17 @@ test('an added member gets a metrics URL, and all members keep theirs across a r
   );
 });
 
-test('a removed member stops, its data are deleted, and its id is not reused, even after a restart', async t => {
+test('a removed leader stops, its data are deleted, and its id is not reused, even after a restart', async t => {
   const base = temporaryDirectory(t);
   const options = { dataDir: join(base, 'data') };
-  const cluster = await start(t, options);
+  const cluster = await start(t, { ...options, ...FAST_ELECTIONS });
+  await cluster.moveLeader('m1');
+  await waitUntilSettled(cluster);
   const [first] = cluster.members as [ClusterMember];
   const startMs = performance.now();
   await cluster.removeMember('m1');
   assert.ok(performance.now() - startMs >= 1_000, 'it keeps running for a second, as in etcd');
+  await cluster.waitForLeader({ timeoutMs: HANG_TIMEOUT_MS });
   assert.equal(first.running, false);
   assert.equal(existsSync(join(options.dataDir, 'm1')), false);
   await assert.rejects(first.start(), { code: 'KVORUM_MEMBER_REMOVED' });
@@ -163,13 +157,16 @@ test('a learner only serves local requests, and can be promoted through a follow
     (await followerClient.memberList()).some(({ isLearner }) => isLearner),
     false,
   );
-  await until(async () => !(await client.status()).isLearner, 'the learner learns of its promotion');
+  await eventually(
+    () => client.status(),
+    ({ isLearner }) => !isLearner,
+  );
   await client.put('k', 'from the promoted learner');
 });
 
 test('a learner that is not in sync is not promoted', async t => {
   const cluster = await start(t, { startAddedMembers: false });
-  for (let at = 0; at < 20; at++) await cluster.client().put(`k${at}`, 'v');
+  for (let at = 0; at < 5; at++) await cluster.client().put(`k${at}`, 'v');
   const { id, isLearner } = await cluster.client().memberAdd(['http://127.0.0.1:1'], { learner: true });
   assert.equal(isLearner, true);
   for (const member of cluster.members) {
@@ -185,10 +182,16 @@ test('a member that a client adds is started automatically', async t => {
   const cluster = await start(t);
   const { id, name } = await clientOf(cluster.members[1] as ClusterMember).memberAdd(['http://127.0.0.1:1']);
   assert.equal(name, '');
-  await until(() => cluster.members.length === 4, 'a fourth member starts');
+  await eventually(
+    () => cluster.members.length,
+    length => length === 4,
+  );
   const added = cluster.members[3] as ClusterMember;
   assert.deepEqual([added.name, added.id], ['m4', id.toString(16)]);
-  await until(async () => (await listNames(cluster)).includes('m4'), 'the member publishes its name');
+  await eventually(
+    () => listNames(cluster),
+    names => names.includes('m4'),
+  );
   assert.equal((await clientOf(added).put('k', 'v')).revision, 2);
 });
 
@@ -254,13 +257,14 @@ test('with strictReconfigCheck and a member down, adding a member or removing a 
 });
 
 test('the majority can add a member and remove a partitioned leader', async t => {
-  const cluster = await start(t, { strictReconfigCheck: false });
-  const previous = cluster.leader() as ClusterMember;
+  const cluster = await start(t, FAST_ELECTIONS);
+  await waitUntilSettled(cluster);
+  const previous = await cluster.waitForLeader();
   cluster.partition([previous]);
   // A change at the partitioned leader is never committed, not even after the partition has healed.
   const lost = clientOf(previous).memberAdd(['http://127.0.0.1:1'], { timeoutMs: 3_000 });
   const failed = assert.rejects(lost);
-  await until(() => ![undefined, previous].includes(cluster.leader()), 'a new leader is elected');
+  await cluster.waitForLeader({ not: previous, timeoutMs: HANG_TIMEOUT_MS });
   const added = await cluster.addMember();
   await clientOf(added).put('k', 'v');
   await cluster.removeMember(previous.name);

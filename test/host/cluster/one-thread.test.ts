@@ -1,13 +1,15 @@
-/** Members that share a thread stop, fail and pause independently. long-one-thread.test.ts covers the rest. */
+/** Members that share a thread stop, fail and pause independently. Other files run again with TEST_THREADS=one. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Cluster, startCluster } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
+import { followerOf, leaderOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { eventually } from '../../support/wait.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { eventually, withDeadline } from '../../support/wait.js';
 
 let threads = 0;
 process.on('worker', () => {
@@ -31,17 +33,18 @@ async function assertEqualHashes(cluster: Cluster): Promise<void> {
 
 test('one thread runs all members through kills, pauses and additions, and is reused by the next cluster', async t => {
   const dataDir = temporaryDirectory(t);
-  const cluster = await startTestCluster(t, { threads: 'one', dataDir, strictReconfigCheck: false });
+  const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, threads: 'one', dataDir, strictReconfigCheck: false });
   const client = cluster.client();
   await client.put('k', '1');
-  const killed = leaderOf(cluster);
+  const killed = await cluster.waitForLeader();
   await killed.kill();
   assert.deepEqual(await openFiles(join(dataDir, killed.name)), []);
   await client.put('k', '2');
   await killed.start();
-  const paused = leaderOf(cluster);
+  await waitUntilSettled(cluster);
+  const paused = await cluster.waitForLeader();
   await paused.pause();
-  await eventually(() => cluster.leader() !== undefined);
+  await cluster.waitForLeader({ timeoutMs: HANG_TIMEOUT_MS });
   await client.put('k', '3');
   paused.resume();
   await cluster.addMember();
@@ -55,10 +58,11 @@ test('one thread runs all members through kills, pauses and additions, and is re
 
 test('a member that has a disk failure or cannot start does not affect others in its thread', async t => {
   const dataDir = temporaryDirectory(t);
-  const cluster = await startTestCluster(t, { threads: 'one', dataDir, electionTimeoutMs: 10_000 });
+  const cluster = await startTestCluster(t, { threads: 'one', dataDir });
   const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
+  const { exited } = (follower as MemberSupervisor).handle;
   follower.disk({ failNextSync: true });
-  await Promise.all([eventually(() => !follower.running), cluster.client().put('k', '1')]);
+  await Promise.all([withDeadline(exited, 'the exit of the follower'), cluster.client().put('k', '1')]);
   await eventually(() => follower.running);
   await follower.stop();
   const file = join(dataDir, follower.name, 'wal-0');

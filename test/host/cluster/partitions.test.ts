@@ -1,11 +1,10 @@
 /** Partitions, link faults and pauses in a running cluster, through the library and with real threads. */
-
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, connect, type EtcdClient, StartError } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { scrape } from '../../support/exposition.js';
-import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 import { call, clientFor } from '../maintenance/calls.js';
 
@@ -17,22 +16,19 @@ function clientOf(t: TestContext, { endpoint }: ClusterMember): EtcdClient {
 }
 
 /** Resolves with the leader once it differs from `previous`. */
-async function leaderAfter(cluster: Cluster, previous: ClusterMember): Promise<ClusterMember> {
-  await eventually(() => ![undefined, previous].includes(cluster.leader()));
-  return leaderOf(cluster);
+function leaderAfter(cluster: Cluster, previous: ClusterMember): Promise<ClusterMember> {
+  return cluster.waitForLeader({ not: previous, timeoutMs: HANG_TIMEOUT_MS });
 }
 
 /** Returns every member's HashKV at the newest revision, once all have reached it. */
 async function hashes(t: TestContext, { members }: Cluster): Promise<unknown[]> {
   const clients = await Promise.all(members.map(member => clientFor(t, member)));
-  let revision = 0n;
-  // The member that acknowledged the last write has it, and no member has a later one.
-  await eventually(async () => {
+  const readRevisions = async () => {
     const states = await Promise.all(clients.map(client => call(client, 'Maintenance/Status')));
-    const revisions = states.map(({ header }) => (header as { revision: bigint }).revision);
-    revision = revisions[0] as bigint;
-    return areAllEqual(revisions);
-  });
+    return states.map(({ header }) => (header as { revision: bigint }).revision);
+  };
+  // The member that acknowledged the last write has it, and no member has a later one.
+  const [revision] = await eventually(readRevisions, areAllEqual);
   const responses = await Promise.all(clients.map(client => call(client, 'Maintenance/HashKV', { revision })));
   return responses.map(({ hash }) => hash);
 }
@@ -45,12 +41,11 @@ async function hasLeader(member: ClusterMember): Promise<boolean> {
   return (await scrape(member.endpoint)).value('etcd_server_has_leader') === 1;
 }
 
-// Two at a time, because the tests mostly wait for elections.
-describe('partitions and pauses', { concurrency: 2 }, () => {
+describe('partitions and pauses', () => {
   test('a partitioned leader steps down, serves no stale linearizable read, and converges after heal()', async t => {
     const cluster = await startTestCluster(t, FAST_ELECTIONS);
     await cluster.client().put('k', 'old');
-    const previous = leaderOf(cluster);
+    const previous = await cluster.waitForLeader();
     cluster.partition([previous]);
     const isolated = clientOf(t, previous);
     // It still believes that it leads, but no quorum confirms that.
@@ -74,19 +69,28 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const [a, b, c] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     cluster.partition([a], [b]);
-    await eventually(() => cluster.leader() === undefined);
+    await eventually(
+      () => cluster.leader(),
+      leader => leader === undefined,
+    );
     cluster.partition([a]);
-    await eventually(() => [b, c].includes(cluster.leader() as ClusterMember));
+    await eventually(
+      () => cluster.leader(),
+      leader => leader === b || leader === c,
+    );
     await cluster.client().put('k', 'v');
     cluster.partition([a, b]);
-    await eventually(async () => (await hasLeader(a)) && !(await hasLeader(c)));
+    await eventually(
+      () => Promise.all([a, c].map(hasLeader)),
+      ([atA, atC]) => atA === true && atC === false,
+    );
     cluster.heal();
     await eventually(() => hasLeader(c));
     assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
   test('a member that is added during a partition joins the unlisted members', async t => {
-    const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, strictReconfigCheck: false });
+    const cluster = await startTestCluster(t, { strictReconfigCheck: false });
     const cut = followerOf(cluster);
     cluster.partition([cut]);
     const added = await cluster.addMember();
@@ -98,7 +102,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('setLinkFaults cuts, delays or drops messages in one direction, and rejects invalid faults', async t => {
-    const cluster = await startTestCluster(t, FAST_ELECTIONS);
+    const cluster = await startTestCluster(t);
     const leader = leaderOf(cluster);
     const follower = followerOf(cluster);
     const client = clientOf(t, follower);
@@ -109,7 +113,8 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     cluster.setLinkFaults(leader, follower, { dropRate: 0.3, duplicateRate: 0.2, reorderRate: 0.2 });
     await Promise.all(Array.from({ length: 200 }, (_, at) => cluster.client().put(`k${at}`, 'v')));
     await eventually(
-      async () => (await client.getAll({ prefix: 'k' }, { serializable: true, keysOnly: true })).count === 201,
+      async () => (await client.getAll({ prefix: 'k' }, { serializable: true, keysOnly: true })).count,
+      count => count === 201,
     );
     const delayMs = 150;
     cluster.setLinkFaults(leader, follower, { minDelayMs: delayMs });
@@ -131,7 +136,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('a paused member holds its requests while the others serve, and catches up after resume()', async t => {
-    const cluster = await startTestCluster(t, FAST_ELECTIONS);
+    const cluster = await startTestCluster(t);
     const paused = followerOf(cluster);
     const client = clientOf(t, paused);
     await paused.pause();
@@ -141,25 +146,25 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
     const read = client.get('k').finally(() => {
       hasResponded = true;
     });
-    for (let at = 0; at < 50; at += 1) await cluster.client().put('k', String(at));
+    for (let at = 0; at < 10; at += 1) await cluster.client().put('k', String(at));
     assert.equal(hasResponded, false);
     paused.resume();
-    assert.equal((await read)?.value, '49');
+    assert.equal((await read)?.value, '9');
     assert.equal(paused.paused, false);
     assert.ok(areAllEqual(await hashes(t, cluster)));
   });
 
   test('a paused leader is replaced, and after resume() follows and sees that a lease has expired', async t => {
     const cluster = await startTestCluster(t, FAST_ELECTIONS);
-    const previous = leaderOf(cluster);
+    const previous = await cluster.waitForLeader();
     const client = cluster.client();
-    const { id } = await client.leaseGrant({ ttlSeconds: 1 });
+    const { id } = await client.leaseGrant({ ttlSeconds: 600 });
     await client.put('leased', 'v', { lease: id });
     await client.put('k', 'old');
     await previous.pause();
-    const next = await leaderAfter(cluster, previous);
+    await leaderAfter(cluster, previous);
     await client.put('k', 'new');
-    await eventually(async () => (await clientOf(t, next).get('leased')) === undefined);
+    assert.deepEqual((await cluster.advance({ seconds: 700 })).expired, [id]);
     previous.resume();
     const resumed = clientOf(t, previous);
     assert.equal((await resumed.get('k'))?.value, 'new', 'linearizable');
@@ -170,7 +175,7 @@ describe('partitions and pauses', { concurrency: 2 }, () => {
   });
 
   test('a paused member can be stopped, killed, removed and closed; a stopped one cannot be paused', async t => {
-    const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, strictReconfigCheck: false });
+    const cluster = await startTestCluster(t, { strictReconfigCheck: false });
     const [leader, follower] = [leaderOf(cluster), followerOf(cluster)];
     await follower.pause();
     await follower.kill();

@@ -4,10 +4,19 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { peekDescription } from '../../../src/host/data/description.js';
-import { startTestCluster } from '../../support/cluster.js';
+import {
+  type ClusterDescription,
+  peekDescription,
+  readDescription,
+  repairDescription,
+  writeDescription,
+} from '../../../src/host/data/description.js';
+import { COPY_FILE } from '../../../src/host/data/description-file.js';
+import { startTestCluster, waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 import { assertIntact, previousFiles, stoppedCluster } from '../cluster/damage.js';
+import { ONE_THREAD } from '../threads.js';
 
 /** Each returns the damaged text; undefined removes the file. */
 const DAMAGES: Readonly<Record<string, (text: string) => string | undefined>> = {
@@ -34,7 +43,7 @@ for (const hasCopy of [true, false]) {
     const text = read();
     for (const [what, apply] of Object.entries(DAMAGES)) {
       damageDescription(dataDir, apply(text), hasCopy);
-      await using cluster = await startCluster({ dataDir, logLevel: 'silent' });
+      await using cluster = await startCluster(withTestDefaults({ ...ONE_THREAD, dataDir, logLevel: 'silent' }));
       await assertIntact(cluster);
       assert.equal(read(), text, what);
     }
@@ -45,14 +54,19 @@ for (const hasCopy of [true, false]) {
     const options = { members: 2, strictReconfigCheck: false };
     const dataDir = await stoppedCluster(options);
     const older = readFileSync(join(dataDir, 'cluster.json'), 'utf8');
-    const first = await startTestCluster(t, { dataDir, ...options });
+    const first = await startTestCluster(t, { ...ONE_THREAD, dataDir, ...options });
     const { name, endpoint } = await first.addMember();
+    await waitUntilSettled(first);
     await first.member('m1').stop();
     await Promise.all([first.removeMember('m1'), first.client().put('k', 'v')]);
     await first.close();
     damageDescription(dataDir, older, hasCopy);
-    const cluster = await startTestCluster(t, { dataDir, ...options });
-    await eventually(() => cluster.members.length === 2);
+    // The first campaign fails, because the added member is not known yet.
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir, ...options, ...FAST_ELECTIONS });
+    await eventually(
+      () => cluster.members.length,
+      length => length === 2,
+    );
     assert.deepEqual(
       cluster.members.map(member => member.name),
       ['m2', name],
@@ -98,5 +112,32 @@ test("without cluster.json, a member's missing folder is not created again", asy
   const dataDir = await stoppedCluster();
   damageDescription(dataDir, undefined, false);
   rmSync(join(dataDir, 'm2'), { recursive: true });
-  assert.notEqual((await startTestCluster(t, { dataDir })).member('m2').damage, undefined);
+  assert.notEqual((await startTestCluster(t, { ...ONE_THREAD, dataDir })).member('m2').damage, undefined);
+});
+
+// A crash between the two writes of a description leaves an outdated copy, which is not damage.
+test('cluster.json wins over the copy of each description that it can replace', async () => {
+  const dataDir = await stoppedCluster({ members: 1 });
+  const whole = readDescription(dataDir) as ClusterDescription;
+  const restored = { ...whole, restored: { revision: 2, records: 1 } };
+  const own = { ...whole, standsFor: 'm1' };
+  const withPeer = (membersIndex: number, peerUrl: string): ClusterDescription => ({
+    ...own,
+    membersIndex,
+    peers: [...whole.members, { id: 'a', name: '', peerUrls: [peerUrl] }],
+  });
+  const changes: Record<string, readonly [ClusterDescription, ClusterDescription]> = {
+    'the first start after a restore': [restored, whole],
+    'one member of a restored directory starts': [restored, { ...restored, standsFor: 'm1' }],
+    'a member is added': [own, withPeer(5, 'http://127.0.0.1:1')],
+    'a peer URL is updated': [withPeer(5, 'http://127.0.0.1:1'), withPeer(6, 'http://127.0.0.1:2')],
+  };
+  for (const [change, [before, after]] of Object.entries(changes)) {
+    writeDescription(dataDir, before, false);
+    const copy = readFileSync(join(dataDir, COPY_FILE));
+    writeDescription(dataDir, after, false);
+    writeFileSync(join(dataDir, COPY_FILE), copy);
+    assert.equal(repairDescription(dataDir, whole, false), undefined, change);
+    assert.deepEqual(readDescription(dataDir), after, change);
+  }
 });

@@ -1,21 +1,19 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import fs, { existsSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
+import fs, { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { DataDirectory } from '../../../src/host/data/directory.js';
 import { StartError } from '../../../src/host/start-error.js';
-import { removeDirectory } from '../../support/directory.js';
+import { startCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
 
 let base = '';
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
+
+beforeEach(t => {
+  base = temporaryDirectory(t as TestContext);
 });
-afterEach(() => removeDirectory(base));
 
 const description = {
   clusterId: 'abc',
@@ -49,8 +47,8 @@ test('DataDirectory.open rejects a directory that is locked', () => {
 });
 
 test('a stale lock is taken over if its process is dead or its process id was reused', async () => {
-  const child = spawn(process.execPath, ['-e', '']);
-  await once(child, 'exit');
+  const child = startCommand(undefined, process.execPath, ['--version']);
+  await child.waitForExit();
   writeFileSync(join(base, 'lock'), `${child.pid} 12345\n`);
   DataDirectory.open(base, { ephemeral: false }).close();
   writeFileSync(join(base, 'lock'), `${process.pid} 1\n`);

@@ -3,27 +3,28 @@
  * format 1 (each file's bytes in base64): three members that were killed while serving.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, type Stamp } from '../../../src/base/format.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
-import { removeDirectory } from '../../support/directory.js';
+import { withTestDefaults } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
+import { ONE_THREAD } from '../threads.js';
 
 let directory = '';
-beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
+
+beforeEach(t => {
+  directory = temporaryDirectory(t as TestContext);
   const packed = gunzipSync(readFileSync(join(packageRoot, 'test/host/data/format-1.json.gz')));
   for (const [name, bytes] of Object.entries(JSON.parse(packed.toString()) as Record<string, string>)) {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), Buffer.from(bytes, 'base64'));
   }
 });
-afterEach(() => removeDirectory(directory));
 
 /** Returns the modification time and content of every file. */
 function readAllFiles(): Map<string, string> {
@@ -45,7 +46,7 @@ function rewriteStamp(member: string, change: Partial<Stamp>): void {
 test('a data directory of the first release opens with all data, and keeps its layout and format', async () => {
   const layout = readdirSync(directory, { recursive: true }).sort();
   for (let start = 1; start <= 2; start += 1) {
-    await using cluster = await startCluster({ members: 3, dataDir: directory });
+    await using cluster = await startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory }));
     const client = cluster.client();
     const { kvs } = await client.getAll({ prefix: '' });
     const found = Object.fromEntries(kvs.map(({ key, value }) => [key, value]));
@@ -72,7 +73,7 @@ test('a data directory of the first release opens with all data, and keeps its l
 test('a newer format in one member rejects the start before any member is written to', async () => {
   rewriteStamp('m3', { formatVersion: 2 });
   const before = readAllFiles();
-  await assert.rejects(startCluster({ members: 3, dataDir: directory }), {
+  await assert.rejects(startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory })), {
     code: 'KVORUM_DATA_DIR_MISMATCH',
     message: /m3 was written in format 2, newer than format 1 of this version: use the version that/,
   });
@@ -81,7 +82,9 @@ test('a newer format in one member rejects the start before any member is writte
 
 test('the identity header of another member keeps only that member down', async () => {
   rewriteStamp('m3', { memberId: 5n });
-  await using cluster = await startCluster({ members: 3, dataDir: directory, logLevel: 'silent' });
+  await using cluster = await startCluster(
+    withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory, logLevel: 'silent' }),
+  );
   assert.match(cluster.member('m3').damage ?? '', /m3 belongs to member 5, not to member 628170c800dbcee/);
 });
 

@@ -9,8 +9,10 @@ import { parseRestoredWal } from '../../../src/host/data/etcd-wal.js';
 import { encodeRecordKey, MetaKey } from '../../../src/snapshot/buckets.js';
 import { writeSnapshotFile } from '../../../src/snapshot/file.js';
 import { encode } from '../../../src/wire/schema.js';
+import { withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { RESTORED, RESTORED_WAL, treeOf, WAL_PATH, writeEtcdRestore } from '../../support/etcd-restore.js';
+import { ONE_THREAD } from '../threads.js';
 
 const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
@@ -67,7 +69,7 @@ test("startCluster imports a restore once, and keeps etcd's files, the name and 
 });
 
 test('an import adds members up to the configured number, and the result can be forked', async () => {
-  await using cluster = await startCluster({ dataDir: restored('three'), members: 3 });
+  await using cluster = await startCluster(withTestDefaults({ ...ONE_THREAD, dataDir: restored('three'), members: 3 }));
   assert.deepEqual(
     cluster.members.map(({ name }) => name),
     ['infra0', 'm2', 'm3'],

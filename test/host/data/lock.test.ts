@@ -3,67 +3,52 @@
  * whose process id is unused here or belongs to another process.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { beforeEach, type TestContext, test } from 'node:test';
 import { DataDirectory } from '../../../src/host/data/directory.js';
+import { type RunningCommand, startCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
 
 const module = new URL('../../../src/host/data/directory.js', import.meta.url).href;
 const koffi = createRequire(import.meta.url)('koffi') as typeof import('koffi');
 
 let base = '';
-const children = new Set<ChildProcess>();
-beforeEach(() => {
-  base = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
-});
-afterEach(async () => {
-  for (const child of children) await kill(child);
-  rmSync(base, { recursive: true, force: true });
+
+beforeEach(t => {
+  base = temporaryDirectory(t as TestContext);
 });
 
 /** Starts a process that opens the directory and keeps it locked. */
-async function startOwner(path: string, ephemeral = false): Promise<ChildProcess> {
+async function startOwner(t: TestContext, path: string): Promise<RunningCommand> {
   const program = `
     const { DataDirectory } = await import(${JSON.stringify(module)});
-    DataDirectory.open(${JSON.stringify(path)}, { ephemeral: ${ephemeral} });
+    DataDirectory.open(${JSON.stringify(path)}, { ephemeral: false });
     console.log('open');
     setInterval(() => {}, 1000);`;
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  children.add(child);
-  await once(child.stdout as NonNullable<typeof child.stdout>, 'data');
+  const child = startCommand(t, process.execPath, ['--input-type=module', '-e', program]);
+  await child.waitForLine('open', 'stdout');
   return child;
 }
 
-async function kill(child: ChildProcess): Promise<void> {
-  children.delete(child);
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  child.kill('SIGKILL');
-  await once(child, 'exit');
-}
-
 async function exitedProcessId(): Promise<number> {
-  const child = spawn(process.execPath, ['--version'], { stdio: 'ignore' });
-  await once(child, 'exit');
-  return child.pid as number;
+  const child = startCommand(undefined, process.execPath, ['--version']);
+  await child.waitForExit();
+  return child.pid;
 }
 
 const open = (): DataDirectory => DataDirectory.open(base, { ephemeral: false });
 const lock = (): string => join(base, 'lock');
 
-test('the lock of a running owner holds even if its process id is unknown here', async () => {
-  const other = await startOwner(base);
+test('the lock of a running owner holds even if its process id is unknown here', async t => {
+  const other = await startOwner(t, base);
   const written = `${await exitedProcessId()} 1 3f2a9c\n`;
   writeFileSync(lock(), written);
   assert.throws(open, /^StartError: data directory .* is in use by process \d+ of host 3f2a9c; stop that kvorum or/);
   assert.equal(readFileSync(lock(), 'utf8'), written);
-  await kill(other);
+  await other.stop();
   open().close();
   assert.deepEqual(readdirSync(base), []);
 });
@@ -77,12 +62,12 @@ test("a stale lock is taken over even if it has this process's id, as in a conta
   open().close();
 });
 
-test("an older kvorum's lock holds until its process exits", async () => {
-  const other = await startOwner(join(base, 'elsewhere'));
+test("an older kvorum's lock holds until its process exits", async t => {
+  const other = await startOwner(t, join(base, 'elsewhere'));
   writeFileSync(lock(), `${other.pid} \n`);
   assert.throws(open, new RegExp(`in use by process ${other.pid};`));
   assert.equal(readFileSync(lock(), 'utf8'), `${other.pid} \n`);
-  await kill(other);
+  await other.stop();
   open().close();
 });
 

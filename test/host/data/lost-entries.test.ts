@@ -1,9 +1,9 @@
-/** Members with real threads whose logs have lost acknowledged entries. */
+/** Real members whose logs have lost acknowledged entries. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { ClusterMember } from 'kvorum';
+import type { ClusterMember, ClusterOptions } from 'kvorum';
 import { memberCommand } from '../../../src/cli/member.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { sharedClockMs } from '../../../src/transport/clock.js';
@@ -11,13 +11,21 @@ import { Scalar } from '../../../src/transport/metric-cells.js';
 import { followerOf, followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
 
 /** Starts a cluster whose warnings and errors go to a file. */
-async function start(t: TestContext) {
+async function start(t: TestContext, options: ClusterOptions = {}) {
   const directory = temporaryDirectory(t);
   const [dataDir, logFile] = [join(directory, 'data'), join(directory, 'log')];
-  const cluster = await startTestCluster(t, { dataDir, logLevel: 'warn', logOutputs: [logFile] });
+  const cluster = await startTestCluster(t, {
+    ...ONE_THREAD,
+    dataDir,
+    logLevel: 'warn',
+    logOutputs: [logFile],
+    ...options,
+  });
   const logLines = (): string[] => readFileSync(logFile, 'utf8').split('\n');
   return { cluster, directory, logLines, directoryOf: ({ name }: ClusterMember) => join(dataDir, name) };
 }
@@ -35,8 +43,8 @@ function damageWal(memberDirectory: string, text: string): string {
 const mentions = (path: string) => (line: string) => line.includes(JSON.stringify(path).slice(1, -1));
 
 test('an acknowledged write survives a damaged last WAL record while its other copy is down', async t => {
-  const { cluster, logLines, directoryOf } = await start(t);
-  const leader = leaderOf(cluster);
+  const { cluster, logLines, directoryOf } = await start(t, FAST_ELECTIONS);
+  const leader = await cluster.waitForLeader();
   const [damaged, behind] = cluster.members.filter(member => member !== leader) as [ClusterMember, ClusterMember];
   await cluster.client().put('a', 'old');
   await cluster.hashes();
@@ -47,7 +55,7 @@ test('an acknowledged write survives a damaged last WAL record while its other c
   // The state may have been committed with the entry, which would reveal the loss. It is rebuilt from the log.
   rmSync(join(directoryOf(damaged), 'state-1'), { recursive: true });
   cluster.heal();
-  // Each start waits 2 s for a leader. The second one finds no damaged record any more.
+  // Each start waits two election timeouts for a leader. The second one finds no damaged record any more.
   await damaged.start();
   await damaged.kill();
   await damaged.start();
@@ -59,7 +67,7 @@ test('an acknowledged write survives a damaged last WAL record while its other c
   for (const member of cluster.members)
     assert.equal((await cluster.client({ member }).get('a'))?.value, 'acknowledged');
 
-  await leaderOf(cluster).kill();
+  await (await cluster.waitForLeader()).kill();
   await cluster.waitForLeader();
   assert.equal((await cluster.client().get('a'))?.value, 'acknowledged');
 });
@@ -79,7 +87,7 @@ test('a follower whose directory is replaced by an old copy warns once and catch
   await follower.start();
 
   const client = cluster.client({ member: follower });
-  await eventually(async () => (await client.get('k19', { serializable: true })) !== undefined);
+  await eventually(() => client.get('k19', { serializable: true }));
   assert.equal(logLines().filter(mentions(current)).length, 1);
   assert.deepEqual(
     logLines().filter(line => line.includes('"error"')),
@@ -101,7 +109,7 @@ async function createOldMajority(t: TestContext) {
     listenClientUrls: ['http://127.0.0.1:0'],
   }));
   // The lost write must have the term of the copies, so no election may time out.
-  const first = await startTestCluster(t, { dataDir, initialMembers: members, electionTimeoutMs: 50_000 });
+  const first = await startTestCluster(t, { ...ONE_THREAD, dataDir, initialMembers: members });
   const newest = leaderOf(first);
   await first.client().put('k', 'old');
   await first.hashes();
@@ -121,23 +129,29 @@ async function createOldMajority(t: TestContext) {
 
 test('a start waits for the member with the newest log, however long it takes to open', async t => {
   const { dataDir, members, newest } = await createOldMajority(t);
-  const electionTimeoutMs = 2_000;
+  const { electionTimeoutMs } = FAST_ELECTIONS;
   const prototype: MemberSupervisor = Object.getPrototypeOf(newest);
   const { boot } = prototype;
   const opened: MemberSupervisor[] = [];
   const tickedMs = ({ handle }: MemberSupervisor) => handle.metrics.get(Scalar.tickedMs);
   t.mock.method(prototype, 'boot', async function (this: MemberSupervisor) {
     if (this.name === newest.name) {
-      await eventually(() => opened.length === 2);
+      await eventually(
+        () => opened.length,
+        length => length === 2,
+      );
       // A randomized election timeout is less than twice the configured one.
       const electedMs = sharedClockMs() + 2.5 * electionTimeoutMs;
-      await eventually(() => opened.every(member => tickedMs(member) > electedMs));
+      await eventually(
+        () => opened.map(tickedMs),
+        times => times.every(ms => ms > electedMs),
+      );
     }
     const report = await boot.call(this);
     opened.push(this);
     return report;
   });
-  const cluster = await startTestCluster(t, { dataDir, initialMembers: members, electionTimeoutMs });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir, initialMembers: members, ...FAST_ELECTIONS });
   assert.equal(opened.at(-1)?.name, newest.name);
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('k'))?.value, 'new');
 });
@@ -146,10 +160,10 @@ test('a start waits for the member with the newest log, however long it takes to
 async function startOldMajority(t: TestContext) {
   const { dataDir, members, newest } = await createOldMajority(t);
   const initialMembers = members.map(member => ({ ...member, autoStart: member.name !== newest.name }));
-  const cluster = await startTestCluster(t, { dataDir, initialMembers });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir, initialMembers });
   const late = cluster.member(newest.name);
   await late.start().catch(error => assert.equal(error.code, 'KVORUM_MEMBER_DAMAGED'));
-  await eventually(() => late.damage !== undefined);
+  await eventually(() => late.damage);
   return { cluster, dataDir, late, members };
 }
 
@@ -165,6 +179,10 @@ test('recover keeps the committed entries that the other members lack', async t 
   const { cluster, dataDir, late, members } = await startOldMajority(t);
   await cluster.close();
   await runSubcommand(memberCommand, 'recover', late.name, '--data-dir', dataDir);
-  const recovered = await startTestCluster(t, { dataDir, initialMembers: members }, { compareHashes: true });
+  const recovered = await startTestCluster(
+    t,
+    { ...ONE_THREAD, dataDir, initialMembers: members },
+    { compareHashes: true },
+  );
   assert.equal((await recovered.client().get('k'))?.value, 'new');
 });

@@ -1,23 +1,17 @@
 /** The rules of Windows's file systems, imitated on any system. The tour meets the real ones under Wine. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import fs, { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
 import { DataDirectory } from '../../../src/host/data/directory.js';
 import { posixQuote, shellQuote } from '../../../src/host/data/files.js';
 import { stageInEmptyDirectory } from '../../../src/host/data/staging.js';
 import { syncDirectory, syncFile } from '../../../src/runtime/file-sync.js';
 import { renamePath } from '../../../src/runtime/rename.js';
+import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { imitatePlatform } from '../../support/platform.js';
-
-async function createDirectory(t: TestContext): Promise<string> {
-  const path = temporaryDirectory(t);
-  return path;
-}
 
 /** Replaces a function of node:fs for the duration of a test. `replace` receives the original. */
 function replaceInFs<Name extends 'openSync' | 'renameSync' | 'statSync'>(
@@ -42,8 +36,8 @@ function misreport(t: TestContext, field: 'dev' | 'ino'): void {
   });
 }
 
-test('a directory is locked and released if a path and its open file report different devices', async t => {
-  const path = await createDirectory(t);
+test('a directory is locked and released if a path and its open file report different devices', t => {
+  const path = temporaryDirectory(t);
   misreport(t, 'dev');
   const directory = DataDirectory.open(path, { ephemeral: false });
   assert.throws(() => DataDirectory.open(path, { ephemeral: false }), { code: 'KVORUM_DATA_DIR_IN_USE' });
@@ -51,14 +45,14 @@ test('a directory is locked and released if a path and its open file report diff
   assert.deepEqual(readdirSync(path), []);
 });
 
-test('locking fails instead of looping if a path and its open file report different inodes', async t => {
-  const path = await createDirectory(t);
+test('locking fails instead of looping if a path and its open file report different inodes', t => {
+  const path = temporaryDirectory(t);
   misreport(t, 'ino');
   assert.throws(() => DataDirectory.open(path, { ephemeral: false }), { code: 'KVORUM_FILE_ACCESS' });
 });
 
-test('on Windows, a file is opened for writing in order to be synced, and a directory is not synced', async t => {
-  const path = await createDirectory(t);
+test('on Windows, a file is opened for writing in order to be synced, and a directory is not synced', t => {
+  const path = temporaryDirectory(t);
   writeFileSync(join(path, 'file'), 'kept');
   imitatePlatform(t, { syncsDirectories: false, syncsReadOnlyFiles: false });
   const opened: unknown[] = [];
@@ -68,8 +62,8 @@ test('on Windows, a file is opened for writing in order to be synced, and a dire
   assert.deepEqual(opened, [[join(path, 'file'), 'r+']]);
 });
 
-test('on Windows, a rename is retried while another program has the file open, but not after other errors', async t => {
-  const path = await createDirectory(t);
+test('on Windows, a rename is retried while another program has the file open, but not after other errors', t => {
+  const path = temporaryDirectory(t);
   const [from, to] = [join(path, 'from'), join(path, 'to')];
   writeFileSync(from, 'moved');
   imitatePlatform(t, { movesOpenFiles: false });
@@ -83,8 +77,8 @@ test('on Windows, a rename is retried while another program has the file open, b
   assert.equal(readFileSync(to, 'utf8'), 'moved');
 });
 
-test('on Windows, a restore never moves the lock, and removes a new directory if it fails', async t => {
-  const parent = await createDirectory(t);
+test('on Windows, a restore never moves the lock, and removes a new directory if it fails', t => {
+  const parent = temporaryDirectory(t);
   const dataDir = join(parent, 'restored');
   imitatePlatform(t, { movesOpenFiles: false });
   const failed = stageInEmptyDirectory(dataDir);
@@ -102,7 +96,7 @@ test('on Windows, a restore never moves the lock, and removes a new directory if
 });
 
 test('on Windows, a temporary directory is removed after its process has exited, not before', async t => {
-  const path = join(await createDirectory(t), 'a & b');
+  const path = join(temporaryDirectory(t), 'a & b');
   const importSource = (name: string): string => `await import('${new URL(`../../../src/${name}`, import.meta.url)}')`;
   const program = `
     const { existsSync, mkdirSync, writeSync } = await import('node:fs');
@@ -113,7 +107,7 @@ test('on Windows, a temporary directory is removed after its process has exited,
       directory.removeOnExit();
       writeSync(1, String(existsSync(directory.path + '/m1/log')));
     });`;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, path]);
+  const stdout = await readOutput(process.execPath, ['--input-type=module', '-e', program, path]);
   assert.deepEqual([stdout, existsSync(path)], ['true', false]);
 });
 

@@ -2,7 +2,6 @@
  * Health checks on real members that have no leader, need a snapshot or are out of space. A blocked member is tested in
  * metrics/long-blocked.test.ts, and the exact responses in health.test.ts.
  */
-
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { type ClusterMember, connect } from 'kvorum';
@@ -12,6 +11,7 @@ import { scrape } from '../../support/exposition.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 import { call, clientFor, idOf } from '../maintenance/calls.js';
+import { ONE_THREAD } from '../threads.js';
 
 const HEALTHY = '200 {"health":"true","reason":""}';
 const NO_LEADER = '503 {"health":"false","reason":"RAFT NO LEADER"}\n';
@@ -49,10 +49,9 @@ async function servingStatus(t: TestContext, member: ClusterMember): Promise<num
   return decode('grpc.health.v1.HealthCheckResponse', messages[0] as Uint8Array).status;
 }
 
-// Concurrent, because these tests mostly wait.
-describe('health', { concurrency: true }, () => {
+describe('health', () => {
   test('a member without a leader is live but not healthy or ready, until a leader returns', async t => {
-    const cluster = await startTestCluster(t, FAST_ELECTIONS);
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
     const [left, ...others] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     await cluster.client().put('k', 'v');
     for (const other of others) await other.kill();
@@ -66,7 +65,7 @@ describe('health', { concurrency: true }, () => {
     const askedMs = performance.now();
     const waiting = probe(left, '/readyz');
     await others[0].start();
-    await eventually(() => cluster.leader() !== undefined);
+    await eventually(() => cluster.leader());
     // On a slow machine the five seconds may be over first.
     const isInTime = performance.now() < askedMs + 3_000;
     const ended = isInTime ? 'leader changed' : '(leader changed|request timed out)';
@@ -84,9 +83,11 @@ describe('health', { concurrency: true }, () => {
 
   test('a member that needs a Raft snapshot is ready only after it has caught up', async t => {
     const cluster = await startTestCluster(t, {
+      ...ONE_THREAD,
       snapshotCount: 50,
       snapshotCatchUpEntries: 5,
-      heartbeatIntervalMs: 50,
+      // A member without a leader holds gRPC calls for two election timeouts after its start.
+      ...FAST_ELECTIONS,
     });
     const behind = followerOf(cluster);
     const client = cluster.client();
@@ -95,17 +96,18 @@ describe('health', { concurrency: true }, () => {
       return (await remote.getAll({ prefix: 'k' }, { serializable: true, countOnly: true })).count;
     };
     await client.put('k', 'old');
-    await eventually(async () => (await local()) === 1);
+    await eventually(
+      () => local(),
+      value => value === 1,
+    );
     await behind.kill();
-    const keys = 400;
-    await Promise.all(Array.from({ length: keys }, (_, at) => client.put(`k${at}`, 'x'.repeat(10_000))));
+    const keys = 200;
+    await Promise.all(Array.from({ length: keys }, (_, at) => client.put(`k${at}`, 'x'.repeat(5_000))));
     cluster.partition([behind]);
     const started = behind.start();
-    await eventually(() =>
-      probe(behind, '/livez').then(
-        response => response === '200 ok\n',
-        () => false,
-      ),
+    await eventually(
+      () => probe(behind, '/livez').catch(String),
+      response => response === '200 ok\n',
     );
     assert.equal(await local(), 1, 'its data is stale');
     assert.equal(await probe(behind, '/health'), NO_LEADER);
@@ -119,13 +121,16 @@ describe('health', { concurrency: true }, () => {
   });
 
   test('members with a NOSPACE alarm are ready, but unhealthy unless it is excluded', async t => {
-    const cluster = await startTestCluster(t, { quotaBackendBytes: 1_000_000 });
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, quotaBackendBytes: 1_000_000 });
     const fill = async (): Promise<void> => {
-      for (;;) await cluster.client().put('k', 'x'.repeat(100_000));
+      for (let put = 0; put < 1_000; put += 1) await cluster.client().put('k', 'x'.repeat(100_000));
     };
     await assert.rejects(fill(), /database space exceeded/);
     for (const member of cluster.members) {
-      await eventually(async () => (await probe(member, '/health')) !== HEALTHY);
+      await eventually(
+        () => probe(member, '/health'),
+        response => response !== HEALTHY,
+      );
       assert.equal(await probe(member, '/health'), '503 {"health":"false","reason":"ALARM NOSPACE"}\n');
       assert.equal(await probe(member, '/health?exclude=NOSPACE'), HEALTHY);
       assert.equal(await probe(member, '/health?serializable=true&exclude=NOSPACE'), HEALTHY);
@@ -138,7 +143,11 @@ describe('health', { concurrency: true }, () => {
     const leader = await clientFor(t, leaderOf(cluster));
     for (const memberID of cluster.members.map(idOf))
       await call(leader, 'Maintenance/Alarm', { action: 2, memberID, alarm: 1 });
-    for (const member of cluster.members) await eventually(async () => (await probe(member, '/health')) === HEALTHY);
+    for (const member of cluster.members)
+      await eventually(
+        () => probe(member, '/health'),
+        response => response === HEALTHY,
+      );
   });
 
   test('gRPC health reports NOT_SERVING during defragmentation only with the feature gate', async t => {

@@ -1,12 +1,14 @@
 /**
- * Listen addresses: names with several IP addresses, stale and busy unix sockets, and advertised URLs.
+ * Listen addresses: names with several IP addresses, unix sockets, advertised URLs, TCP keepalive, and the reservation
+ * of a stopped member's ports.
  */
 import assert from 'node:assert/strict';
-import { fork } from 'node:child_process';
+import crypto from 'node:crypto';
 import dns from 'node:dns';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
-import { connect as connectTcp, createServer } from 'node:net';
+import { syncBuiltinESMExports } from 'node:module';
+import { connect as connectTcp } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -14,24 +16,24 @@ import { connect, startCluster } from 'kvorum';
 import { reachableHost } from '../../../src/host/config/connection-limits.js';
 import { parseClientUrl, urlOf } from '../../../src/host/config/listen-address.js';
 import { listenAt } from '../../../src/host/endpoint/listening.js';
+import { freePorts, reservePort } from '../../../src/host/endpoint/ports.js';
 import { certificates } from '../../support/certificates.js';
-import { needsPosix } from '../../support/platform.js';
-import { createTempDirectory } from '../../support/server-process.js';
+import { withTestDefaults } from '../../support/cluster.js';
+import { startCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { needsLinux, needsPosix } from '../../support/platform.js';
+import { ONE_THREAD } from '../threads.js';
+import { assertKeepAliveDelay } from './tcp-keep-alive.js';
 
-/** In the child process: listen on a unix socket until killed. */
-if (process.argv[2] === 'listen') {
-  createServer().listen(process.argv[3], () => process.send?.('listening'));
-} else {
-  test('localhost resolves to 127.0.0.1 when it is also ::1, as in Go', localhost);
-  test(
-    'a stale unix socket is replaced, but a socket in use and other files are not',
-    needsPosix('listens on unix sockets'),
-    sockets,
-  );
-  test('a cluster serves on unix sockets, with and without TLS', needsPosix('listens on unix sockets'), onSockets);
-  test('parseClientUrl round-trips valid URLs and rejects invalid ones', urls);
-  test('a wildcard listener advertises an address of this machine', everyInterface);
-}
+test('localhost resolves to 127.0.0.1 when it is also ::1, as in Go', localhost);
+test(
+  'a stale unix socket is replaced, but a socket in use and other files are not',
+  needsPosix('listens on unix sockets'),
+  sockets,
+);
+test('a cluster serves on unix sockets, with and without TLS', needsPosix('listens on unix sockets'), onSockets);
+test('parseClientUrl round-trips valid URLs and rejects invalid ones', urls);
+test('a wildcard listener advertises an address of this machine', everyInterface);
 
 async function localhost(t: TestContext): Promise<void> {
   const both = [
@@ -49,22 +51,16 @@ async function localhost(t: TestContext): Promise<void> {
   assert.deepEqual(hosts, ['127.0.0.1', '::1']);
 }
 
-async function tempDirectory(t: TestContext): Promise<string> {
-  const directory = await createTempDirectory('kvorum-sockets-');
-  t.after(() => directory.remove());
-  return directory.path;
-}
-
 async function sockets(t: TestContext): Promise<void> {
-  const directory = await tempDirectory(t);
+  const directory = temporaryDirectory(t);
   const [left, file] = [join(directory, 'left'), join(directory, 'file')];
-  const child = fork(import.meta.filename, ['listen', left]);
-  await once(child, 'message');
+  const program = `require('node:net').createServer().listen(process.argv[1], () => console.log('listening'))`;
+  const child = startCommand(t, process.execPath, ['-e', program, left]);
+  await child.waitForLine('listening', 'stdout');
   const start = (path: string) =>
     startCluster({ members: 1, listenClientUrls: [`unix://${path}`], logLevel: 'silent' });
   await assert.rejects(start(left), { message: /left is in use; stop what listens there or .* listenClientUrls$/ });
-  child.kill('SIGKILL');
-  await once(child, 'exit');
+  await child.stop();
   assert.ok(existsSync(left));
   await (await start(left)).close();
   assert.ok(!existsSync(left));
@@ -74,13 +70,13 @@ async function sockets(t: TestContext): Promise<void> {
 }
 
 async function onSockets(t: TestContext): Promise<void> {
-  const directory = await tempDirectory(t);
+  const directory = temporaryDirectory(t);
   const { ca, of } = await certificates();
   const listenClientUrls = [`unix://${directory}/plain`, `unixs://${directory}/secure`];
   const listenMetricsUrls = [`unix://${directory}/metrics`, 'http://127.0.0.1:0'];
   const { certFile, keyFile } = of.server;
   const options = { listenClientUrls, listenMetricsUrls, tls: { certFile, keyFile }, logLevel: 'silent' } as const;
-  await using cluster = await startCluster(options);
+  await using cluster = await startCluster(withTestDefaults({ ...ONE_THREAD, ...options }));
   assert.deepEqual(cluster.endpoints, listenClientUrls);
   assert.equal(cluster.insecureListenerWarning, undefined);
   for (const endpoint of cluster.endpoints) {
@@ -95,6 +91,7 @@ async function onSockets(t: TestContext): Promise<void> {
   assert.match(String(await once(metrics, 'data')), /^HTTP\/1\.1 200 OK/);
   metrics.destroy();
   const [first] = cluster.members;
+  await cluster.moveLeader('m2');
   await first?.kill();
   await first?.start();
   using again = connect({ endpoints: listenClientUrls[0] as string });
@@ -131,3 +128,49 @@ async function everyInterface(): Promise<void> {
   if (own.some(({ address }) => address === '::1'))
     assert.equal((await fetch(`http://[::1]:${port}/version`)).status, 200);
 }
+
+test("every port uses etcd's TCP keepalive delay", needsLinux('reads /proc'), async t => {
+  const listenClientUrls = ['http://127.0.0.1:0', 'http://127.0.0.1:0'];
+  const initialMembers = [{ name: 'm1', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls }];
+  const listenMetricsUrls = ['http://127.0.0.1:0'];
+  await using cluster = await startCluster({ initialMembers, listenMetricsUrls, logLevel: 'silent' });
+  const [member] = await cluster.client().memberList();
+  const urls = [...(member?.clientUrls ?? []), cluster.members[0]?.metricsUrl as string];
+  assert.equal(urls.length, 3);
+  for (const url of urls) await assertKeepAliveDelay(t, url);
+});
+
+async function isReserved(port: number): Promise<boolean> {
+  const reservation = await reservePort(port);
+  reservation?.release();
+  return reservation === undefined;
+}
+
+for (const end of ['kill', 'stop'] as const) {
+  test(`after ${end}() a member's ports refuse clients, and are reserved until the cluster closes`, async () => {
+    await using cluster = await startCluster({ members: 1, listenMetricsUrls: ['http://127.0.0.1:0'] });
+    const member = cluster.members[0]!;
+    const ports = [member.endpoint, member.metricsUrl!].map(url => Number(new URL(url).port));
+    await member[end]();
+    assert.deepEqual(await Promise.all(ports.map(isReserved)), [true, true]);
+    await assert.rejects(once(connectTcp(ports[0]!, '127.0.0.1'), 'connect'), { code: 'ECONNREFUSED' });
+    await member.start();
+    await cluster.client().put('back', 'again');
+    await cluster.close();
+    assert.deepEqual(await Promise.all(ports.map(isReserved)), [false, false]);
+  });
+}
+
+test('port selection skips a reserved port', async t => {
+  const [reserved = 0] = await freePorts(1);
+  const { mock } = t.mock.method(crypto, 'randomInt');
+  syncBuiltinESMExports();
+  mock.mockImplementationOnce(() => reserved);
+  assert.notDeepEqual(await freePorts(1), [reserved]);
+  mock.mockImplementationOnce(() => reserved);
+  const tried: unknown[] = [];
+  const address = { host: '127.0.0.1', port: 0, secure: false };
+  await listenAt(address, 'listenClientUrls', async (_, port) => void tried.push(port));
+  assert.deepEqual([tried.length, tried.includes(reserved)], [1, false]);
+  assert.equal(mock.calls.filter(({ result }) => (result as unknown) === reserved).length, 2);
+});

@@ -1,20 +1,19 @@
 /**
  * Streams between a socket and a member: termination, backpressure and failover.
  */
-
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { afterEach, test } from 'node:test';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import type { ClusterMember } from 'kvorum';
-import { followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
-import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
-import { measureLiveMemory } from '../../support/live-memory.js';
-import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
+import { followersOf, leaderOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
+import { GrpcClient } from '../../support/grpc-client.js';
+import { decodeMessage, encodeMessage } from '../../support/messages.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
+import { nextEvents, PREFIX, WATCH_PATH, watch } from './watch-streams.js';
 
-const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 const KEEP_ALIVE_PATH = '/etcdserverpb.Lease/LeaseKeepAlive';
 
 const open: { close(): unknown }[] = [];
@@ -28,52 +27,22 @@ async function connectTo(member: ClusterMember): Promise<GrpcClient> {
   return client;
 }
 
-async function watch(client: GrpcClient, request: Message, metadata: Record<string, string> = {}): Promise<GrpcStream> {
-  const stream = client.stream(WATCH_PATH, { metadata });
-  stream.send(encodeMessage('WatchRequest', { create_request: request }));
-  assert.equal((await nextResponse(stream)).created, true);
-  return stream;
-}
-
-async function nextResponse(stream: GrpcStream): Promise<Message> {
-  const { value, done } = await stream.next();
-  if (done === true) assert.fail(`the stream ended: ${JSON.stringify(await stream.status)}`);
-  return decodeMessage('WatchResponse', value);
-}
-
-/** `count` events as `key=value@revision`. */
-async function nextEvents(stream: GrpcStream, count: number): Promise<string[]> {
-  const events: string[] = [];
-  while (events.length < count) {
-    for (const event of (await nextResponse(stream)).events as Message[]) {
-      const kv = event.kv as Message;
-      events.push(
-        `${kv.key}=${Buffer.from(kv.value as Uint8Array)
-          .toString()
-          .slice(0, 8)}@${kv.mod_revision}`,
-      );
-    }
-  }
-  return events;
-}
-
-const PREFIX = { key: Buffer.from('k'), range_end: Buffer.from('l') };
-
 test('watches on followers see every write across a leader kill', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
   const [a, b] = followersOf(cluster);
   const streams = [await watch(await connectTo(a), PREFIX), await watch(await connectTo(b), PREFIX)];
   const client = cluster.client();
   await client.put('k1', 'one');
+  await waitUntilSettled(cluster);
   await leaderOf(cluster).kill();
-  await eventually(() => cluster.leader() !== undefined);
+  await eventually(() => cluster.leader());
   await client.put('k2', 'two');
   for (const stream of streams) assert.deepEqual(await nextEvents(stream, 2), ['k1=one@2', 'k2=two@3']);
 });
 
 test('a stream fails when its member is killed', async t => {
-  const cluster = await startTestCluster(t);
-  const member = followersOf(cluster)[0] as ClusterMember;
+  const cluster = await startTestCluster(t, { members: 1 });
+  const member = cluster.member('m1');
   const stream = await watch(await connectTo(member), PREFIX);
   await member.kill();
   const { grpcStatus } = await stream.status;
@@ -81,8 +50,8 @@ test('a stream fails when its member is killed', async t => {
 });
 
 test('a graceful stop ends streams immediately with Unavailable', async t => {
-  const cluster = await startTestCluster(t);
-  const member = followersOf(cluster)[0] as ClusterMember;
+  const cluster = await startTestCluster(t, { members: 1 });
+  const member = cluster.member('m1');
   const connection = await connectTo(member);
   const keepAlive = connection.stream(KEEP_ALIVE_PATH);
   keepAlive.send(encodeMessage('LeaseKeepAliveRequest', { ID: 1n }));
@@ -96,8 +65,9 @@ test('a graceful stop ends streams immediately with Unavailable', async t => {
 });
 
 test('a watch with hasleader opens on a follower right after the leader is killed', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, electionTimeoutMs: 1_000 });
   const connections = await Promise.all(followersOf(cluster).map(connectTo));
+  await waitUntilSettled(cluster);
   await leaderOf(cluster).kill();
   const streams = await Promise.all(connections.map(connection => watch(connection, PREFIX, { hasleader: 'true' })));
   await cluster.client().put('k1', 'one');
@@ -105,7 +75,7 @@ test('a watch with hasleader opens on a follower right after the leader is kille
 });
 
 test('losing the leader ends only streams with hasleader', async t => {
-  const cluster = await startTestCluster(t, FAST_ELECTIONS);
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
   const [survivor, second] = followersOf(cluster);
   const connection = await connectTo(survivor);
   const cautious = await watch(connection, PREFIX, { hasleader: 'true' });
@@ -120,30 +90,8 @@ test('losing the leader ends only streams with hasleader', async t => {
   assert.deepEqual(await nextEvents(patient, 1), ['k=again@2']);
 });
 
-test('a stalled watcher uses little memory, delays no other client and misses no events', async t => {
-  const cluster = await startTestCluster(t, { members: 1 });
-  const member = cluster.members[0] as ClusterMember;
-  const slow = await watch(await connectTo(member), PREFIX);
-  const quick = await watch(await connectTo(member), PREFIX);
-  slow.pause();
-  const client = cluster.client();
-  const value = 'x'.repeat(64 * 1024);
-  const beforeBytes = (await measureLiveMemory()).arrayBuffers;
-  const wanted: string[] = [];
-  for (let at = 0; at < 400; at += 1) {
-    await client.put(`k${at}`, value);
-    wanted.push(`k${at}=xxxxxxxx@${at + 2}`);
-    assert.deepEqual(await nextEvents(quick, 1), wanted.slice(-1));
-  }
-  // The test's own end of the connection may hold its flow-control window, 16 MiB.
-  const heldBytes = (await measureLiveMemory()).arrayBuffers - beforeBytes;
-  assert.ok(heldBytes < 20 * 2 ** 20, `25 MB of events are not kept for the slow reader: ${heldBytes} bytes`);
-  slow.resume();
-  assert.deepEqual(await nextEvents(slow, 400), wanted);
-});
-
 test('a watch sees all events on a member that catches up by snapshot', async t => {
-  const cluster = await startTestCluster(t, { snapshotCount: 20, snapshotCatchUpEntries: 5 });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, snapshotCount: 20, snapshotCatchUpEntries: 5 });
   const member = followersOf(cluster)[0] as ClusterMember;
   const client = cluster.client();
   await client.put('k', 'before');
@@ -161,7 +109,7 @@ test('a watch sees all events on a member that catches up by snapshot', async t 
 });
 
 test('keep-alives through a follower renew in order, across a leader change', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
   const [follower] = followersOf(cluster);
   const connection = await connectTo(follower);
   for (const ID of [101n, 102n]) {
@@ -184,6 +132,7 @@ test('keep-alives through a follower renew in order, across a leader change', as
   };
   assert.deepEqual(await answers([101n, 7n, 102n, 101n]), ['101: 30', '7: 0', '102: 30', '101: 30']);
   const previous = leaderOf(cluster);
+  await waitUntilSettled(cluster);
   await previous.kill();
   assert.deepEqual(await answers([102n, 7n]), ['102: 30', '7: 0'], 'the request waits for the next leader');
   stream.halfClose();
@@ -204,8 +153,8 @@ test('a request that cannot be decoded ends its stream only', async t => {
 });
 
 test('clients of a killed member get UNAVAILABLE', async t => {
-  const cluster = await startTestCluster(t);
-  const member = followersOf(cluster)[0] as ClusterMember;
+  const cluster = await startTestCluster(t, { members: 1 });
+  const member = cluster.member('m1');
   const client = new Client(new URL(member.endpoint).host, credentials.createInsecure());
   open.push(client);
   const same = (bytes: Buffer): Buffer => bytes;

@@ -7,13 +7,13 @@
  *     Watch           `created` per create request; key `flood`: events as fast as they are taken, key `fail`: an error
  *     Snapshot        three blobs
  */
-import { EventEmitter, once } from 'node:events';
 import { PlainHttp } from '../../../src/host/endpoint/plain-http.js';
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
 import { GrpcCounts } from '../../../src/host/grpc/counts.js';
 import { createGrpcListener, type GrpcListener } from '../../../src/host/grpc/server.js';
 import { HealthCounts } from '../../../src/host/metrics/health-counts.js';
 import { decode, encode } from '../../../src/wire/schema.js';
+import { eventually } from '../../support/wait.js';
 
 export interface FixtureOptions {
   readonly cors?: readonly string[];
@@ -35,7 +35,7 @@ export class GatewayFixture {
   /** `open`, `message`, `half-close`, `cancel client`, `drain` … in order. */
   readonly events: string[] = [];
   floodMessages = 0;
-  readonly #events = new EventEmitter();
+
   /** Keeps the process alive while a test waits for an event, which the listener does not do. */
   readonly #alive = setInterval(() => undefined, 1_000);
   #listener!: GrpcListener;
@@ -87,12 +87,10 @@ export class GatewayFixture {
 
   /** Waits until the service has recorded this event. */
   async waitFor(what: string): Promise<void> {
-    while (!this.events.includes(what)) await once(this.#events, 'heard');
-  }
-
-  /** Waits for the next event. */
-  async waitForNext(): Promise<void> {
-    await once(this.#events, 'heard');
+    await eventually(
+      () => this.events,
+      events => events.includes(what),
+    );
   }
 
   async close(): Promise<void> {
@@ -102,7 +100,6 @@ export class GatewayFixture {
 
   #note(what: string): void {
     this.events.push(what);
-    this.#events.emit('heard');
   }
 
   #serve(call: Call): CallListener {

@@ -8,6 +8,7 @@ import { Agent, type ClientRequest, type IncomingMessage, type RequestOptions, r
 import { connect as connectHttp2 } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, it } from 'node:test';
+import { eventually, withDeadline } from '../../support/wait.js';
 import { BLOB_BYTES, base64, type FixtureOptions, GatewayFixture } from './fixture.js';
 
 interface HttpResponse {
@@ -341,7 +342,10 @@ describe('gateway calls', () => {
     polite.write(putOf('y'));
     greedy.resume();
     await once(polite, 'data');
-    while (fixture.calls.length < requests + 3) await fixture.waitForNext();
+    await eventually(
+      () => fixture.calls.length,
+      length => length >= requests + 3,
+    );
     const ports = fixture.calls.slice(2).map(({ peer }) => peer.port);
     const before = ports.indexOf(polite.localPort as number);
     assert.ok(before >= 0 && before < requests / 2, `${before} of the other's came first`);
@@ -624,7 +628,7 @@ async function openSocket(): Promise<Socket> {
 async function readUntil(socket: Socket, end: string): Promise<string> {
   let text = '';
   while (!text.endsWith(end)) {
-    const [chunk] = (await once(socket, 'data')) as [Buffer];
+    const [chunk] = (await withDeadline(once(socket, 'data'), () => `${end} after ${text.slice(-500)}`)) as [Buffer];
     text += chunk.toString();
   }
   return text;

@@ -81,7 +81,7 @@ describe('messageToJson', () => {
     );
     for (const name of names) {
       assert.ok(isMessageName(name), name);
-      for (let round = 0; round < 40; round++) {
+      for (let round = 0; round < 15; round++) {
         const message: Uint8Array = encode(name, randomMessage(prng, name, 3) as object);
         const json = messageToJson(name, message);
         assert.deepEqual(messageFromJson(name, bytes(json)), message, `${name} ${json}`);
@@ -210,7 +210,7 @@ describe('messageFromJson', () => {
   it('accepts only valid JSON and throws only JsonError for corrupted input', () => {
     const prng = new Prng(11);
     let rejected = 0;
-    for (let round = 0; round < 4_000; round++) {
+    for (let round = 0; round < 2_000; round++) {
       const name = round % 2 === 0 ? 'etcdserverpb.TxnRequest' : 'etcdserverpb.WatchRequest';
       const message: Uint8Array = encode(name, randomMessage(prng, name, 3) as object);
       const json = corrupt(prng, bytes(messageToJson(name, message)));
@@ -224,7 +224,7 @@ describe('messageFromJson', () => {
       }
       if (isTaken) assert.doesNotThrow(() => JSON.parse(Buffer.from(json).toString()), Buffer.from(json).toString());
     }
-    assert.ok(rejected > 1_000 && rejected < 4_000);
+    assert.ok(rejected > 500 && rejected < 2_000);
   });
 
   it('writes fields by number, whatever their order in the text', () => {

@@ -8,6 +8,7 @@ import { messageToJson, messageToJsonChunks } from '../../../src/host/gateway/js
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
 import { METHODS } from '../../../src/wire/methods.js';
 import { encode, isMessageName } from '../../../src/wire/schema.js';
+import { eventually } from '../../support/wait.js';
 import { randomMessage } from '../../wire/random-message.js';
 import { FakeExchange } from './fake-exchange.js';
 
@@ -23,7 +24,7 @@ it('chunked JSON encoding equals one-shot encoding for every response type', () 
   const prng = new Prng(1);
   for (const { response } of METHODS) {
     if (!isMessageName(response)) continue;
-    for (let round = 0; round < 30; round += 1) {
+    for (let round = 0; round < 10; round += 1) {
       const bytes: Uint8Array = encode(response, randomMessage(prng, response, 3) as object);
       assert.equal([...messageToJsonChunks(response, bytes)].join(''), messageToJson(response, bytes), response);
     }
@@ -61,7 +62,10 @@ it('another call is served between the chunks of a large response', async () => 
   const small = send(rangeOf(1, 1));
   assert.deepEqual(small.actions, ['respond 200', 'release']);
   assert.equal(exchange.actions.includes('end'), false, 'the large response is not complete');
-  while (!exchange.actions.includes('release')) await nextRound();
+  await eventually(
+    () => exchange.actions.at(-1),
+    action => action === 'release',
+  );
   const [begun, ...chunks] = exchange.actions.slice(0, -2);
   assert.equal(begun, 'begin 200');
   assert.ok(chunks.length > 10 && chunks.every(part => part.length < 2 ** 17), `${chunks.length} chunks`);

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { afterEach, it } from 'node:test';
 import { type ClientOptions, WebSocket } from 'ws';
+import { eventually } from '../../support/wait.js';
 import { base64, type FixtureOptions, GatewayFixture } from './fixture.js';
 
 let fixture: GatewayFixture;
@@ -41,7 +42,10 @@ class Client {
   }
 
   async receive(count: number): Promise<string[]> {
-    while (this.frames.length < count) await once(this.socket, 'message');
+    await eventually(
+      () => this.frames.length,
+      length => length >= count,
+    );
     return this.frames;
   }
 }
@@ -168,7 +172,10 @@ it('a websocket responds to pings but closes after a burst', async () => {
     pongs += 1;
   });
   pings(8);
-  while (pongs < 8) await once(client.socket, 'pong');
+  await eventually(
+    () => pongs,
+    count => count >= 8,
+  );
   pings(9);
   await client.closed;
   assert.ok(pongs <= 16);

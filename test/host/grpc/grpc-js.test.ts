@@ -19,6 +19,7 @@ import {
 import { type Call, type CallListener, NOOP_LISTENER } from '../../../src/host/grpc/call.js';
 import { createGrpcListener, type GrpcListener, type GrpcListenerOptions } from '../../../src/host/grpc/server.js';
 import { unknownMethodText } from '../../../src/wire/methods.js';
+import { eventually } from '../../support/wait.js';
 
 /** A service with one method for each kind of response. */
 class TestService {
@@ -167,10 +168,13 @@ class Fixture {
     });
   }
 
-  /** Waits until no call is left, driving the event loop with Echo calls. */
+  /** Waits until the server has received all earlier calls, and none is left. */
   async quiet(): Promise<void> {
-    do await this.unary('Echo', Buffer.alloc(0));
-    while (this.listener.calls() > 0);
+    await this.unary('Echo', Buffer.alloc(0));
+    await eventually(
+      () => this.listener.calls(),
+      calls => calls === 0,
+    );
   }
 }
 
@@ -254,7 +258,7 @@ describe('unary calls', () => {
   it('fail with DEADLINE_EXCEEDED after their deadline', async t => {
     const fixture = await Fixture.start(t);
     await fixture.unary('Echo', Buffer.alloc(1)); // connect first, so that the next call is sent before its deadline
-    const late = fixture.unary('Wait', Buffer.alloc(1), {}, { deadline: Date.now() + 500 });
+    const late = fixture.unary('Wait', Buffer.alloc(1), {}, { deadline: Date.now() + 2_000 });
     await fixture.fails(late, status.DEADLINE_EXCEEDED, /eadline/);
     await fixture.quiet();
     assert.match(fixture.service.cancels.join(), /^Wait (deadline|client)$/);
@@ -305,11 +309,14 @@ describe('streams', () => {
 
   it('are canceled when the client disconnects', async t => {
     const fixture = await Fixture.start(t);
-    const other = await Fixture.start(t);
+
     const stream = await fixture.waitingStream();
     fixture.client.close();
     stream.cancel();
-    while (fixture.listener.connections() > 0) await other.unary('Echo', Buffer.alloc(1));
+    await eventually(
+      () => fixture.listener.connections(),
+      connections => connections === 0,
+    );
     assert.equal(fixture.service.cancels.length, 1);
     assert.equal(fixture.listener.calls(), 0);
   });

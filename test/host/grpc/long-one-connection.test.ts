@@ -3,14 +3,14 @@
  * calls on the connection must be unaffected.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput } from '../../support/command.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
 import { requirePython } from '../../support/peers.js';
 import { startSubject } from '../../support/subject.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
 
 const program = join(packageRoot, 'test', 'host', 'grpc', 'python', 'one_connection.py');
 
@@ -21,8 +21,9 @@ test('calls abandoned by a C core client do not affect its connection', async t 
   for (const family of ['etcd-3.4', 'kvorum'] as const) {
     const subject = await startSubject(family, { members: 1 });
     try {
-      const { stdout } = await promisify(execFile)(python, ['-B', program, subject.endpoints[0]!]);
-      outputs.push(stdout);
+      outputs.push(
+        await readOutput(python, ['-B', program, subject.endpoints[0]!], { timeoutMs: SLOW_STEP_TIMEOUT_MS }),
+      );
     } finally {
       await subject.stop();
     }

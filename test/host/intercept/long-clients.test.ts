@@ -1,18 +1,17 @@
 /** Rules and traces with unmodified clients, with TLS and signed tokens, and in a process that must exit. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { Etcd3, GRPCOutOfRangeError } from 'etcd3';
 import { connect } from 'kvorum';
 import { certificates } from '../../support/certificates.js';
 import { startTestCluster } from '../../support/cluster.js';
+import { readOutput } from '../../support/command.js';
 import { ControlSession } from '../../support/control-session.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { packageRoot } from '../../support/package-root.js';
 import { startSharedCluster } from './support.js';
 
-const cluster = await startSharedCluster({ members: 3 });
+const cluster = await startSharedCluster({ members: 3, strictReconfigCheck: false });
 const writer = cluster.internalClient();
 
 test('etcd3 retries an applied put, recognizes injected errors, and a held transaction loses to another write', async t => {
@@ -144,7 +143,7 @@ test('a process exits with rules, a trace and a held request, but not during a d
     void client.put('held', '');
     await gate.next();
     console.log('done');`;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
+  const stdout = await readOutput(process.execPath, ['--input-type=module', '-e', program], {
     cwd: packageRoot,
   });
   assert.equal(stdout, 'done\n');

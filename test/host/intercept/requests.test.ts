@@ -74,12 +74,15 @@ for (const [transport, createCaller] of Object.entries(TRANSPORTS)) {
     const call = await createCaller(t);
     const key = `${transport}/deadline`;
     const gate = cluster.inject({ key, hold: true, times: Number.POSITIVE_INFINITY });
-    // On a slow machine the deadline can pass before the request has arrived.
-    for (let timeoutMs = 20; gate.count === 0; timeoutMs *= 2) {
-      assert.equal((await call('Put', { key: bytes(key) }, timeoutMs)).code, GrpcCode.DeadlineExceeded);
-    }
+    // A request over a socket has to arrive before its deadline, also on a busy machine.
+    const timeoutMs = transport === 'in process' ? 20 : 2_000;
+    assert.equal((await call('Put', { key: bytes(key) }, timeoutMs)).code, GrpcCode.DeadlineExceeded);
+    assert.equal(gate.count, 1);
     const request = await gate.next();
-    await eventually(() => gate.held.length === 0);
+    await eventually(
+      () => gate.held.length,
+      length => length === 0,
+    );
     assert.equal(request.pending, false);
     request.release();
     assert.equal(await versionOf(key), 0);
@@ -176,6 +179,7 @@ test('an in-process retry loop yields to the event loop, so the rule can be remo
   const call = localCaller(cluster);
   const rule = cluster.inject({ error: 'no-leader', times: 10_000 });
   setImmediate(() => rule.remove());
+  // The rule's `times` bounds this loop, which must not pause.
   while ((await call('Put', { key: bytes('k') })).code !== 0);
   assert.ok(rule.count < 10_000);
 });

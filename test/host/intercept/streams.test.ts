@@ -282,9 +282,15 @@ test('a member that is killed ends its streams and drops their held events', asy
   await local.created;
   const gate = cluster.inject({ hold: true, times: 2 });
   const { revision } = await writer.put('killed', '');
-  await eventually(() => gate.count === 2);
+  await eventually(
+    () => gate.count,
+    count => count === 2,
+  );
   await cluster.member('m1').kill();
-  await eventually(() => gate.held.length === 0);
+  await eventually(
+    () => gate.held.length,
+    length => length === 0,
+  );
   await cluster.member('m1').start();
   assert.equal((await take(local[Symbol.asyncIterator](), 1))[0]?.revision, revision);
 });

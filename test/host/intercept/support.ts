@@ -6,13 +6,16 @@ import { utf8Encode } from '../../../src/base/bytes.js';
 import { messageToJson } from '../../../src/host/gateway/json.js';
 import { METHODS, type MethodInfo } from '../../../src/wire/methods.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../../src/wire/schema.js';
+import { withTestDefaults } from '../../support/cluster.js';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 
 export const bytes = utf8Encode;
 
 /** Starts a cluster of one member, which is healed after each test and closed after the last. */
 export async function startSharedCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const cluster = await startCluster({ members: 1, logLevel: 'silent', keepProcessAlive: true, ...options });
+  const cluster = await startCluster(
+    withTestDefaults({ members: 1, logLevel: 'silent', keepProcessAlive: true, ...options }),
+  );
   afterEach(() => cluster.heal());
   after(() => cluster.close());
   return cluster;

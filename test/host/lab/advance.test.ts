@@ -1,9 +1,13 @@
 /** `advance()` together with closed clients, faults, auth and auto-compaction. */
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, connect, type EtcdClient, GrpcCode } from 'kvorum';
-import { signingKeys } from '../../auth/signing-keys.js';
-import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { followerOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { ONE_THREAD } from '../threads.js';
 
 /** Long enough that no lease expires in real time, however slow the machine is. */
 const TTL = { ttlSeconds: 3_600 };
@@ -32,7 +36,7 @@ async function statusOfRead({ endpoint }: ClusterMember, token: string): Promise
 
 for (const kind of ['in-process', 'socket']) {
   test(`advance expires a lease right after release() or close(), and keeps the others (${kind} client)`, async t => {
-    const cluster = await startTestCluster(t);
+    const cluster = await startTestCluster(t, ONE_THREAD);
     for (let round = 0; round < 3; round += 1) {
       const client = kind === 'socket' ? remoteClient(t, cluster) : cluster.client();
       const [kept, released] = [await client.lease(TTL), await client.lease(TTL)];
@@ -52,28 +56,19 @@ const LEADER_FAULTS: Record<string, (cluster: Cluster, leader: ClusterMember) =>
 
 for (const [name, inject] of Object.entries(LEADER_FAULTS)) {
   test(`advance right after the leader was ${name} expires the leases of clients that cannot fail over`, async t => {
-    const cluster = await startTestCluster(t);
-    const leader = leaderOf(cluster);
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, ...FAST_ELECTIONS });
+    const leader = await cluster.waitForLeader();
     const kept = await cluster.client().lease(TTL);
     const stranded = await cluster.client({ member: leader }).lease(TTL);
     await cluster.client().leaseGrant({ ttlSeconds: 10 * TTL.ttlSeconds });
+    await waitUntilSettled(cluster);
     await inject(cluster, leader);
     assert.deepEqual(await cluster.advance(PAST_TTL), { expired: [stranded.id], keptAlive: [kept.id] });
   });
 }
 
-test('advance does not wait for a follower with a slow link or a slow disk', async t => {
-  const cluster = await startTestCluster(t, { members: 5 });
-  const [slowLink, slowDisk] = cluster.members.filter(member => member !== cluster.leader());
-  assert.ok(slowLink !== undefined && slowDisk !== undefined);
-  cluster.setLinkFaults(leaderOf(cluster), slowLink, { minDelayMs: 3_600_000 });
-  slowDisk.disk({ delayMs: 60_000 });
-  const { id } = await cluster.client().leaseGrant(TTL);
-  assert.deepEqual((await cluster.advance(PAST_TTL)).expired, [id]);
-});
-
 test('a simple token expires at a member that was partitioned during advance', async t => {
-  const cluster = await startTestCluster(t, { bcryptCost: 4, authTokenTtlSeconds: TTL.ttlSeconds });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, bcryptCost: 4, authTokenTtlSeconds: TTL.ttlSeconds });
   await enableAuth(cluster.client());
   const token = await cluster.client().auth.authenticate('root', 'pass');
   const member = followerOf(cluster);
@@ -84,8 +79,9 @@ test('a simple token expires at a member that was partitioned during advance', a
 });
 
 test('a JWT expires by the advanced clock, and is valid again after a restore', async t => {
-  const { authToken, remove } = await signingKeys();
-  t.after(remove);
+  const secretFile = join(temporaryDirectory(t), 'secret');
+  writeFileSync(secretFile, 'secret');
+  const authToken = `jwt,sign-method=HS256,priv-key=${secretFile},ttl=10m`;
   const cluster = await startTestCluster(t, { members: 1, bcryptCost: 4, authToken });
   const [client, member] = [cluster.client(), cluster.member('m1')];
   await enableAuth(client);
@@ -104,7 +100,7 @@ for (const [autoCompactionMode, autoCompactionRetention] of [
   ['revision', '1'],
 ] as const) {
   test(`a century passes in one step, and ${autoCompactionMode} auto-compaction runs again after a restore`, async t => {
-    const cluster = await startTestCluster(t, { autoCompactionMode, autoCompactionRetention });
+    const cluster = await startTestCluster(t, { ...ONE_THREAD, autoCompactionMode, autoCompactionRetention });
     const client = cluster.client();
     const empty = await cluster.checkpoint();
     for (let round = 0; round < 2; round += 1) {

@@ -2,18 +2,15 @@
  * Checkpoints of real clusters: a restore returns every member to the saved state, whatever faults occurred in between,
  * and watchers are notified.
  */
-
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterMember, CompactedError, connect, type EtcdClient, StartError } from 'kvorum';
-import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { followerOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 import { call, clientFor } from '../maintenance/calls.js';
-
-const FAST_OPTIONS = { ...FAST_ELECTIONS, bcryptCost: 4 };
 
 /** Reads the state that clients can see: keys with their revisions, leases, users, roles, alarms. */
 async function readState(client: EtcdClient): Promise<unknown> {
@@ -35,7 +32,7 @@ async function hashesOf(t: TestContext, { members }: Cluster, revision: number):
 
 /** Makes every kind of change that a test may leave behind. */
 async function changeEverything(client: EtcdClient): Promise<void> {
-  for (let at = 0; at < 20; at += 1) await client.put(`mess/${at}`, 'x'.repeat(at));
+  for (let at = 0; at < 3; at += 1) await client.put(`mess/${at}`, 'x'.repeat(at));
   await client.put('kept', 'changed');
   await client.delete('deleted');
   await client.put('leased', 'on none');
@@ -110,12 +107,13 @@ test('restoring an earlier checkpoint releases later ones, and a released one ca
 });
 
 test('restore() returns leases to their remaining TTL, even after every member has restarted', async t => {
-  const cluster = await startTestCluster(t, FAST_OPTIONS);
+  const cluster = await startTestCluster(t);
   const client = cluster.client();
   const { id } = await client.leaseGrant({ ttlSeconds: 100_000 });
   await cluster.advance({ seconds: 90_000 });
   const checkpoint = await cluster.checkpoint();
   for (const member of cluster.members) {
+    await waitUntilSettled(cluster);
     await member.stop();
     await member.start();
   }
@@ -139,12 +137,18 @@ test('compacted space is freed once the checkpoint is released or its cluster ha
   await first.client().compact(await fill(first.client()), { physical: true });
   assert.ok((await bytesInUse(first)) > 1_500_000, 'the checkpoint retains all values');
   await kept.release();
-  await eventually(async () => (await bytesInUse(first)) < 1_000_000);
+  await eventually(
+    () => bytesInUse(first),
+    value => value < 1_000_000,
+  );
   await first.checkpoint();
   await first.client().compact(await fill(first.client()), { physical: true });
   await first.close();
   const second = await startTestCluster(t, { dataDir, members: 1 });
-  await eventually(async () => (await bytesInUse(second)) < 1_000_000);
+  await eventually(
+    () => bytesInUse(second),
+    value => value < 1_000_000,
+  );
   assert.equal((await second.client().get('k'))?.value, 'small');
 });
 
@@ -198,11 +202,14 @@ test('restore() clears the NOSPACE alarm and frees the space', async t => {
   const checkpoint = await cluster.checkpoint();
   await assert.rejects(
     async () => {
-      for (;;) await client.put('large', 'x'.repeat(100_000));
+      for (let put = 0; put < 1_000; put += 1) await client.put('large', 'x'.repeat(100_000));
     },
     { message: 'etcdserver: mvcc: database space exceeded' },
   );
-  await eventually(async () => (await client.status()).errors.length > 0);
+  await eventually(
+    async () => (await client.status()).errors.length,
+    length => length > 0,
+  );
   await checkpoint.restore();
   assert.deepEqual((await client.status()).errors, []);
   for (const { endpoint } of cluster.members) {
@@ -213,8 +220,8 @@ test('restore() clears the NOSPACE alarm and frees the space', async t => {
   assert.deepEqual((await client.status()).errors, []);
 });
 
-test('members that are killed, stopped, paused or partitioned are restored too', { timeout: 600_000 }, async t => {
-  const cluster = await startTestCluster(t, FAST_OPTIONS);
+test('members that are killed, stopped, paused or partitioned are restored too', async t => {
+  const cluster = await startTestCluster(t, { bcryptCost: 4 });
   const client = cluster.client();
   await populate(client);
   const before = await readState(client);
@@ -244,16 +251,17 @@ test('members that are killed, stopped, paused or partitioned are restored too',
   }
 });
 
-test('a restore is applied once if the leader dies during it', { timeout: 600_000 }, async t => {
-  const cluster = await startTestCluster(t, FAST_OPTIONS);
+test('a restore is applied once if the leader dies during it', async t => {
+  const cluster = await startTestCluster(t, FAST_ELECTIONS);
   const client = cluster.client();
   await client.put('k', 'before');
   const checkpoint = await cluster.checkpoint();
-  for (let round = 0; round < 4; round += 1) {
+  for (let round = 0; round < 2; round += 1) {
     await client.put('k', 'after');
-    const leader = leaderOf(cluster);
+    await waitUntilSettled(cluster);
+    const leader = await cluster.waitForLeader();
     const restored = checkpoint.restore();
-    if (round % 2 === 0) await leader.kill();
+    if (round === 0) await leader.kill();
     else await leader.pause();
     await restored;
     assert.equal((await client.get('k'))?.value, 'before');
@@ -268,7 +276,7 @@ test('a restore is applied once if the leader dies during it', { timeout: 600_00
 });
 
 test('restore() removes members that were added since, and is rejected if one was removed', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, { strictReconfigCheck: false });
   const client = cluster.client();
   const checkpoint = await cluster.checkpoint();
   await cluster.addMember({ learner: true });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { eventually } from '../../support/wait.js';
+import { eventually, eventuallyResolves } from '../../support/wait.js';
 
 test('a write whose fsync fails is not acknowledged, and the member dies and restarts', async t => {
   const cluster = await startTestCluster(t, { members: 1, dataDir: temporaryDirectory(t) });
@@ -12,7 +12,7 @@ test('a write whose fsync fails is not acknowledged, and the member dies and res
   const [member] = cluster.members;
   member?.disk({ failNextSync: true });
   await assert.rejects(client.put('k', 'never acknowledged'));
-  await eventually(() => member?.running === true && cluster.leader() !== undefined);
+  await eventually(() => cluster.leader());
   // The write may still have reached the disk, as after a real error.
   assert.match((await client.get('k'))?.value ?? '', /^(kept|never acknowledged)$/);
   await client.put('k', 'works again');
@@ -26,18 +26,13 @@ test('a member with a full disk rejects writes and serves reads until space is f
   member?.disk({ full: true });
   await assert.rejects(
     async () => {
-      for (;;) await client.put('more', 'v');
+      for (let put = 0; put < 10_000; put += 1) await client.put('more', 'v');
     },
     { message: 'etcdserver: mvcc: database space exceeded' },
   );
   assert.equal((await client.get('k'))?.value, 'v');
   member?.disk({});
-  await eventually(() =>
-    client.put('more', 'fits').then(
-      () => true,
-      () => false,
-    ),
-  );
+  await eventuallyResolves(() => client.put('more', 'fits'));
 });
 
 test('a slow disk delays writes, and the fault persists across a restart', async t => {

@@ -8,8 +8,8 @@ test('a fork has the same state and member ids on other ports, and is independen
   const cluster = await startTestCluster(t, { autoCompactionRetention: '5' });
   const client = cluster.client();
   // Enough keys that the fork loads the index snapshot instead of reading every record.
-  for (let at = 0; at < 6_000; at += 500) {
-    await Promise.all(Array.from({ length: 500 }, (_, more) => client.put(`k${at + more}`, 'v')));
+  for (let at = 0; at < 6_000; at += 100) {
+    await client.txn({ success: Array.from({ length: 100 }, (_, more) => ({ put: `k${at + more}`, value: 'v' })) });
   }
   await client.leaseGrant({ ttlSeconds: 600, id: 5n });
   await client.put('on a lease', 'v', { lease: { id: 5n } });
@@ -42,9 +42,10 @@ test('a fork has the same state and member ids on other ports, and is independen
 });
 
 test('a fork has the added members and not the removed ones', async t => {
-  const cluster = await startTestCluster(t, { tls: true });
+  const cluster = await startTestCluster(t, { tls: true, strictReconfigCheck: false });
   await cluster.client().put('k', 'v');
   const { name } = await cluster.addMember();
+  await cluster.moveLeader('m2');
   await cluster.removeMember('m1');
   await using fork = await cluster.fork();
   assert.deepEqual(fork.members.map(member => member.name).sort(), ['m2', 'm3', name]);

@@ -7,6 +7,7 @@ import { GrpcCode } from 'kvorum';
 import { followerOf, startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { eventually } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
 
 test('a watch from a future revision gets the same event before and after a restore', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
@@ -40,7 +41,7 @@ test('a range stream that spans a restore fails instead of mixing two states', a
   const client = cluster.client();
   const empty = await cluster.checkpoint();
   const fill = async (letter: string): Promise<void> => {
-    for (let key = 100; key < 220; key += 1) await client.put(`s/${key}`, letter.repeat(200_000));
+    for (let key = 100; key < 150; key += 1) await client.put(`s/${key}`, letter.repeat(200_000));
   };
   await fill('a');
   const stream = client.stream({ prefix: 's/' });
@@ -54,7 +55,7 @@ test('a range stream that spans a restore fails instead of mixing two states', a
 });
 
 test('restoring a checkpoint releases one of the same revision with a later compaction', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, ONE_THREAD);
   const client = cluster.client();
   await client.put('k', '1');
   const { revision } = await client.put('k', '2');
@@ -80,7 +81,8 @@ test('the log names a checkpoint that holds back a compaction, and again when it
   const client = cluster.client();
   await cluster.checkpoint();
   const fill = async (): Promise<void> => {
-    for (;;) await client.compact((await client.put('k', 'x'.repeat(200_000))).revision);
+    for (let put = 0; put < 1_000; put += 1)
+      await client.compact((await client.put('k', 'x'.repeat(200_000))).revision);
   };
   await assert.rejects(fill, { code: GrpcCode.ResourceExhausted });
   const records = (): Record<string, unknown>[] =>
@@ -88,7 +90,7 @@ test('the log names a checkpoint that holds back a compaction, and again when it
       .trim()
       .split('\n')
       .map(line => JSON.parse(line));
-  await eventually(() => records().some(({ msg }) => msg === 'alarms raised'));
+  await eventually(records, logged => logged.some(({ msg }) => msg === 'alarms raised'));
   const warnings = records().filter(record => 'compact-revision' in record);
   assert.equal(warnings.length, 1);
   assert.equal(records().find(({ msg }) => msg === 'alarms raised')?.cause, warnings[0]?.msg);

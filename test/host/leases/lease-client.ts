@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import type { ClusterMember } from 'kvorum';
+import type { Cluster, ClusterMember } from 'kvorum';
 import { GrpcClient, type GrpcStream } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
@@ -186,4 +186,11 @@ export class Deletions {
     }
     return [...observed.values()];
   }
+}
+
+/** The response of `timeToLive` for a lease that does not exist. */
+export const UNKNOWN = { ttlSeconds: -1, grantedSeconds: 0, keys: [] };
+
+export async function everyMember(context: TestContext, cluster: Cluster): Promise<LeaseClient[]> {
+  return Promise.all(cluster.members.map(member => LeaseClient.connectFor(context, member)));
 }

@@ -15,11 +15,12 @@ import type { Cluster, ClusterMember } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { singleSeed } from '../../support/seeds.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 import { CLOCK_SLACK_MS, type KeepAlives, LeaseClient, pause, RpcError } from './lease-client.js';
 
 /** Minimum duration. The test also runs until every kind of event has occurred. */
-const RUN_MS = 10_000;
+const RUN_MS = 8_000;
 const WORKERS = 8;
 const LEASES_PER_WORKER = 4;
 const CALL_DEADLINE_MS = 3_000;
@@ -253,13 +254,18 @@ test('leases keep their guarantees under random member failures', async context 
   const untilMs = performance.now() + RUN_MS;
   const { failed: _, ...wanted } = COUNTS;
   const happened = Object.keys(wanted) as (keyof typeof wanted)[];
-  const isDone = () => performance.now() > untilMs && happened.every(what => COUNTS[what] > 0);
+  const isComplete = () => happened.every(what => COUNTS[what] > 0);
+  const isDone = () => performance.now() > untilMs + (isComplete() ? 0 : HANG_TIMEOUT_MS);
   const clients = Array.from({ length: WORKERS }, (_, number) => new Worker(number + 1, cluster, seed).run(isDone));
   await Promise.all([injectFaults(cluster, seed, isDone), ...clients]);
   context.diagnostic(JSON.stringify(COUNTS));
+  assert.ok(isComplete(), 'every kind of event has occurred');
   const all = await Promise.all(cluster.members.map(member => LeaseClient.connectFor(context, member)));
   const [client] = all as [LeaseClient];
-  await eventually(async () => (await Promise.all(all.map(each => each.list()))).every(ids => ids.length === 0));
+  await eventually(
+    () => Promise.all(all.map(each => each.list())),
+    lists => lists.flat().length === 0,
+  );
   const { revision } = await client.keys('none');
   for (const each of all) {
     const found = await each.keys('k');

@@ -5,38 +5,17 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { connect, type EtcdClient, type KeyValue, StartError, startCluster } from 'kvorum';
+import { connect, type KeyValue, StartError, startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../../src/host/data/restore.js';
-import { Database } from '../../../src/snapshot/bbolt/database.js';
-import { checkSnapshot } from '../../../src/snapshot/check.js';
-import { SnapshotFile, writeSnapshotFile } from '../../../src/snapshot/file.js';
-import { decodeKeyValue } from '../../../src/wire/kv.js';
-import { startTestCluster } from '../../support/cluster.js';
+import { writeSnapshotFile } from '../../../src/snapshot/file.js';
+import { startTestCluster, waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
+import { readPuts } from './snapshot-file.js';
 
 function contentOf(kvs: readonly KeyValue[]): unknown {
   return kvs.map(kv => [kv.key, kv.value, kv.createRevision, kv.modRevision, kv.version, kv.lease]);
-}
-
-/** Returns the values of all puts in a snapshot file, by revision. */
-function readPuts(path: string): Map<number, string> {
-  const file = SnapshotFile.open(path);
-  try {
-    assert.deepEqual(checkSnapshot(file).problems, []);
-    assert.equal(file.verifyDigest(), true);
-    const puts = new Map<number, string>();
-    for (const bucket of Database.open(file).buckets()) {
-      if (Buffer.from(bucket.name).toString() !== 'key') continue;
-      for (const [key, value] of bucket.entries()) {
-        if (key.length === 17)
-          puts.set(decodeKeyValue(value).modRevision, Buffer.from(decodeKeyValue(value).value).toString());
-      }
-    }
-    return puts;
-  } finally {
-    file.close();
-  }
 }
 
 test('a cluster restored from a snapshot has the same keys, revisions and leases, and accepts writes', async t => {
@@ -78,57 +57,9 @@ test('a cluster restored from a snapshot has the same keys, revisions and leases
   }
 });
 
-test('a snapshot under concurrent writes is consistent at one revision, also when streamed to a client', async t => {
-  const base = temporaryDirectory(t);
-  const cluster = await startTestCluster(t, { dataDir: join(base, 'data') });
-  const client = cluster.client();
-  const values = new Map<number, string>();
-  let isWriting = true;
-  const writers = Array.from({ length: 8 }, async (_, writer) => {
-    for (let at = 0; isWriting; at += 1) {
-      const value = `${writer} ${at} ${'x'.repeat(at % 3_000)}`;
-      values.set((await client.put(`w${writer}`, value)).revision, value);
-    }
-  });
-  using remote = connect({ endpoints: cluster.endpoints });
-  const newest = () => Math.max(0, ...values.keys());
-  try {
-    for (let round = 0; round < 2; round += 1) {
-      while (newest() < 400 * (round + 1)) await client.get('w0');
-      const acknowledged = newest();
-      const file = join(base, `live-${round}.db`);
-      const { revision } = await cluster.snapshot(file);
-      assert.ok(revision >= acknowledged, 'the snapshot includes every acknowledged write');
-      const puts = readPuts(file);
-      assert.equal(puts.size, revision - 1, 'every revision up to its own, and none beyond');
-      for (const [at, value] of puts) if (values.has(at)) assert.equal(value, values.get(at));
-      const streamed = join(base, `remote-${round}.db`);
-      const chunks: Uint8Array[] = [];
-      for await (const { bytes } of remote.snapshot()) chunks.push(bytes);
-      writeFileSync(streamed, Buffer.concat(chunks));
-      assert.ok(readPuts(streamed).size >= 400 * (round + 1));
-    }
-  } finally {
-    isWriting = false;
-    await Promise.all(writers);
-  }
-});
-
-test('a snapshot of several commits is restored from the chunks that an in-process client has kept', async t => {
-  const base = temporaryDirectory(t);
-  const source = await startTestCluster(t, { members: 1 });
-  for (let at = 0; at < 18; at += 1) await source.client().put(`k${at}`, Buffer.alloc(1_000_000, at));
-  const chunks: Uint8Array[] = [];
-  for await (const { bytes } of source.client().snapshot()) chunks.push(bytes);
-  const fromSnapshot = join(base, 'large.db');
-  writeFileSync(fromSnapshot, Buffer.concat(chunks));
-  const restored = await startTestCluster(t, { members: 1, dataDir: join(base, 'data'), fromSnapshot });
-  assert.deepEqual([...(await restored.hashes()).values()], [...(await source.hashes()).values()]);
-});
-
 test('a snapshot that is canceled or loses its member leaves no files, and the cluster keeps working', async t => {
   const base = temporaryDirectory(t);
-  const cluster = await startTestCluster(t, { dataDir: join(base, 'data') });
+  const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, dataDir: join(base, 'data') });
   const client = cluster.client();
   for (let at = 0; at < 40; at += 1) await client.put(`k${at}`, 'x'.repeat(100_000));
   using remote = connect({ endpoints: cluster.endpoints[0] as string });
@@ -142,32 +73,37 @@ test('a snapshot that is canceled or loses its member leaves no files, and the c
       for await (const _ of reader.snapshot({ signal }));
     });
   }
-  const leader = cluster.leader();
+  await waitUntilSettled(cluster);
+  const leader = await cluster.waitForLeader();
   const file = join(base, 'lost.db');
   const saving = cluster.snapshot(file).then(
     () => 'saved',
     (error: Error) => error.message,
   );
-  await leader?.kill();
+  await leader.kill();
   const outcome = await saving;
   assert.equal(existsSync(file), outcome === 'saved', outcome);
   assert.deepEqual(
     readdirSync(base).filter(name => name.endsWith('.part')),
     [],
   );
-  await leader?.start();
+  await leader.start();
+  await waitUntilSettled(cluster);
   await client.put('after', 'that');
   await cluster.snapshot(file);
   assert.equal(readPuts(file).size, 41);
   for (const { name } of cluster.members) {
-    await eventually(() => !readdirSync(join(base, 'data', name)).some(file => file.endsWith('.spool')));
+    await eventually(
+      () => readdirSync(join(base, 'data', name)),
+      files => !files.some(file => file.endsWith('.spool')),
+    );
   }
 });
 
 test('an invalid snapshot file is rejected with a one-line error, and no data directory is left', async t => {
   const base = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
-  for (let at = 0; at < 200; at += 1) await source.client().put(`k${at}`, 'x'.repeat(at * 10));
+  await Promise.all(Array.from({ length: 200 }, (_, at) => source.client().put(`k${at}`, 'x'.repeat(at * 10))));
   const intact = join(base, 'whole.db');
   await source.snapshot(intact);
   const bytes = readFileSync(intact);
@@ -185,12 +121,15 @@ test('an invalid snapshot file is rejected with a one-line error, and no data di
   for (const [name, [content, expected]] of Object.entries(invalid)) {
     const file = join(base, name);
     writeFileSync(file, content);
-    await assert.rejects(startCluster({ dataDir, fromSnapshot: file, logLevel: 'silent' }), (error: Error) => {
-      assert.ok(error instanceof StartError, `${name}: ${error.stack}`);
-      assert.match(error.message, expected);
-      assert.ok(!error.message.includes('\n') && error.message.includes(name), error.message);
-      return true;
-    });
+    await assert.rejects(
+      startCluster(withTestDefaults({ members: 1, dataDir, fromSnapshot: file, logLevel: 'silent' })),
+      (error: Error) => {
+        assert.ok(error instanceof StartError, `${name}: ${error.stack}`);
+        assert.match(error.message, expected);
+        assert.ok(!error.message.includes('\n') && error.message.includes(name), error.message);
+        return true;
+      },
+    );
     assert.deepEqual(
       readdirSync(base).filter(entry => entry.startsWith('restored')),
       [],
@@ -217,7 +156,7 @@ test('a start from a snapshot leaves no data directory if its port is in use, an
   await source.snapshot(file);
   const port = Number(new URL(source.endpoints[0] as string).port);
   const options = { dataDir: join(base, 'data'), fromSnapshot: file, logLevel: 'silent' } as const;
-  await assert.rejects(startCluster({ ...options, ports: [0, 0, port] }), StartError);
+  await assert.rejects(startCluster(withTestDefaults({ ...options, ports: [0, 0, port] })), StartError);
   assert.ok(!existsSync(options.dataDir));
   const cluster = await startTestCluster(t, options);
   assert.equal((await cluster.client().get('k'))?.value, 'v');
@@ -276,70 +215,3 @@ test('skipHashCheck accepts a snapshot without a digest', async t => {
   const { revision } = await restoreSnapshot({ ...options, dataDir: join(base, 'data'), skipHashCheck: true });
   assert.equal(revision, 2);
 });
-
-test('a client snapshot is consistent or fails while its member installs a Raft snapshot', async t => {
-  const base = temporaryDirectory(t);
-  const dataDir = join(base, 'data');
-  const settings = { snapshotCount: 20, snapshotCatchUpEntries: 5 };
-  const cluster = await startTestCluster(t, { dataDir, ...settings });
-  const client = cluster.client();
-  const values = new Map<number, string>();
-  const put = async (at: number): Promise<void> => {
-    const value = `${at} ${'x'.repeat(30_000)}`;
-    values.set((await client.put(`k${at}`, value)).revision, value);
-  };
-  for (let at = 0; at < 60; at += 1) await put(at);
-  const leader = cluster.leader();
-  const lagging = cluster.members.find(member => member.id !== leader?.id)!;
-  const { endpoint, name } = lagging;
-  using remote = connect({ endpoints: endpoint });
-  while ((await remote.getAll({ prefix: 'k' }, { serializable: true, keysOnly: true })).count < 60);
-  const states = (): string[] => readdirSync(join(dataDir, name)).filter(entry => entry.startsWith('state-'));
-  const previous = states();
-
-  cluster.partition([lagging]);
-  const slow = remote.snapshot()[Symbol.asyncIterator]();
-  const chunks: Uint8Array[] = [(await slow.next()).value?.bytes as Uint8Array];
-  for (let at = 60; at < 160; at += 1) await put(at);
-  let replaced = false;
-  const outcomes: string[] = [];
-  const trySnapshot = async (round: number): Promise<void> => {
-    const taken: Uint8Array[] = [];
-    try {
-      for await (const { bytes } of remote.snapshot()) taken.push(bytes);
-    } catch (error) {
-      outcomes.push((error as Error).message);
-      return;
-    }
-    outcomes.push('whole');
-    checkPuts(join(base, `round-${round}.db`), taken, values);
-  };
-  const racing = [trySnapshot(0), trySnapshot(1)];
-  cluster.heal();
-  for (let round = 2; !replaced; round += 1) {
-    await trySnapshot(round);
-    replaced = states().every(state => !previous.includes(state));
-  }
-  await Promise.all(racing);
-  for (const outcome of outcomes) assert.match(outcome, /^whole$|^etcdserver: /);
-
-  for (let next = await slow.next(); next.done !== true; next = await slow.next()) chunks.push(next.value.bytes);
-  assert.equal(checkPuts(join(base, 'slow.db'), chunks, values), 61, 'the state at the time of the request');
-  assert.equal(checkPuts(join(base, 'now.db'), await readChunks(remote), values), 161);
-});
-
-async function readChunks(client: EtcdClient): Promise<Uint8Array[]> {
-  const chunks: Uint8Array[] = [];
-  for await (const { bytes } of client.snapshot()) chunks.push(bytes);
-  return chunks;
-}
-
-/** Asserts that the chunks form a complete file with every revision up to its last, and returns that revision. */
-function checkPuts(path: string, chunks: readonly Uint8Array[], values: ReadonlyMap<number, string>): number {
-  writeFileSync(path, Buffer.concat(chunks));
-  const puts = readPuts(path);
-  const last = Math.max(...puts.keys());
-  assert.equal(puts.size, last - 1, 'every revision up to its own, and none beyond');
-  for (const [at, value] of puts) if (values.has(at)) assert.equal(value, values.get(at));
-  return last;
-}

@@ -3,20 +3,16 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { type ClusterMember, type ClusterOptions, connect } from 'kvorum';
 import { decode } from '../../../src/wire/schema.js';
-import { followersOf, startTestCluster } from '../../support/cluster.js';
+import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { type Exposition, scrape } from '../../support/exposition.js';
 import { GrpcClient } from '../../support/grpc-client.js';
-
-/** Scrapes until `holds` is true, because members publish some gauges only once per tick. */
-async function scrapeUntil(member: ClusterMember, holds: (found: Exposition) => boolean): Promise<Exposition> {
-  for (;;) {
-    const found = await scrape(member.endpoint);
-    if (holds(found)) return found;
-  }
-}
+import { eventually } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
+import { waitForMetric } from './wait.js';
 
 function kv(name: string, method: string, code?: string): string {
   const labels = `grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="${method}"`;
@@ -26,7 +22,7 @@ function kv(name: string, method: string, code?: string): string {
 const DURATION_OF_PUTS = 'etcd_server_apply_duration_seconds_count{version="v3",op="Put",success="true"}';
 
 test('calls, writes and proposals are counted once, on the right members', async t => {
-  const { members } = await startTestCluster(t, { metrics: 'extensive' });
+  const { members } = await startTestCluster(t, { ...ONE_THREAD, metrics: 'extensive' });
   const [called, ...others] = members as [ClusterMember, ...ClusterMember[]];
   const client = connect({ endpoints: called.endpoint });
   const puts = 50;
@@ -58,7 +54,7 @@ test('calls, writes and proposals are counted once, on the right members', async
   assert.equal(found.value('etcd_server_proposals_pending'), 0);
   const applied = found.value('etcd_server_proposals_applied_total');
   for (const other of others) {
-    const theirs = await scrapeUntil(other, each => each.value('etcd_server_proposals_applied_total') === applied);
+    const theirs = await waitForMetric(other, 'etcd_server_proposals_applied_total', value => value === applied);
     assert.equal(theirs.value('etcd_mvcc_put_total'), puts);
     assert.equal(theirs.value(kv('started', 'Put')), 0);
     assert.equal(theirs.sum('etcd_server_has_leader'), 1);
@@ -70,27 +66,27 @@ test('calls, writes and proposals are counted once, on the right members', async
 });
 
 test('byte counters match message sizes, and peers receive what was sent', async t => {
-  const { members } = await startTestCluster(t);
+  const { members } = await startTestCluster(t, ONE_THREAD);
   const [first, second] = members as [ClusterMember, ClusterMember];
   const client = await GrpcClient.connect(new URL(first.endpoint).host);
   const request = Buffer.from('0a016b120176', 'hex');
   const { messages } = await client.unary('/etcdserverpb.KV/Put', request);
   await client.close();
   const sentName = `etcd_network_peer_sent_bytes_total{To="${second.id}"}`;
-  const found = await scrapeUntil(first, each => each.value(sentName) > 0);
+  const found = await waitForMetric(first, sentName, value => value > 0);
   assert.equal(found.value('etcd_network_client_grpc_received_bytes_total'), request.length);
   assert.equal(found.value('etcd_network_client_grpc_sent_bytes_total'), messages[0]?.length);
   const sent = found.value(sentName);
   const received = `etcd_network_peer_received_bytes_total{From="${first.id}"}`;
-  await scrapeUntil(second, each => each.value(received) >= sent);
+  await waitForMetric(second, received, value => value >= sent);
   const active = `etcd_network_active_peers{Local="${first.id}",Remote="${second.id}"}`;
-  await scrapeUntil(first, each => each.value(active) === 1);
+  await waitForMetric(first, active, value => value === 1);
   const roundTrips = `etcd_network_peer_round_trip_time_seconds_count{To="${second.id}"}`;
-  await scrapeUntil(first, each => each.value(roundTrips) > 0);
+  await waitForMetric(first, roundTrips, value => value > 0);
 });
 
 test('watch responses are timed by type', async t => {
-  const { members } = await startTestCluster(t);
+  const { members } = await startTestCluster(t, { members: 1 });
   const [called] = members as [ClusterMember];
   const client = connect({ endpoints: called.endpoint });
   const watches = [client.watch('k'), client.watch('k'), client.watch({ prefix: 'k' })];
@@ -109,22 +105,21 @@ test('watch responses are timed by type', async t => {
 });
 
 test('a stop of the leader counts as one leader change on the others; the returning member starts at 0', async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, ONE_THREAD);
   const { members } = cluster;
   const leader = cluster.leader() as ClusterMember;
   const others = members.filter(member => member !== leader);
   await cluster.client().put('k', 'v');
   const changes = 'etcd_server_leader_changes_seen_total';
   const before = await Promise.all(others.map(async ({ endpoint }) => (await scrape(endpoint)).value(changes)));
+  await waitUntilSettled(cluster);
   await leader.stop();
   for (const [at, other] of others.entries()) {
     const lost = `etcd_network_disconnected_peers_total{Local="${other.id}",Remote="${leader.id}"}`;
-    await scrapeUntil(
-      other,
-      each => each.value(changes) === (before[at] as number) + 1 && each.value('etcd_server_has_leader') === 1,
-    );
+    await waitForMetric(other, changes, value => value === (before[at] as number) + 1);
+    await waitForMetric(other, 'etcd_server_has_leader', value => value === 1);
     // Peer activity is published on the next tick.
-    const scraped = await scrapeUntil(other, each => each.value(lost) > 0);
+    const scraped = await waitForMetric(other, lost, value => value > 0);
     assert.equal(scraped.value(lost), 1);
   }
   await leader.start();
@@ -138,22 +133,25 @@ test('the size of the store equals that in Status', async t => {
   const [member] = cluster.members as [ClusterMember];
   const client = await GrpcClient.connect(new URL(member.endpoint).host);
   for (let at = 0; at < 100; at += 1) await cluster.client().put(`k${at}`, 'v'.repeat(1_000));
-  const settled = async (): Promise<boolean> => {
+  const readSizes = async () => {
     const { messages } = await client.unary('/etcdserverpb.Maintenance/Status', new Uint8Array());
     const { dbSize, dbSizeInUse, dbSizeQuota } = decode('etcdserverpb.StatusResponse', messages[0] as Uint8Array);
     const found = await scrape(member.endpoint);
     assert.equal(found.value('etcd_server_quota_backend_bytes'), Number(dbSizeQuota));
     const size = found.value('etcd_mvcc_db_total_size_in_bytes');
     const inUse = found.value('etcd_mvcc_db_total_size_in_use_in_bytes');
-    return size > 100_000 && size === Number(dbSize) && inUse === Number(dbSizeInUse);
+    return { metrics: [size, inUse], status: [Number(dbSize), Number(dbSizeInUse)] };
   };
-  while (!(await settled()));
+  await eventually(
+    readSizes,
+    ({ metrics, status }) => (metrics[0] as number) > 100_000 && isDeepStrictEqual(metrics, status),
+  );
   await client.close();
 });
 
 test('a metrics URL serves only metrics and health checks', async t => {
   const urls = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
-  const { members } = await startTestCluster(t, { listenMetricsUrls: urls });
+  const { members } = await startTestCluster(t, { ...ONE_THREAD, listenMetricsUrls: urls });
   for (const { metricsUrl, id } of members) {
     const found = await scrape(metricsUrl as string);
     assert.equal(found.value(`etcd_server_id{server_id="${id}"}`), 1);
@@ -186,36 +184,6 @@ test('a member reports fsync as enabled only with a data directory and without u
   assert.equal(await reported({ dataDir: temporaryDirectory(t) }), 1);
   assert.equal(await reported({ dataDir: temporaryDirectory(t), unsafeNoFsync: true }), 0);
   assert.equal(await reported({ ephemeral: true }), 0);
-});
-
-test('the health gauges report a pause, a blocked thread, a full disk and a one-way cut', async t => {
-  const cluster = await startTestCluster(t, { members: 3 });
-  const [one, two] = followersOf(cluster);
-  const reaches = (member: ClusterMember, name: string, value: number) =>
-    scrapeUntil(member, found => found.value(name) === value);
-  await reaches(one, 'kvorum_raft_voters', 3);
-  await reaches(one, 'kvorum_member_responsive', 1);
-  await one.pause();
-  assert.equal((await scrape(one.endpoint)).value('kvorum_member_responsive'), 0);
-  one.resume();
-  await reaches(one, 'kvorum_member_responsive', 1);
-
-  one.disk({ full: true });
-  assert.equal((await scrape(one.endpoint)).value('kvorum_member_disk_full'), 1);
-  one.disk({ delayMs: 60_000 });
-  await reaches(one, 'kvorum_member_disk_full', 0);
-  // The put makes the member sync. Its outcome depends on which member leads.
-  const put = Promise.allSettled([cluster.client().put('k', 'v')]);
-  await reaches(one, 'kvorum_member_responsive', 0);
-  one.disk({});
-  await put;
-
-  // The member still receives the leader's heartbeats.
-  await reaches(two, 'kvorum_leader_reachable', 1);
-  for (const other of cluster.members) if (other !== two) cluster.setLinkFaults(two, other, { cut: true });
-  await reaches(two, 'kvorum_leader_reachable', 0);
-  cluster.heal();
-  await reaches(two, 'kvorum_leader_reachable', 1);
 });
 
 test('JSON gateway requests are counted as gRPC calls', async t => {

@@ -1,15 +1,17 @@
 /**
  * Scrapes and members are independent: a paused member is scraped like any other, and scrapes cause no work for a
- * member.
+ * member. The health gauges report a member that is blocked.
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ClusterMember } from 'kvorum';
 import { decode, encode } from '../../../src/wire/schema.js';
-import { leaderOf, startTestCluster } from '../../support/cluster.js';
+import { followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { Exposition, scrape } from '../../support/exposition.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 import { clientFor } from '../maintenance/calls.js';
+import { waitForMetric } from './wait.js';
 
 const URLS = ['http://127.0.0.1:0', 'http://127.0.0.1:0', 'http://127.0.0.1:0'];
 const TURNS = 'kvorum_turn_duration_seconds_count';
@@ -32,8 +34,7 @@ describe('scrapes', { concurrency: true }, () => {
     const cluster = await startTestCluster(t, {
       metrics: 'extensive',
       listenMetricsUrls: URLS,
-      heartbeatIntervalMs: 50,
-      electionTimeoutMs: 250,
+      ...FAST_ELECTIONS,
     });
     const blocked = leaderOf(cluster);
     const others = cluster.members.filter(member => member !== blocked);
@@ -45,13 +46,13 @@ describe('scrapes', { concurrency: true }, () => {
     await blocked.pause();
     const [atPause] = await scrapes(blocked);
     const failing = Promise.all(['/health', '/livez', '/readyz'].map(path => probe(`${blocked.endpoint}${path}`)));
-    await eventually(() => others.includes(cluster.leader() as ClusterMember));
-    const puts = 100;
+    await cluster.waitForLeader({ timeoutMs: HANG_TIMEOUT_MS });
+    const puts = 20;
     for (let at = 0; at < puts; at += 1) await cluster.client().put(`k${at}`, 'v');
     // Wait for many turns of a healthy member.
     const [one, two] = others as [ClusterMember, ClusterMember];
     const from = (await scrape(two.endpoint)).value(TURNS);
-    await eventually(async () => (await scrape(two.endpoint)).value(TURNS) > from + 20);
+    await waitForMetric(two, TURNS, turns => turns > from + 20);
     for (const found of await scrapes(blocked)) {
       assert.deepEqual([...found.families.keys()], whole);
       assert.equal(found.value(`etcd_server_id{server_id="${blocked.id}"}`), 1);
@@ -79,7 +80,10 @@ describe('scrapes', { concurrency: true }, () => {
     const check = await health.unary('/grpc.health.v1.Health/Check', encode('grpc.health.v1.HealthCheckRequest', {}));
     assert.equal(decode('grpc.health.v1.HealthCheckResponse', check.messages[0] as Uint8Array).status, 1);
     // As in etcd, a check fails if the leader changes while it runs.
-    await eventually(async () => (await probe(`${blocked.endpoint}/readyz`)) === '200 ok\n');
+    await eventually(
+      () => probe(`${blocked.endpoint}/readyz`),
+      response => response === '200 ok\n',
+    );
     assert.ok((await scrape(blocked.endpoint)).value(APPLIED) >= atPause.value(APPLIED) + puts);
   });
 
@@ -98,7 +102,7 @@ describe('scrapes', { concurrency: true }, () => {
     await puts();
     const quiet = await bytes();
     const scraping = Promise.all(
-      Array.from({ length: 300 }, async (_, at) => {
+      Array.from({ length: 200 }, async (_, at) => {
         const response = await fetch(`${cluster.endpoints[at % 3]}/metrics`);
         return new Exposition(await response.text()).families.size;
       }),
@@ -123,4 +127,35 @@ describe('scrapes', { concurrency: true }, () => {
       assert.equal((await scrape(endpoint)).value('etcd_server_leader_changes_seen_total'), 1);
     }
   });
+});
+
+test('the health gauges report a pause, a blocked thread, a full disk and a one-way cut', async t => {
+  // A member counts as unresponsive after two election timeouts.
+  const cluster = await startTestCluster(t, { electionTimeoutMs: 1_000 });
+  const [one, two] = followersOf(cluster);
+  const reaches = (member: ClusterMember, name: string, value: number) =>
+    waitForMetric(member, name, found => found === value);
+  await reaches(one, 'kvorum_raft_voters', 3);
+  await reaches(one, 'kvorum_member_responsive', 1);
+  await one.pause();
+  assert.equal((await scrape(one.endpoint)).value('kvorum_member_responsive'), 0);
+  one.resume();
+  await reaches(one, 'kvorum_member_responsive', 1);
+
+  one.disk({ full: true });
+  assert.equal((await scrape(one.endpoint)).value('kvorum_member_disk_full'), 1);
+  one.disk({ delayMs: 60_000 });
+  await reaches(one, 'kvorum_member_disk_full', 0);
+  // The put makes the member sync. Its outcome depends on which member leads.
+  const put = Promise.allSettled([cluster.client().put('k', 'v')]);
+  await reaches(one, 'kvorum_member_responsive', 0);
+  one.disk({});
+  await put;
+
+  // The member still receives the leader's heartbeats.
+  await reaches(two, 'kvorum_leader_reachable', 1);
+  for (const other of cluster.members) if (other !== two) cluster.setLinkFaults(two, other, { cut: true });
+  await reaches(two, 'kvorum_leader_reachable', 0);
+  cluster.heal();
+  await reaches(two, 'kvorum_leader_reachable', 1);
 });

@@ -1,7 +1,6 @@
 /** A bridge between real rings and a link that the test controls. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Mesh } from '../../../src/host/cluster/mesh.js';
 import type { LocalMember } from '../../../src/host/cluster/remote-members.js';
 import { Bridge } from '../../../src/host/peers/bridge.js';
@@ -9,6 +8,7 @@ import { createDoorbell, Doorbell } from '../../../src/transport/doorbell.js';
 import { EnvelopeKind, FLAG_CAN_WAIT } from '../../../src/transport/envelope.js';
 import { Receiver } from '../../../src/transport/receiver.js';
 import { Sender } from '../../../src/transport/sender.js';
+import { eventually } from '../../support/wait.js';
 
 const MESSAGE = Buffer.alloc(1_000_000, 'm');
 /** More messages than a ring holds. */
@@ -95,7 +95,10 @@ test('messages that can wait are held only while the peer coalesces, until an ur
   follower.doorbell.setCoalescing(true);
   send(follower, 0);
   assert.deepEqual([send(leader, FLAG_CAN_WAIT), send(leader, 0), send(leader, FLAG_CAN_WAIT)], [1, 2, 2]);
-  while (flush.mock.callCount() < 3) await delay(1);
+  await eventually(
+    () => flush.mock.callCount(),
+    count => count >= 3,
+  );
   follower.doorbell.setCoalescing(false);
   send(follower, 0);
   assert.equal(send(leader, FLAG_CAN_WAIT), 4);

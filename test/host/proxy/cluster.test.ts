@@ -10,7 +10,8 @@ import { decode, encode } from '../../../src/wire/schema.js';
 import { followerOf, startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
-import { eventually } from '../../support/wait.js';
+import { eventually, eventuallyResolves } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
 
 interface MemberList {
   readonly members: readonly { readonly clientURLs?: readonly string[] }[];
@@ -27,14 +28,17 @@ async function post(endpoint: string, path: string, body: object = {}): Promise<
 }
 
 test('a proxy follows added, killed, restarted and removed members, and lists only its own endpoints', async t => {
-  const cluster = await startTestCluster(t, { members: 1, strictReconfigCheck: false, maxLearners: 2 });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, members: 1, strictReconfigCheck: false, maxLearners: 2 });
   const proxy = await cluster.proxy('worker');
   const added = await cluster.addMember({ learner: true });
   const [first = '', second = ''] = proxy.endpoints;
   assert.equal(proxy.endpoints.length, 2);
   const remote = connect({ endpoints: first });
   t.after(() => remote.close());
-  await eventually(async () => (await remote.memberList()).every(({ clientUrls }) => clientUrls.length > 0));
+  await eventually(
+    () => remote.memberList(),
+    members => members.every(({ clientUrls }) => clientUrls.length > 0),
+  );
   assertListsProxy(await post(first, 'cluster/member/list'), proxy);
 
   const socket = new WebSocket(`${first.replace('http', 'ws')}/v3/cluster/member/list`);
@@ -61,7 +65,7 @@ test('a proxy follows added, killed, restarted and removed members, and lists on
 });
 
 test("the responses of MemberAdd, MemberPromote and MemberRemove have no member's own endpoint", async t => {
-  const cluster = await startTestCluster(t, { members: 1, strictReconfigCheck: false });
+  const cluster = await startTestCluster(t, { ...ONE_THREAD, members: 1, strictReconfigCheck: false });
   const proxy = await cluster.proxy('worker');
   const [url = ''] = proxy.endpoints;
   const assertListsOnlyProxy = ({ members }: MemberList): void => {
@@ -70,15 +74,20 @@ test("the responses of MemberAdd, MemberPromote and MemberRemove have no member'
   };
   const addLearner = async (peerUrl: string): Promise<{ ID: string }> => {
     assertListsOnlyProxy(await post(url, 'cluster/member/add', { peerURLs: [peerUrl], isLearner: true }));
-    await eventually(() => proxy.endpoints.length === 2);
+    await eventually(
+      () => proxy.endpoints.length,
+      length => length === 2,
+    );
     return { ID: String(BigInt(`0x${followerOf(cluster).id}`)) };
   };
   assertListsOnlyProxy(await post(url, 'cluster/member/remove', await addLearner('http://a:1')));
-  await eventually(() => proxy.endpoints.length === 1);
+  await eventually(
+    () => proxy.endpoints.length,
+    length => length === 1,
+  );
   const learner = await addLearner('http://a:2');
   // The promotion fails until the learner is in sync.
-  const promote = () => post(url, 'cluster/member/promote', learner).catch(() => undefined);
-  assertListsOnlyProxy((await eventually(promote)) as MemberList);
+  assertListsOnlyProxy(await eventuallyResolves(() => post(url, 'cluster/member/promote', learner)));
 });
 
 test('TLS, client certificates and users apply behind a proxy', async t => {
@@ -118,7 +127,7 @@ test('a member on a unix socket gets a TCP endpoint at a proxy', needsPosix('lis
 });
 
 test("advance expires the lease of a follower's client that is cut off", async t => {
-  const cluster = await startTestCluster(t);
+  const cluster = await startTestCluster(t, ONE_THREAD);
   const proxy = await cluster.proxy('worker');
   const lease = await proxy.client({ member: followerOf(cluster) }).lease({ ttlSeconds: 1_000 });
   assert.deepEqual((await cluster.advance({ seconds: 2_000 })).keptAlive, [lease.id]);

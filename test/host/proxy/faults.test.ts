@@ -93,7 +93,7 @@ for (const [kind, createClient] of Object.entries(CLIENTS)) {
       proxy.delay(60_000);
       const put = client.put(key, 'first');
       const read = client.get('missing');
-      await eventually(async () => (await direct.get(key)) !== undefined);
+      await eventually(() => direct.get(key));
       proxy.reset();
       proxy.heal();
       await assert.rejects(put, { code: GrpcCode.Unavailable });
@@ -187,7 +187,10 @@ test('a connection that is opened during a cut is served after heal, unless its 
   assert.match(String(await response), /^HTTP\/1.1 200/);
   assert.equal(await direct.get('gave up'), undefined);
   waiting.end();
-  await eventually(() => proxy.connections === 0);
+  await eventually(
+    () => proxy.connections,
+    connections => connections === 0,
+  );
 });
 
 test('a cut proxy stops reading from a client that keeps sending', async t => {
@@ -207,7 +210,10 @@ test('close ends the calls and connections of a cut proxy, and frees its name an
   const client = proxy.client();
   proxy.cut();
   const socket = dial(t, proxy).resume();
-  await eventually(() => proxy.connections === 1);
+  await eventually(
+    () => proxy.connections,
+    connections => connections === 1,
+  );
   const pending = [client.get('a'), client.watch('a').created].map(call => assert.rejects(call, ClosedError));
   await proxy[Symbol.asyncDispose]();
   await Promise.all([...pending, eventually(() => socket.destroyed), assert.rejects(client.get('a'), ClosedError)]);

@@ -18,7 +18,8 @@ import { type Protocol, TlsFront } from '../../../src/host/tls/front.js';
 import { protocolSettings } from '../../../src/host/tls/settings.js';
 import { issueRevocationList } from '../../../src/tasks/certificates.js';
 import { type CertificateName, certificates } from '../../support/certificates.js';
-import { createTempDirectory } from '../../support/server-process.js';
+import { removeDirectory, temporaryDirectory } from '../../support/directory.js';
+import { eventually } from '../../support/wait.js';
 
 interface Line {
   readonly level: number;
@@ -56,15 +57,13 @@ async function startFront(t: TestContext, files: Partial<TlsFiles>, timeoutMs?: 
   const front = new TlsFront(contexts, logger, ready, { timeoutMs });
   const server = createServer(socket => front.accept(socket)).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const directory = await createTempDirectory('kvorum-front-');
-  const path = join(directory.path, 'socket');
+  const path = join(temporaryDirectory(t), 'socket');
   const unixServer = createServer(socket => front.accept(socket)).listen(path);
   await once(unixServer, 'listening');
-  t.after(async () => {
+  t.after(() => {
     front.close();
     server.close();
     unixServer.close();
-    await directory.remove();
   });
   return { port: (server.address() as AddressInfo).port, path, front, lines, accepted };
 }
@@ -147,7 +146,10 @@ test('unix socket clients are verified although they have no address', async t =
   const { ca, of } = await certificates();
   const { path, front, lines, accepted } = await startFront(t, { trustedCaFile: ca.certFile, clientCertAuth: true });
   const silent = connectPlain(path);
-  while (front.handshakes === 0) await new Promise(resolve => setImmediate(resolve));
+  await eventually(
+    () => front.handshakes,
+    handshakes => handshakes > 0,
+  );
   const received = ['client', 'stranger', 'anyUsage'] as const;
   const outcomes = await Promise.all(
     received.map(async name => (await visit(0, { path, servername: 'localhost', ...of[name] })).received === 'hello'),
@@ -225,7 +227,10 @@ test("rejected connections are logged with etcd's reasons", async t => {
   const logged = async (name: string, visitWith: (port: number) => Promise<unknown>, more: Partial<TlsFiles> = {}) => {
     const { port, lines } = await startFront(t, { ...files, ...more });
     await visitWith(port);
-    while (lines.length === 0) await new Promise(setImmediate);
+    await eventually(
+      () => lines.length,
+      length => length > 0,
+    );
     const [{ level, msg, 'remote-addr': address, ...rest }] = lines as [Line];
     assert.match(address ?? '', /^127\.0\.0\.1:\d+$/, name);
     assert.deepEqual([lines.length, msg], [1, 'rejected connection on client endpoint'], name);
@@ -290,7 +295,10 @@ test('close() aborts handshakes in progress', async t => {
   socket.on('error', () => undefined);
   socket.resume();
   await once(socket, 'connect');
-  while (front.handshakes === 0) await new Promise(setImmediate);
+  await eventually(
+    () => front.handshakes,
+    handshakes => handshakes > 0,
+  );
   const gone = closed(socket);
   front.close();
   await gone;
@@ -299,9 +307,8 @@ test('close() aborts handshakes in progress', async t => {
 
 test('changed certificate files are reloaded for the next connection, unless invalid', async t => {
   const { of } = await certificates();
-  const directory = await createTempDirectory('kvorum-reload-');
-  t.after(() => directory.remove());
-  const [certFile, keyFile] = [join(directory.path, 'cert.pem'), join(directory.path, 'key.pem')];
+  const directory = temporaryDirectory(t);
+  const [certFile, keyFile] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
   const put = (name: CertificateName): void => {
     copyFileSync(of[name].certFile, certFile);
     copyFileSync(of[name].keyFile, keyFile);
@@ -328,8 +335,8 @@ test('changed certificate files are reloaded for the next connection, unless inv
   assert.equal(await served(), 'successor', 'an expired one is not used either');
   put('server');
   assert.equal(await served(), 'server');
-  await directory.remove();
-  writeFileSync(directory.path, 'no directory any more');
+  removeDirectory(directory);
+  writeFileSync(directory, 'no directory any more');
   assert.equal(await served(), 'server', 'nor are files that are gone');
   const changes = lines.filter(({ msg }) => msg.includes('TLS files'));
   const outcomes = changes.map(({ msg }) => (msg.startsWith('failed') ? 'kept' : 'changed'));
@@ -338,11 +345,10 @@ test('changed certificate files are reloaded for the next connection, unless inv
 
 test('a session cannot be resumed after the TLS files change', async t => {
   const { ca, crlFile, of } = await certificates();
-  const directory = await createTempDirectory('kvorum-crl-');
-  t.after(() => directory.remove());
-  const list = join(directory.path, 'revoked.pem');
+  const directory = temporaryDirectory(t);
+  const list = join(directory, 'revoked.pem');
   // Start with an empty revocation list.
-  const { issueRevocationList } = await import('../../../src/tasks/certificates.js');
+
   writeFileSync(list, await issueRevocationList(ca, []));
   const { port } = await startFront(t, { trustedCaFile: ca.certFile, clientCertAuth: true, clientCrlFile: list });
   const { cert, key } = of.other;

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { type ClusterOptions, connect, startCluster } from 'kvorum';
 import { pino } from 'pino';
 import { memberCommand } from '../../../src/cli/member.js';
@@ -20,17 +20,11 @@ import { openTls } from '../../../src/host/tls/open.js';
 import { revokedSerials } from '../../../src/host/tls/revocation-list.js';
 import { issue } from '../../../src/tasks/certificates.js';
 import { certificates } from '../../support/certificates.js';
+import { temporaryDirectory } from '../../support/directory.js';
 import { assertMode } from '../../support/platform.js';
-import { createTempDirectory } from '../../support/server-process.js';
 
 const DAY_MS = 24 * 3_600_000;
 const silent = pino({ level: 'silent' });
-
-async function tempDirectory(t: TestContext): Promise<string> {
-  const directory = await createTempDirectory('kvorum-tls-start-');
-  t.after(() => directory.remove());
-  return directory.path;
-}
 
 function optionsError(options: ClusterOptions): string {
   try {
@@ -69,7 +63,7 @@ test('the URL scheme and the tls option determine which endpoints use TLS', asyn
 
 test('openTls rejects invalid options and files with one-line errors', async t => {
   const { of, ca, crlFile } = await certificates();
-  const directory = await tempDirectory(t);
+  const directory = temporaryDirectory(t);
   const { certFile, keyFile } = of.server;
   const none = join(directory, 'none.pem');
   const nonsense = join(directory, 'nonsense.pem');
@@ -121,7 +115,7 @@ test('openTls rejects invalid options and files with one-line errors', async t =
 });
 
 test('a failed TLS start releases the data directory', async t => {
-  const dataDir = join(await tempDirectory(t), 'data');
+  const dataDir = join(temporaryDirectory(t), 'data');
   const tls = { certFile: join(dataDir, 'none'), keyFile: join(dataDir, 'none') };
   await assert.rejects(startCluster({ members: 1, dataDir, tls }), { code: 'KVORUM_FILE_ACCESS' });
   await using cluster = await startCluster({ members: 1, dataDir, tls: true });
@@ -142,7 +136,7 @@ test('revokedSerials parses DER and PEM and rejects anything else', async () => 
 });
 
 test('autoTls stores owner-only certificates, reuses them and renews unsuitable ones', async t => {
-  const directory = await tempDirectory(t);
+  const directory = temporaryDirectory(t);
   const folder = join(directory, 'tls');
   const first = await autoTls(directory, ['10.0.0.1', 'etcd.test'], 1);
   const { client, server } = first;
@@ -177,7 +171,7 @@ test('autoTls stores owner-only certificates, reuses them and renews unsuitable 
 });
 
 test('generated credentials satisfy clientCertAuth, in the client and the CLI', async t => {
-  const dataDir = join(await tempDirectory(t), 'data');
+  const dataDir = join(temporaryDirectory(t), 'data');
   const tls = { clientCertAuth: true };
   const options = { members: 1, dataDir, tls, logLevel: 'error' } as const;
   const cluster = await startCluster(options);

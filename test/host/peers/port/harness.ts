@@ -77,7 +77,11 @@ export async function openPort(t: TestContext, id: string, options: TestPortOpti
       for (let done = 0; done < count; done++) onTick();
     },
     /** Resolves when the log has a line with `words`. */
-    logged: (words: string) => eventually(() => log.some(line => line.includes(words))),
+    logged: (words: string) =>
+      eventually(
+        () => log,
+        lines => lines.some(line => line.includes(words)),
+      ),
   };
 }
 
@@ -89,7 +93,10 @@ export function introduce(a: TestPort, b: TestPort): void {
 
 /** Resolves with the links from `a` to `b` and from `b` to `a`, once both are connected. */
 export async function connected(a: TestPort, b: TestPort): Promise<[PeerLink, PeerLink]> {
-  await eventually(() => a.links.get(b.id)?.isConnected === true && b.links.get(a.id)?.isConnected === true);
+  await eventually(
+    () => [a.links.get(b.id)?.isConnected, b.links.get(a.id)?.isConnected],
+    ends => ends.every(Boolean),
+  );
   return [a.links.get(b.id) as PeerLink, b.links.get(a.id) as PeerLink];
 }
 

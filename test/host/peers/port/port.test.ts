@@ -12,9 +12,9 @@ import { TIMEOUT_TICKS } from '../../../../src/host/peers/port/connection.js';
 import { FrameEncoder } from '../../../../src/host/peers/port/frames.js';
 import type { PeerLink } from '../../../../src/host/peers/port/types.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
+import { temporaryDirectory } from '../../../support/directory.js';
 import { needsPosix } from '../../../support/platform.js';
 import { type Relay, startRelay } from '../../../support/relay.js';
-import { createTempDirectory } from '../../../support/server-process.js';
 import { eventually } from '../../../support/wait.js';
 import { connected, connectTo, greet, introduce, openPort, type TestPort } from './harness.js';
 
@@ -36,7 +36,10 @@ async function deliver(link: PeerLink, receiver: TestPort): Promise<void> {
   const { length } = receiver.frames;
   assert.ok(link.send(Raft, 0, 0, Buffer.alloc(1)));
   link.flush();
-  await eventually(() => receiver.frames.length > length);
+  await eventually(
+    () => receiver.frames.length,
+    count => count > length,
+  );
 }
 
 /** Serves HTTP on a free port. An upgrade gets 101 if `upgrades` is set, and its socket is then only read. */
@@ -67,19 +70,25 @@ test('a link carries frames in both directions, in order, whatever their size', 
       link.flush();
     }
   }
-  await eventually(() => a.frames.length === sent.length && b.frames.length === sent.length);
+  await eventually(
+    () => [a.frames.length, b.frames.length],
+    counts => counts.every(count => count === sent.length),
+  );
   assert.deepEqual([a.frames, b.frames], [sent, sent]);
 });
 
 test('members connect over unix sockets', needsPosix('unix sockets'), async t => {
-  const { path } = await createTempDirectory('kvorum-');
+  const path = temporaryDirectory(t);
   const { b, toB } = await openPair(
     t,
     ['a:1', 'b:1'].map(name => `unix://${join(path, name)}`),
   );
   toB.send(PeerCall, 0, 1, Buffer.from('x'));
   toB.flush();
-  await eventually(() => b.frames.length === 1);
+  await eventually(
+    () => b.frames.length,
+    length => length === 1,
+  );
 });
 
 test('parsePeerUrl accepts the forms that a member list may contain', () => {
@@ -108,7 +117,10 @@ test('close delivers the frames that are still buffered', async t => {
   const { a, b, toB } = await openPair(t);
   toB.send(Raft, 0, 0, Buffer.alloc(10));
   await a.port.close();
-  await eventually(() => b.events.includes('disconnect a'));
+  await eventually(
+    () => b.events,
+    events => events.includes('disconnect a'),
+  );
   assert.equal(b.frames.length, 1);
   assert.deepEqual(a.events, ['connect b', 'disconnect b', 'detach b']);
 });
@@ -123,7 +135,14 @@ test('a paused link backs up its sender, is not closed for silence, and loses no
   }
   b.tick(3 * TIMEOUT_TICKS);
   toA.resume();
-  await eventually(() => b.frames.length === count && a.events.includes('drain b'));
+  await eventually(
+    () => b.frames.length,
+    length => length === count,
+  );
+  await eventually(
+    () => a.events,
+    events => events.includes('drain b'),
+  );
   assert.ok(b.frames.every(({ id, payload }, at) => id === at && payload.equals(Buffer.alloc(500_000, at))));
 });
 
@@ -170,7 +189,10 @@ test('a message on the connection for heartbeats closes the link, and is not del
   const port = await openPort(t, 'a');
   const peerUrls = [await serveHttp(t, () => undefined, true)];
   const { socket } = await greet(t, port.url, { from: 'b', to: 'a', peerUrls });
-  await eventually(() => port.events.includes('connect b'));
+  await eventually(
+    () => port.events,
+    events => events.includes('connect b'),
+  );
   const encoder = new FrameEncoder();
   encoder.add(Raft, 0, 0, Buffer.alloc(0));
   socket.write(encoder.take());
@@ -182,7 +204,10 @@ test('an idle link sends a heartbeat in each tick, and bytes that are no frame c
   const port = await openPort(t, 'b');
   const peerUrls = [await serveHttp(t, () => undefined, true)];
   const { socket } = await greet(t, port.url, { from: 'a', to: 'b', peerUrls });
-  await eventually(() => port.events.includes('connect a'));
+  await eventually(
+    () => port.events,
+    events => events.includes('connect a'),
+  );
   port.tick(1);
   const [heartbeat] = await once(socket, 'data');
   assert.equal(heartbeat.length, 20);
@@ -223,7 +248,10 @@ test('a removed member is disconnected and learns of its removal', async t => {
   const { a, b } = await openPair(t);
   a.removed.push('b');
   a.port.setPeers([a]);
-  await eventually(() => b.events.includes('removed'));
+  await eventually(
+    () => b.events,
+    events => events.includes('removed'),
+  );
   assert.deepEqual(a.events, ['connect b', 'disconnect b', 'detach b']);
 });
 
@@ -265,9 +293,15 @@ test('connections without a request make way for new ones, and time out', async 
   for (let count = 0; count < 140; count++) idle.push((await connectTo(t, a.url)).resume());
   introduce(a, b);
   await connected(a, b);
-  await eventually(() => idle.filter(socket => !socket.destroyed).length <= 128);
+  await eventually(
+    () => idle.filter(socket => !socket.destroyed).length,
+    length => length <= 128,
+  );
   a.tick(TIMEOUT_TICKS + 1);
-  await eventually(() => idle.every(socket => socket.destroyed));
+  await eventually(
+    () => idle.filter(socket => !socket.destroyed).length,
+    length => length === 0,
+  );
 });
 
 test('queryMembers returns a valid table, and a reason for anything else', async t => {

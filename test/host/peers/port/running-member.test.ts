@@ -1,48 +1,24 @@
-/** A running kvorum-etcd and what may call its peer port: a faulty member, or a real etcd. */
+/** A running kvorum-etcd, and a faulty member that calls its peer port. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { freePorts } from '../../../../src/host/endpoint/ports.js';
 import { MessageEncoder } from '../../../../src/member/raft/codec.js';
 import { draftMessage } from '../../../../src/member/raft/outbox.js';
 import { EntryType, MessageType } from '../../../../src/member/raft/types.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
 import { Method } from '../../../../src/wire/methods.js';
-import { requireEtcd } from '../../../support/etcd.js';
-import { runToEnd, startEtcdCommand } from '../../../support/kvorum-etcd.js';
-import { createTempDirectory, environmentWithout } from '../../../support/server-process.js';
+import { KVORUM_ETCD } from '../../../support/command.js';
+import { READY_MESSAGE, startServer } from '../../../support/server.js';
 import { eventually } from '../../../support/wait.js';
 import { openPort } from './harness.js';
+import { planCluster } from './plan.js';
 
 const GARBAGE = Uint8Array.of(0xff, 0xff, 0xff);
-
-/** Returns a directory, and the URLs and flags of each member of one initial cluster. */
-async function planCluster(names: readonly string[]) {
-  const { path } = await createTempDirectory('kvorum-test-');
-  const urls = (await freePorts(2 * names.length)).map(port => `http://127.0.0.1:${port}`);
-  const initialCluster = names.map((name, at) => `${name}=${urls[2 * at]}`).join();
-  const member = (at: number) => {
-    const [peer, client] = urls.slice(2 * at) as [string, string];
-    const flags = [
-      `--name=${names[at]}`,
-      `--initial-cluster=${initialCluster}`,
-      `--listen-peer-urls=${peer}`,
-      `--initial-advertise-peer-urls=${peer}`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-    ];
-    return { peer, client, flags };
-  };
-  return { path, member };
-}
 
 test('a malformed message of any kind closes the connection, and the member keeps running', async t => {
   const { path, member } = await planCluster(['a']);
   const { peer, client: endpoint, flags } = member(0);
-  const server = startEtcdCommand(t, flags, path);
-  await server.line('ready to serve client requests');
+  const server = await startServer(t, process.execPath, [KVORUM_ETCD, ...flags], READY_MESSAGE, { cwd: path });
   const table = await (await openPort(t, 'f')).port.queryMembers(peer);
   assert.ok('members' in table);
   const { id } = table.members[0] as { id: string };
@@ -64,41 +40,15 @@ test('a malformed message of any kind closes the connection, and the member keep
   for (const [kind, aux, payload, reason] of records) {
     const before = disconnections();
     // On a slow machine the server may drop this peer, which sends no heartbeats, before it reads the record.
-    await eventually(() => {
+    const sendRecord = () => {
       faulty.links.get(id)?.send(kind, aux, 0, payload);
       faulty.links.get(id)?.flush();
-      return server.text().includes(reason) && disconnections() > before;
-    });
+      return { log: server.stderr, count: disconnections() };
+    };
+    await eventually(sendRecord, ({ log, count }) => log.includes(reason) && count > before);
   }
   await using client = connect({ endpoints: [endpoint] });
   await client.put('key', 'value');
-  assert.equal(server.text().match(/became leader/g)?.length, 1);
-  assert.doesNotMatch(server.text(), /"level":"(error|fatal)"/);
-});
-
-test('kvorum and a real etcd in one --initial-cluster each log that they cannot be mixed', async t => {
-  const binaries = await requireEtcd(t, '3.5');
-  if (binaries === undefined) return;
-  const { path, member } = await planCluster(['a', 'b']);
-  const server = startEtcdCommand(t, member(0).flags, path);
-  await server.line('listening for peers');
-  const env = environmentWithout('ETCD_');
-  const etcd = spawn(binaries.server, member(1).flags, { cwd: path, env, stdio: ['ignore', 'ignore', 'pipe'] });
-  const exited = once(etcd, 'exit');
-  let etcdLog = '';
-  etcd.stderr.on('data', chunk => {
-    etcdLog += chunk;
-  });
-  try {
-    await server.line('rejected a request of etcd');
-    await server.line(`${member(1).peer} is etcd 3.5`);
-    await eventually(() => etcdLog.includes('server version incompatibility'));
-    const joiner = [...member(1).flags, '--initial-cluster-state=existing', '--data-dir=joiner'];
-    etcd.kill('SIGKILL');
-    await exited;
-    assert.match(runToEnd(binaries.server, joiner, path).stderr, /kvorum and etcd cannot be members of one cluster/);
-  } finally {
-    etcd.kill('SIGKILL');
-    await exited;
-  }
+  assert.equal(server.stderr.match(/became leader/g)?.length, 1);
+  assert.doesNotMatch(server.stderr, /"level":"(error|fatal)"/);
 });

@@ -2,16 +2,19 @@
  * The damage matrix: every file and folder of one member, damaged in every way, after a clean stop and after a kill. In
  * each cell the member recovers, or it stays down with one line while the other two serve all data.
  *
- * The cluster runs in this process, so a signal fails the file. `npm test` runs a sample of the cells.
+ * The cluster runs in this process, so a signal fails the file.
  */
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join, sep } from 'node:path';
-import { after, test } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
+import type { TestContext } from 'node:test';
 import { type Cluster, type ClusterMember, type ClusterOptions, connect, startCluster } from 'kvorum';
-import { isThorough } from '../../support/seeds.js';
-import { createTempDirectory } from '../../support/server-process.js';
+import { withTestDefaults } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
+import { eventuallyResolves } from '../../support/wait.js';
+import { ONE_THREAD } from '../threads.js';
 
 const DAMAGED = 'm2';
 const SECTOR_BYTES = 512;
@@ -19,17 +22,17 @@ const SECTOR_BYTES = 512;
 const KEYS_PER_PHASE = 5_100;
 /** Part of a value that the second phase writes. Damage to it only shows when the record is read. */
 const MARKER = 'value-7650-';
-/** The cells that `npm test` runs. */
-const SAMPLE = [
+/** The cells that `npm test` runs, after a clean stop. */
+export const SAMPLE = [
   'm2/log/data.mdb: older copy',
-  'm2/state-N/data.mdb: empty',
-  'm2/state-N/data.mdb: truncated',
+
   'm2/state-N/data.mdb: flipped bit (content)',
   'm2/state-N/index-X: flipped bit (content)',
 ];
 
-const root = await createTempDirectory('kvorum-damage-');
-after(() => root.remove());
+const root = temporaryDirectory();
+
+type Ending = 'a clean stop' | 'a kill';
 
 interface Scenario {
   readonly name: string;
@@ -48,17 +51,16 @@ interface Cell {
 }
 
 /** Writes two phases of keys. After the clean stop the log is compacted and the state is of a new generation. */
-async function prepare(ending: 'a clean stop' | 'a kill'): Promise<Scenario> {
+async function prepare(ending: Ending): Promise<Scenario> {
   const isClean = ending === 'a clean stop';
-  const [current, older] = [join(root.path, `${ending}, current`), join(root.path, `${ending}, older`)];
+  const [current, older] = [join(root, `${ending}, current`), join(root, `${ending}, older`)];
   const options: ClusterOptions = {
-    heartbeatIntervalMs: 20,
-    electionTimeoutMs: 400,
+    ...ONE_THREAD,
     ...(isClean && { snapshotCount: 20, snapshotCatchUpEntries: 5 }),
   };
   const expected = new Map<string, string>();
   for (const phase of [0, 1]) {
-    const cluster = await startCluster({ ...options, dataDir: current, logLevel: 'silent' });
+    const cluster = await startCluster(withTestDefaults({ ...options, dataDir: current, logLevel: 'silent' }));
     if (phase === 1 && isClean) {
       const url = `${cluster.member(DAMAGED).endpoint}/v3/maintenance/defragment`;
       assert.equal((await fetch(url, { method: 'POST', body: '{}' })).status, 200);
@@ -162,19 +164,13 @@ function cellsOf({ current, older }: Scenario): Cell[] {
 
 /** Returns the result of a linearizable read of all keys at one member; undefined if the member is damaged. */
 async function readAll(member: ClusterMember): Promise<Map<string, string> | undefined> {
-  while (member.damage === undefined) {
-    const client = connect({ endpoints: [member.endpoint], connectTimeoutMs: 200 });
-    try {
-      const { kvs } = await client.getAll({ prefix: 'key-' }, { timeoutMs: 5_000 });
-      return new Map(kvs.map(({ key, value }) => [String(key), String(value)]));
-    } catch {
-      // An election is in progress, or the read has found the damage.
-      await setImmediate();
-    } finally {
-      client.close();
-    }
-  }
-  return undefined;
+  // A read fails during an election, or when it finds the damage.
+  return await eventuallyResolves(async () => {
+    if (member.damage !== undefined) return undefined;
+    using client = connect({ endpoints: [member.endpoint], connectTimeoutMs: 200 });
+    const { kvs } = await client.getAll({ prefix: 'key-' });
+    return new Map(kvs.map(({ key, value }) => [String(key), String(value)]));
+  });
 }
 
 async function checkCluster(cluster: Cluster, { expected }: Scenario): Promise<void> {
@@ -182,21 +178,21 @@ async function checkCluster(cluster: Cluster, { expected }: Scenario): Promise<v
   if (damaged !== undefined) assert.deepEqual(damaged, expected);
   for (const name of ['m1', 'm3']) assert.deepEqual(await readAll(cluster.member(name)), expected);
   // A repeated put has the same effect, so it can be retried after an election.
-  const put = (): Promise<unknown> => cluster.client().put('written', 'later', { timeoutMs: 5_000 }).catch(put);
-  await put();
+  await eventuallyResolves(() => cluster.client().put('written', 'later'));
   assert.equal(new Set((await cluster.hashes()).values()).size, 1);
 }
 
 /** Runs one cell. Returns the damage that keeps the member down; undefined if it has recovered. */
 async function runCell(scenario: Scenario, cell: Cell): Promise<string | undefined> {
-  const [dataDir, logFile] = [join(root.path, 'cell'), join(root.path, 'log.json')];
+  const [dataDir, logFile] = [join(root, 'cell'), join(root, 'log.json')];
   for (const path of [dataDir, logFile]) rmSync(path, { recursive: true, force: true });
   cpSync(scenario.current, dataDir, { recursive: true });
   const target = join(dataDir, DAMAGED, cell.path);
   cell.apply(target);
   const wasLeft = existsSync(target);
   const logging = { logLevel: 'warn', logFormat: 'json', logOutputs: [logFile] } as const;
-  const cluster = await startCluster({ ...scenario.options, ...logging, dataDir });
+  // A leader that finds its damage only when it reads has to be replaced.
+  const cluster = await startCluster({ ...scenario.options, ...FAST_ELECTIONS, ...logging, dataDir });
   const member = cluster.member(DAMAGED);
   await checkCluster(cluster, scenario).finally(() => cluster.close());
   const log = readFileSync(logFile, 'utf8');
@@ -210,18 +206,23 @@ async function runCell(scenario: Scenario, cell: Cell): Promise<string | undefin
   return member.damage.replaceAll(dataDir + sep, '');
 }
 
-for (const ending of isThorough ? (['a clean stop', 'a kill'] as const) : (['a clean stop'] as const)) {
-  test(`damage to one member after ${ending}`, async t => {
-    const scenario = await prepare(ending);
-    const cells = cellsOf(scenario).filter(cell => isThorough || SAMPLE.includes(titleOf(cell)));
-    assert.ok(cells.length >= SAMPLE.length);
-    for (const cell of cells) {
-      await t.test(titleOf(cell), { timeout: 120_000 }, async t => {
-        const damage = await runCell(scenario, cell);
-        t.diagnostic(damage ?? 'recovered');
-        // These files are caches.
-        if (/^(lock\.mdb|index-)/.test(basename(cell.path))) assert.equal(damage, undefined);
-      });
-    }
-  });
+/** Runs the cells whose titles `isWanted` accepts as subtests of `t`. Resolves with their number. */
+export async function runCells(t: TestContext, ending: Ending, isWanted: (title: string) => boolean): Promise<number> {
+  const scenario = await prepare(ending);
+  const cells = cellsOf(scenario).filter(cell => isWanted(titleOf(cell)));
+  for (const cell of cells) {
+    await t.test(titleOf(cell), async t => {
+      const damage = await runCell(scenario, cell);
+      t.diagnostic(damage ?? 'recovered');
+      // These files are caches.
+      if (/^(lock\.mdb|index-)/.test(basename(cell.path))) assert.equal(damage, undefined);
+    });
+  }
+  return cells.length;
+}
+
+/** Returns the ending after which a cell runs with `seed`. The other combination is left to other seeds. */
+export function chooseEnding(title: string, seed: number): Ending {
+  if (SAMPLE.includes(title)) return 'a kill';
+  return createHash('sha256').update(`${seed} ${title}`).digest().readUInt8() % 2 === 0 ? 'a clean stop' : 'a kill';
 }

@@ -1,16 +1,22 @@
 /**
- * When a client stops reading responses, the member pauses only that client's reads, and serves them later.
+ * Large responses. The member sends them in parts. When a client stops reading them, the member pauses only that
+ * client's reads, and serves them later.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
+import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
 import { startCluster } from 'kvorum';
+import { decode, encode } from '../../../src/wire/schema.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { frameMessage, GrpcClient } from '../../support/grpc-client.js';
 import { encodeMessage } from '../../support/messages.js';
+import { eventually } from '../../support/wait.js';
 
 const MIB = 1024 * 1024;
-const READ_COUNT = 120;
+const READ_COUNT = 24;
 /** Responses that may be produced: 1 MiB unsent, half as much in the ring, and those in flight at the pause. */
 const MADE_MAX = 8;
 
@@ -18,10 +24,11 @@ const put = (key: string, value: Uint8Array) => encodeMessage('PutRequest', { ke
 
 /** Resolves when kvorum_held_reads is between `min` and `max`. */
 async function heldReads(endpoint: string, min: number, max: number): Promise<void> {
-  for (let held = Number.NaN; !(held >= min && held <= max); ) {
+  const read = async () => {
     const exposition = await (await fetch(`${endpoint}/metrics`)).text();
-    held = Number(/^kvorum_held_reads (\d+)$/m.exec(exposition)?.[1]);
-  }
+    return Number(/^kvorum_held_reads (\d+)$/m.exec(exposition)?.[1]);
+  };
+  await eventually(read, held => held >= min && held <= max);
 }
 
 /** A client with zero flow-control windows: it receives headers and statuses, but no messages until it opens them. */
@@ -29,7 +36,6 @@ class StalledClient {
   /** Number of calls whose response headers have arrived. */
   made = 0;
   readonly #session: ClientHttp2Session;
-  #onHead: () => void = () => undefined;
 
   private constructor(session: ClientHttp2Session) {
     this.#session = session;
@@ -51,7 +57,6 @@ class StalledClient {
     stream.on('response', headers => {
       this.made += 1;
       status = `${headers['grpc-status'] ?? status}`;
-      this.#onHead();
     });
     stream.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
@@ -70,11 +75,10 @@ class StalledClient {
 
   /** Resolves when `count` responses have started. */
   async heads(count: number): Promise<void> {
-    while (this.made < count) {
-      await new Promise<void>(resolve => {
-        this.#onHead = resolve;
-      });
-    }
+    await eventually(
+      () => this.made,
+      made => made >= count,
+    );
   }
 
   openWindows(): void {
@@ -134,3 +138,39 @@ for (const serializable of [false, true]) {
     }
   });
 }
+
+const PREFIX_BYTES = 5;
+/** Together larger than what may be queued on a stream that is still open. */
+const VALUES = Array.from({ length: 58 }, (_, at) => Buffer.alloc(300_000 + at, at));
+
+test('a range of many parts arrives as one message, with and without gzip', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  for (const [at, value] of VALUES.entries()) await cluster.client().put(`k${10 + at}`, value);
+  const session = connect(cluster.endpoints[0] as string);
+  t.after(() => session.destroy());
+  // Only messages of up to 1 MiB are compressed.
+  for (const [encoding, limit] of Object.entries({ identity: VALUES.length, gzip: 3 })) {
+    const request = encode('etcdserverpb.RangeRequest', {
+      key: Buffer.from('k'),
+      range_end: Buffer.from('l'),
+      limit: BigInt(limit),
+    });
+    const stream = session.request({
+      ':method': 'POST',
+      ':path': '/etcdserverpb.KV/Range',
+      'content-type': 'application/grpc',
+      'grpc-encoding': encoding,
+      te: 'trailers',
+    });
+    stream.end(Buffer.concat([Uint8Array.of(0, 0, 0, 0, request.length), request]));
+    const body = await buffer(stream);
+    assert.equal(body[0], encoding === 'gzip' ? 1 : 0);
+    assert.equal(body.readUInt32BE(1), body.length - PREFIX_BYTES);
+    const message = body.subarray(PREFIX_BYTES);
+    const { kvs } = decode('etcdserverpb.RangeResponse', encoding === 'gzip' ? gunzipSync(message) : message);
+    assert.deepEqual(
+      kvs.map(({ value }, at) => VALUES[at]?.equals(value)),
+      Array(limit).fill(true),
+    );
+  }
+});

@@ -1,11 +1,13 @@
-/**
- * A client that requests many large values at once does not make other clients wait for all of them.
- */
+/** A client that requests many large values, or does not read its events, does not make other clients wait. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startCluster } from 'kvorum';
+import { type ClusterMember, startCluster } from 'kvorum';
+import { startTestCluster } from '../../support/cluster.js';
 import { GrpcClient } from '../../support/grpc-client.js';
+import { measureLiveMemory } from '../../support/live-memory.js';
 import { encodeMessage } from '../../support/messages.js';
+import { clientFor } from '../maintenance/calls.js';
+import { nextEvents, PREFIX, watch } from './watch-streams.js';
 
 const MIB = 1024 * 1024;
 const READ_COUNT = 200;
@@ -46,3 +48,25 @@ for (const serializable of [false, true]) {
     }
   });
 }
+
+test('a stalled watcher uses little memory, delays no other client and misses no events', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const member = cluster.members[0] as ClusterMember;
+  const slow = await watch(await clientFor(t, member), PREFIX);
+  const quick = await watch(await clientFor(t, member), PREFIX);
+  slow.pause();
+  const client = cluster.client();
+  const value = 'x'.repeat(64 * 1024);
+  const beforeBytes = (await measureLiveMemory()).arrayBuffers;
+  const wanted: string[] = [];
+  for (let at = 0; at < 400; at += 1) {
+    await client.put(`k${at}`, value);
+    wanted.push(`k${at}=xxxxxxxx@${at + 2}`);
+    assert.deepEqual(await nextEvents(quick, 1), wanted.slice(-1));
+  }
+  // The test's own end of the connection may hold its flow-control window, 16 MiB.
+  const heldBytes = (await measureLiveMemory()).arrayBuffers - beforeBytes;
+  assert.ok(heldBytes < 20 * 2 ** 20, `25 MB of events are not kept for the slow reader: ${heldBytes} bytes`);
+  slow.resume();
+  assert.deepEqual(await nextEvents(slow, 400), wanted);
+});

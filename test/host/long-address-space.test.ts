@@ -1,21 +1,20 @@
 /** Clusters and stores under a limit on virtual memory (`ulimit -v`), which only Linux enforces. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsLinux } from '../support/platform.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { NO_ELECTIONS } from '../support/timeouts.js';
 
 const { skip } = needsLinux('only Linux enforces ulimit -v');
 
 /** Runs a module under a limit, with a new directory as `process.argv[1]`. Returns the JSON that it prints. */
 async function runLimited(gibibytes: number, source: string): Promise<unknown> {
-  const directory = await createTempDirectory('kvorum-limited-');
   const script = `ulimit -v ${gibibytes * 2 ** 20} && exec "$@"`;
-  const args = ['-c', script, 'sh', process.execPath, '--input-type=module', '-e', source, directory.path];
-  const { status, signal, stdout, stderr } = spawnSync('sh', args, { cwd: packageRoot, encoding: 'utf8' });
-  await directory.remove();
-  assert.deepEqual({ status, signal, stderr }, { status: 0, signal: null, stderr: '' });
+  const args = ['-c', script, 'sh', process.execPath, '--input-type=module', '-e', source, temporaryDirectory()];
+  const { code, signal, stdout, stderr } = await runCommand('sh', args, { cwd: packageRoot });
+  assert.deepEqual({ code, signal, stderr }, { code: 0, signal: null, stderr: '' });
   return JSON.parse(stdout);
 }
 
@@ -24,7 +23,7 @@ test('a default cluster starts, defragments, forks, saves and restores within 16
     import { startCluster } from 'kvorum';
     const [dataDir, snapshot] = [process.argv[1] + '/data', process.argv[1] + '/snapshot.db'];
     const lengthIn = async cluster => (await cluster.client().get('key')).value.length;
-    const cluster = await startCluster({ dataDir, logLevel: 'error' });
+    const cluster = await startCluster({ dataDir, logLevel: 'error', ...${JSON.stringify(NO_ELECTIONS)} });
     await cluster.client().put('key', 'x'.repeat(5000));
     const grpc = await import('./dist/test/support/grpc-client.js');
     const statuses = await Promise.all(cluster.endpoints.map(async endpoint => {

@@ -1,21 +1,12 @@
-/**
- * Websocket authentication with `Sec-WebSocket-Protocol: Bearer, <token>`, for browsers, which cannot set headers. The
- * frames are compared with those of a real etcd.
- */
+/** Websocket authentication with `Sec-WebSocket-Protocol: Bearer, <token>`, for browsers, which cannot set headers. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type TestContext, test } from 'node:test';
 import { WebSocket } from 'ws';
-import type { Family } from '../../support/differential.js';
-import { requireEtcd } from '../../support/etcd.js';
-import { type Subject, startSubjects } from '../../support/subject.js';
+import { eventually } from '../../support/wait.js';
 import { base64 } from './fixture.js';
+import type { Gateway, Json } from './requests.js';
 
-type Json = Record<string, unknown>;
-
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
-
-async function post(subject: Subject, path: string, body: Json, token = ''): Promise<Json> {
+async function post(subject: Gateway, path: string, body: Json, token = ''): Promise<Json> {
   const headers = token === '' ? {} : { authorization: token };
   const response = await fetch(`http://${subject.endpoints[0]}/v3/${path}`, {
     method: 'POST',
@@ -25,12 +16,12 @@ async function post(subject: Subject, path: string, body: Json, token = ''): Pro
   return (await response.json()) as Json;
 }
 
-async function logIn(subject: Subject, name: string): Promise<string> {
+async function logIn(subject: Gateway, name: string): Promise<string> {
   return (await post(subject, 'auth/authenticate', { name, password: name })).token as string;
 }
 
 /** Users root and ann, who may read `mine/`; auth is on. */
-async function prepare(subject: Subject): Promise<void> {
+async function prepare(subject: Gateway): Promise<void> {
   for (const name of ['root', 'ann']) await post(subject, 'auth/user/add', { name, password: name });
   for (const name of ['root', 'reads']) await post(subject, 'auth/role/add', { name });
   const perm = { permType: 'READ', key: base64('mine/'), range_end: base64('mine0') };
@@ -46,7 +37,7 @@ class SocketClient {
   readonly socket: WebSocket;
   readonly closed: Promise<unknown>;
 
-  constructor(subject: Subject, path: string, protocols: readonly string[], headers: Record<string, string> = {}) {
+  constructor(subject: Gateway, path: string, protocols: readonly string[], headers: Record<string, string> = {}) {
     this.socket = new WebSocket(`ws://${subject.endpoints[0]}/v3/${path}`, [...protocols], { headers });
     this.socket.on('message', data => this.events.push(comparable(JSON.parse(String(data)) as Json)));
     this.closed = new Promise(resolve => this.socket.once('close', resolve).on('error', resolve));
@@ -60,9 +51,10 @@ class SocketClient {
 
   /** Returns the frames once there are `count` of them or the socket has closed. */
   async frames(count: number): Promise<Json[]> {
-    while (this.events.length < count && this.socket.readyState !== WebSocket.CLOSED) {
-      await Promise.race([once(this.socket, 'message'), this.closed]);
-    }
+    await eventually(
+      () => this.events,
+      ({ length }) => length >= count || this.socket.readyState === WebSocket.CLOSED,
+    );
     return this.events;
   }
 }
@@ -77,7 +69,7 @@ function comparable({ result, error }: Json): Json {
 const watch = (key: string): Json => ({ create_request: { key: base64(key), range_end: base64(`${key}\u{7f}`) } });
 
 /** Returns the first frame of a watch for each kind of credentials. */
-async function firstFrames(subject: Subject): Promise<Record<string, Json | undefined>> {
+export async function firstFrames(subject: Gateway): Promise<Record<string, Json | undefined>> {
   await prepare(subject);
   const ann = await logIn(subject, 'ann');
   const seen: Record<string, Json | undefined> = {};
@@ -96,36 +88,17 @@ async function firstFrames(subject: Subject): Promise<Record<string, Json | unde
   return seen;
 }
 
-const denial = (reason: string): Json => ({ watch_id: '-1', created: true, canceled: true, cancel_reason: reason });
-const unknownToken = denial('rpc error: code = Unauthenticated desc = etcdserver: invalid auth token');
-const noUser = denial('rpc error: code = InvalidArgument desc = etcdserver: user name is empty');
-
-test('a token in the subprotocols of a websocket identifies the user', async (t: TestContext) => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const subjects = await startSubjects(FAMILIES, { members: 1 });
-  t.after(() => Promise.all(subjects.map(subject => subject.stop())));
-  const [theirs, ours] = await Promise.all(subjects.map(firstFrames));
-  assert.deepEqual(ours, {
-    'her own keys': { created: true },
-    'other keys': denial('rpc error: code = PermissionDenied desc = etcdserver: permission denied'),
-    'no token': noUser,
-    'an unknown token': unknownToken,
-    'a cookie': noUser,
-  });
-  // etcd's gateway forwards `Bearer <token>` with its prefix, so no token is accepted this way. It also accepts a
-  // cookie as the token, which any cross-site page could send; kvorum does not.
-  assert.deepEqual(theirs, {
-    'her own keys': unknownToken,
-    'other keys': unknownToken,
-    'no token': noUser,
-    'an unknown token': unknownToken,
-    'a cookie': unknownToken,
-  });
-  await checkInvalidation(subjects[1] as Subject);
+export const denial = (reason: string): Json => ({
+  watch_id: '-1',
+  created: true,
+  canceled: true,
+  cancel_reason: reason,
 });
+export const unknownToken = denial('rpc error: code = Unauthenticated desc = etcdserver: invalid auth token');
+export const noUser = denial('rpc error: code = InvalidArgument desc = etcdserver: user name is empty');
 
 /** Checks a socket whose token is invalidated while it is open. */
-async function checkInvalidation(subject: Subject): Promise<void> {
+export async function checkInvalidation(subject: Gateway): Promise<void> {
   const [root, ann] = [await logIn(subject, 'root'), await logIn(subject, 'ann')];
   const put = (key: string) => post(subject, 'kv/put', { key: base64(key), value: base64('v') }, root);
   const client = new SocketClient(subject, 'watch', ['Bearer', ann]);

@@ -2,18 +2,14 @@
  * Tests the gRPC layer with etcdctl (grpc-go) against a minimal stub of etcd's services.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { it, type TestContext } from 'node:test';
-import { promisify } from 'node:util';
 import { type Call, type CallListener, NOOP_LISTENER } from '../../../src/host/grpc/call.js';
 import { createGrpcListener } from '../../../src/host/grpc/server.js';
-import { keepAliveUntil } from '../../../src/host/process.js';
 import { unknownMethodText } from '../../../src/wire/methods.js';
+import { readOutput, runCommand, startCommand } from '../../support/command.js';
 import { requirePeer } from '../../support/peers.js';
 import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../../support/timeouts.js';
-
-const run = promisify(execFile);
+import { eventually } from '../../support/wait.js';
 
 interface Seen {
   readonly path: string;
@@ -26,7 +22,6 @@ interface Seen {
 class Stub {
   readonly seen: Seen[] = [];
   readonly cancels: string[] = [];
-  onCancel: () => void = () => {};
 
   readonly service = (call: Call): CallListener => {
     const note = (message: Uint8Array) => {
@@ -36,7 +31,6 @@ class Stub {
     const cancel = (reason: string) => {
       this.cancels.push(reason);
       call.end(1, '');
-      this.onCancel();
     };
     if (call.path === '/etcdserverpb.KV/Put') {
       return {
@@ -76,15 +70,20 @@ async function start(t: TestContext): Promise<{ stub: Stub; endpoint: string } |
   return { stub, endpoint: `--endpoints=127.0.0.1:${port}` };
 }
 
-const ENVIRONMENT = { ...process.env, ETCDCTL_API: '3' };
+const OPTIONS = { env: { ETCDCTL_API: '3' } };
+
+/** Returns the standard error of an etcdctl command that must fail. */
+async function readFailure(args: readonly string[], input?: string): Promise<string> {
+  const { code, stderr } = await runCommand('etcdctl', [...ETCDCTL_TIMEOUT_FLAGS, ...args], { ...OPTIONS, input });
+  assert.notEqual(code, 0);
+  return stderr;
+}
 
 it('etcdctl put reaches the service with its deadline and API version', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
-  const { stdout } = await run('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key', 'value'], {
-    env: ENVIRONMENT,
-  });
+  const stdout = await readOutput('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key', 'value'], OPTIONS);
   assert.equal(stdout, 'OK\n');
   const [put] = stub.seen;
   assert.equal(put!.path, '/etcdserverpb.KV/Put');
@@ -96,9 +95,7 @@ it('etcdctl put reaches the service with its deadline and API version', async t 
 it('etcdctl sends a large put in many frames and prints the error', async t => {
   const started = await start(t);
   if (started === undefined) return;
-  const child = spawn('etcdctl', [started.endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key'], { env: ENVIRONMENT });
-  child.stdin.end('x'.repeat(1_200_000));
-  const failed = await outcome(child);
+  const failed = await readFailure([started.endpoint, 'put', 'key'], 'x'.repeat(1_200_000));
   assert.match(failed, /etcdserver: request is too large/);
   assert.equal(started.stub.seen[0]!.message.length > 1_200_000, true);
 });
@@ -106,9 +103,7 @@ it('etcdctl sends a large put in many frames and prints the error', async t => {
 it('etcdctl reports an unknown method', async t => {
   const started = await start(t);
   if (started === undefined) return;
-  const failed = await outcome(
-    spawn('etcdctl', [started.endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'lease', 'grant', '10'], { env: ENVIRONMENT }),
-  );
+  const failed = await readFailure([started.endpoint, 'lease', 'grant', '10']);
   assert.match(failed, /unknown method LeaseGrant for service etcdserverpb\.Lease/);
 });
 
@@ -116,30 +111,12 @@ it('etcdctl watch receives events, and its exit cancels the call', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
-  const cancelled = new Promise<void>(resolve => {
-    stub.onCancel = resolve;
-  });
-  const child = spawn('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'watch', 'k'], { env: ENVIRONMENT });
-  t.after(() => child.kill('SIGKILL'));
-  let output = '';
-  for await (const text of child.stdout.setEncoding('utf8')) {
-    output += text;
-    if (output.includes('v\n')) break;
-  }
-  assert.equal(output, 'PUT\nk\nv\n');
-  child.kill('SIGKILL');
-  // The listener's sockets do not keep the process alive, and the child's exit may be reported before their close.
-  await keepAliveUntil(cancelled);
+  const watcher = startCommand(t, 'etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'watch', 'k'], OPTIONS);
+  await watcher.waitForLine('v', 'stdout');
+  assert.equal((await watcher.stop()).stdout, 'PUT\nk\nv\n');
+  await eventually(
+    () => stub.cancels.length,
+    length => length > 0,
+  );
   assert.deepEqual(stub.cancels, ['connection']);
 });
-
-/** Returns the stderr of a process that must fail. */
-async function outcome(child: ChildProcess): Promise<string> {
-  let text = '';
-  child.stderr!.setEncoding('utf8').on('data', part => {
-    text += part;
-  });
-  const [code] = await once(child, 'close');
-  assert.notEqual(code, 0);
-  return text;
-}

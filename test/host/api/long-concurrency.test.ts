@@ -1,0 +1,18 @@
+/** etcd passes the cases that concurrency.test.ts runs against kvorum. */
+
+import { test } from 'node:test';
+import { connect } from 'kvorum';
+import { requireEtcd, startEtcd } from '../../support/etcd.js';
+import { CASES } from './concurrency-cases.js';
+
+test("etcd 3.4's Lock and Election services", async t => {
+  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  const etcd = await startEtcd({ members: 1, version: '3.4' });
+  t.after(() => etcd.stop());
+  for (const [title, run] of Object.entries(CASES)) {
+    await t.test(title, async () => {
+      using client = connect({ endpoints: `http://${etcd.endpoints[0]}` });
+      await run({ server: 'etcd 3.4', client });
+    });
+  }
+});

@@ -1,0 +1,133 @@
+/**
+ * Sends the same requests to the gateways of kvorum and etcd. Successes are compared by body, without IDs, terms and
+ * sizes. Errors are compared by code and message, because gateway v1 and v2 differ in the rest.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { startTestCluster } from '../../support/cluster.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { startSubject } from '../../support/subject.js';
+import { type Json, key, lines, put, send } from './requests.js';
+import { firstFrames, noUser, unknownToken } from './websocket-auth.js';
+
+const VOLATILE: ReadonlySet<string> = new Set([
+  'cluster_id',
+  'member_id',
+  'raft_term',
+  'memberID',
+  'leader',
+  'raftIndex',
+  'raftTerm',
+  'raftAppliedIndex',
+  'dbSize',
+  'dbSizeInUse',
+  'dbSizeQuota',
+  'version',
+  'storageVersion',
+  'downgradeInfo',
+  'hash',
+  'peerURLs',
+  'clientURLs',
+  'name',
+]);
+
+/** Strips the fields that may differ. A key-value pair's version is kept; a server's is not. */
+function comparable(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(comparable);
+  if (typeof value !== 'object' || value === null) return value;
+  const isPair = 'create_revision' in value;
+  const kept = Object.entries(value).filter(([name]) => (isPair && name === 'version') || !VOLATILE.has(name));
+  return Object.fromEntries(kept.map(([name, inner]) => [name, comparable(inner)]));
+}
+
+const COMPARE = { key: key('a'), result: 'EQUAL', target: 'VERSION' };
+
+/** Requests to run in order against empty stores. */
+const PROGRAM: readonly (readonly [path: string, body: unknown])[] = [
+  put('a', '1'),
+  put('a', '<&>', { prev_kv: true }),
+  put('b', '\u0000\u00ff'),
+  ['/v3/kv/range', { key: key('a') }],
+  ['/v3beta/kv/range', { key: key('a'), rangeEnd: key('z'), sort_order: 'DESCEND', sort_target: 'KEY', limit: '1' }],
+  ['/v3/kv/range', { key: key('a'), range_end: 'AA==', count_only: true }],
+  ['/v3/kv/range', { key: key('a'), revision: 2 }],
+  ['/v3/kv/range', { key: key('a'), revision: '2', sort_order: 1, keys_only: true }],
+  ['/v3/kv/range', `{"key":"${key('a')}","max_mod_revision":9007199254740993}`],
+  ['/v3/kv/range', { key: key('nothing') }],
+  [
+    '/v3/kv/txn',
+    {
+      compare: [{ ...COMPARE, version: '2' }],
+      success: [{ request_put: { key: key('c'), value: key('3') } }, { requestRange: { key: key('b') } }],
+      failure: [{ request_delete_range: { key: key('a') } }],
+    },
+  ],
+  [
+    '/v3/kv/txn',
+    {
+      compare: [{ ...COMPARE, result: 'GREATER', target: 'MOD', mod_revision: 99 }],
+      failure: [
+        { request_delete_range: { key: key('a'), range_end: key('b'), prev_kv: true } },
+        { request_txn: { success: [{ request_put: { key: key('d') } }] } },
+      ],
+    },
+  ],
+  ['/v3/kv/deleterange', { key: key('c'), prev_kv: true }],
+  ['/v3/kv/deleterange', { key: key('c') }],
+  ['/v3/kv/compaction', { revision: '4', physical: true }],
+  ['/v3/kv/compaction', { revision: '4' }],
+  ['/v3/kv/compaction', { revision: '400' }],
+  ['/v3/kv/range', { key: key('a'), revision: 2 }],
+  ['/v3/kv/range', { key: key('a'), revision: 99 }],
+  ['/v3/kv/put', {}],
+  ['/v3/kv/put', { key: key('a'), lease: 12345 }],
+  ['/v3/kv/put', { key: key('new'), ignore_value: true }],
+  ['/v3/maintenance/status', {}],
+  ['/v3/lease/grant', { ID: '77', TTL: 600 }],
+  ['/v3/lease/grant', { ID: '77', TTL: 600 }],
+  put('leased', 'x', { lease: 77 }),
+  ['/v3/kv/lease/timetolive', { ID: 77, keys: true }],
+  ['/v3/lease/leases', {}],
+  ['/v3/lease/revoke', { ID: 77 }],
+  ['/v3/kv/lease/revoke', { ID: 77 }],
+  ['/v3/lease/timetolive', { ID: 77 }],
+];
+
+test('the gateway responds like that of etcd 3.4', async t => {
+  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  const peer = await startSubject('etcd-3.4', { members: 1 });
+  t.after(() => peer.stop());
+  const own = { endpoints: (await startTestCluster(t, { members: 1 })).endpoints.map(each => new URL(each).host) };
+  for (const [path, request] of PROGRAM) {
+    const ours = await send(own, path, request);
+    const theirs = await send(peer, path, request);
+    const step = `${path} ${JSON.stringify(request)}`;
+    assert.equal(ours.status === 200, theirs.status === 200, `${step}: ${JSON.stringify([ours, theirs])}`);
+    if (ours.status === 200) {
+      assert.deepEqual(comparable(ours.body), comparable(theirs.body), step);
+    } else {
+      const shape = ({ error, code, message }: Json) => ({ error, code, message });
+      assert.deepEqual(ours.body, shape(theirs.body), step);
+      // Gateway v1 used different HTTP statuses for these two.
+      if (![412, 408].includes(theirs.status)) assert.equal(ours.status, theirs.status, step);
+    }
+  }
+  const watch = `{"create_request":{"key":"${key('a')}","range_end":"${key('z')}","start_revision":"5","prev_kv":true}}`;
+  const [ours, theirs] = await Promise.all([lines(own, '/v3/watch', watch, 2), lines(peer, '/v3/watch', watch, 2)]);
+  assert.deepEqual(ours.map(comparable), theirs.map(comparable));
+});
+
+test('etcd 3.5 accepts no token in the subprotocols of a websocket', async t => {
+  if ((await requireEtcd(t, '3.5')) === undefined) return;
+  const etcd = await startSubject('etcd-3.5', { members: 1, flags: ['--bcrypt-cost=4'] });
+  t.after(() => etcd.stop());
+  // etcd's gateway forwards `Bearer <token>` with its prefix, so no token is accepted this way. It also accepts a
+  // cookie as the token, which any cross-site page could send; kvorum does not.
+  assert.deepEqual(await firstFrames(etcd), {
+    'her own keys': unknownToken,
+    'other keys': unknownToken,
+    'no token': noUser,
+    'an unknown token': unknownToken,
+    'a cookie': unknownToken,
+  });
+});

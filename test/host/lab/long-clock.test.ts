@@ -1,0 +1,56 @@
+/** `advance()` with clients in other languages, and with followers that are slow. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { EtcdClient } from 'kvorum';
+import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { startCommand } from '../../support/command.js';
+import { requirePeer, requirePython } from '../../support/peers.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
+
+async function putWithLease(client: EtcdClient, key: string, ttlSeconds: number): Promise<bigint> {
+  const { id } = await client.leaseGrant({ ttlSeconds });
+  await client.put(key, 'v', { lease: { id } });
+  return id;
+}
+
+test('advance() keeps the leases of etcdctl and Python clients alive until the clients exit', async t => {
+  const etcdctl = requirePeer(t, 'etcdctl');
+  const python = requirePython(t);
+  if (etcdctl === undefined || python === undefined) return;
+  const cluster = await startTestCluster(t);
+  const client = cluster.client();
+  const address = new URL(followerOf(cluster).endpoint);
+  const [first, second] = [await putWithLease(client, 'of Go', 300), await putWithLease(client, 'of Python', 400)];
+
+  const keepAlive = ['--endpoints', address.host, ...ETCDCTL_TIMEOUT_FLAGS, 'lease', 'keep-alive', first.toString(16)];
+  const script = `
+import sys, threading, etcd3
+from etcd3.etcdrpc import LeaseKeepAliveRequest
+stop = threading.Event()
+def requests():
+    yield LeaseKeepAliveRequest(ID=${second})
+    stop.wait()
+client = etcd3.client(host='${address.hostname}', port=${address.port})
+for response in client.leasestub.LeaseKeepAlive(requests()):
+    print(response.TTL, flush=True)
+`;
+  const go = startCommand(t, etcdctl, keepAlive, { env: { ETCDCTL_API: '3' } });
+  const py = startCommand(t, python, ['-c', script]);
+  await go.waitForLine('keepalived', 'stdout');
+  assert.equal(await py.waitForLine(/./, 'stdout'), '400');
+  assert.deepEqual((await cluster.advance({ seconds: 3_600 })).expired, []);
+  for (const command of [go, py]) await command.stop();
+  const { expired } = await cluster.advance({ seconds: 600 });
+  assert.deepEqual(new Set(expired), new Set([first, second]));
+  assert.equal((await client.getAll({ prefix: '' })).kvs.length, 0);
+});
+
+test('advance does not wait for a follower with a slow link or a slow disk', async t => {
+  const cluster = await startTestCluster(t, { members: 5 });
+  const [slowLink, slowDisk] = cluster.members.filter(member => member !== cluster.leader());
+  assert.ok(slowLink !== undefined && slowDisk !== undefined);
+  cluster.setLinkFaults(leaderOf(cluster), slowLink, { minDelayMs: 3_600_000 });
+  slowDisk.disk({ delayMs: 60_000 });
+  const { id } = await cluster.client().leaseGrant({ ttlSeconds: 3_600 });
+  assert.deepEqual((await cluster.advance({ seconds: 3_700 })).expired, [id]);
+});
