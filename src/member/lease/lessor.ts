@@ -67,6 +67,8 @@ const CHECKPOINTS_PER_CALL_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /** Time allowed for a client to open its keep-alive stream after its lease was granted or renewed. */
 const KEEP_ALIVE_GRACE_MS = 50;
+/** Maximum time allowed for a client to find a new leader. It is the election timeout, if that is shorter. */
+const FAILOVER_GRACE_MS_MAX = 1_000;
 
 class Lease implements HeapItem {
   readonly id: bigint;
@@ -104,6 +106,7 @@ export class Lessor {
   readonly #checkpoints = new Set<Lease>();
   #nowMs = 0;
   #primary = false;
+  #promotedMs = 0;
   #lastScanMs = Number.NEGATIVE_INFINITY;
   /** On the primary: the leases whose revocation was proposed but not applied yet. */
   readonly #revoking = new Set<bigint>();
@@ -192,6 +195,7 @@ export class Lessor {
    */
   promote(extendMs: number, timesLeft?: ReadonlyMap<bigint, number>): void {
     this.#primary = true;
+    this.#promotedMs = this.#nowMs;
     this.#expiries.clear();
     this.#checkpoints.clear();
     const leases = [...this.#leases.values()];
@@ -236,7 +240,10 @@ export class Lessor {
       const dueMs = Math.max(Math.ceil(expiryMs - nowMs), SCAN_INTERVAL_MS);
       if (expiryMs <= nowMs || keptAlive.has(id) || dueMs > maxMs) continue;
       passMs = Math.min(passMs, dueMs);
-      waitMs = Math.max(waitMs, KEEP_ALIVE_GRACE_MS - (nowMs - (expiryMs - ttlSeconds * 1_000)));
+      // A TTL begins in the future if a promotion has extended the lease.
+      let beginMs = expiryMs - ttlSeconds * 1_000;
+      if (beginMs > nowMs) beginMs = Math.min(beginMs, this.#promotedMs + FAILOVER_GRACE_MS_MAX);
+      waitMs = Math.max(waitMs, beginMs + KEEP_ALIVE_GRACE_MS - nowMs);
     }
     if (waitMs > 0) return { passMs: 0, waitMs };
     for (const id of keptAlive) {

@@ -293,3 +293,14 @@ test('a time jump ends when the next lease is due, even with a fractional clock'
     assert.deepEqual(dueAt(lessor, nowMs + (aheadMs + passMs)), [5n], `step ${step}`);
   }
 });
+
+test('a time jump after a promotion waits about a second for clients, however long the election timeout is', () => {
+  const lessor = createPrimary();
+  lessor.grant(5n, 600n);
+  lessor.advance(10_000);
+  lessor.demote();
+  lessor.promote(50_000);
+  assert.deepEqual(lessor.planTimeJump(700_000, new Set()), { passMs: 0, waitMs: 1_050 });
+  lessor.advance(11_050);
+  assert.deepEqual(lessor.planTimeJump(700_000, new Set()), { passMs: 648_950, waitMs: 0 });
+});
