@@ -115,13 +115,13 @@ test('each kind of failure has its code, and is a StartError', async t => {
       () => cluster.addMember({ name: '../m2' }),
       () => cluster.waitForLeader({ timeoutMs: Number.NaN }),
     ],
-    KVORUM_ADDRESS_IN_USE: [() => startCluster({ ports: [Number(new URL(member.endpoint).port)] })],
+    KVORUM_ADDRESS_IN_USE: [() => startCluster({ members: 1, ports: [Number(new URL(member.endpoint).port)] })],
     KVORUM_DATA_DIR_IN_USE: [() => startCluster({ members: 1, dataDir })],
     KVORUM_UNKNOWN_MEMBER: [() => cluster.removeMember('m9'), () => cluster.partition(['m9'])],
     KVORUM_MEMBER_EXISTS: [() => cluster.addMember({ name: 'm1' })],
     KVORUM_CHECKPOINT_RELEASED: [() => released.restore()],
     KVORUM_SNAPSHOT_FAILED: [
-      () => startCluster({ fromSnapshot: join(dataDir, 'missing.db') }),
+      () => startCluster({ members: 1, fromSnapshot: join(dataDir, 'missing.db') }),
       () => cluster.snapshot(join(dataDir, 'missing', 'snapshot.db')),
     ],
   };

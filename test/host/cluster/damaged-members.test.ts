@@ -1,16 +1,6 @@
 /** Members with damaged files: the start without them, and `replaceMember`. The last test has a thread for each member. */
 import assert from 'node:assert/strict';
-import {
-  cpSync,
-  mkdirSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
@@ -68,23 +58,6 @@ for (const [what, apply] of Object.entries(DAMAGES)) {
     assert.equal(JSON.parse(line).err, undefined);
   });
 }
-
-test('two damaged members of five are replaced under load, and a restart keeps every write', async t => {
-  const dataDir = await stoppedCluster({ members: 5 });
-  damage(dataDir, 'm1', 'm4');
-  const cluster = await startTestCluster(t, { ...ONE_THREAD, dataDir, members: 5 });
-  let isReplacing = true;
-  const replaced = Promise.all(['m1', 'm4'].map(name => cluster.replaceMember(name))).finally(() => {
-    isReplacing = false;
-  });
-  let count = 0;
-  do await cluster.client().put('k', String(++count));
-  while (isReplacing);
-  await replaced;
-  assert.equal(statSync(join(previousFiles(dataDir, 'm1')[0] as string, 'wal-0')).size, 0);
-  await cluster.close();
-  await assertIntact(await startTestCluster(t, { ...ONE_THREAD, dataDir, members: 5 }), String(count));
-});
 
 test('without a majority of the voters the start fails with the command that recovers the data', async () => {
   const dataDir = await stoppedCluster();

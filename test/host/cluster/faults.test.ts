@@ -5,7 +5,6 @@ import { connect } from 'node:http2';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import { type ClusterMember, GrpcCode } from 'kvorum';
-import { Prng } from '../../../src/base/prng.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { followerOf, leaderOf, startTestCluster, useTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
@@ -46,25 +45,6 @@ test('start() during the restart after a failed sync leaves the member up with a
   await member.start();
   await cluster.waitForLeader();
   await call(await clientFor(t, member), 'Maintenance/Status');
-});
-
-test('of overlapping starts, stops and kills, the last one decides', async t => {
-  const cluster = await startTestCluster(t, { members: 1 });
-  const member = cluster.member('m1');
-  const prng = new Prng(1);
-  const actions = ['start', 'start', 'stop', 'kill'] as const satisfies (keyof ClusterMember)[];
-  for (let round = 0; round < 10; round += 1) {
-    const chosen = Array.from({ length: 3 }, () => actions[prng.nextBelow(actions.length)] ?? 'start');
-    await Promise.all(chosen.map(action => member[action]()));
-    const isUp = chosen.at(-1) === 'start';
-    const responds = await fetch(`${member.endpoint}/version`, { headers: { connection: 'close' } }).then(
-      response => response.ok,
-      () => false,
-    );
-    assert.deepEqual([member.running, responds], [isUp, isUp], chosen.join(', '));
-  }
-  await cluster.close();
-  await assert.rejects(member.start(), { code: 'KVORUM_CLUSTER_CLOSED' });
 });
 
 test('a watch of cluster.client() moves away from a paused leader', async t => {

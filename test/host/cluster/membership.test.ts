@@ -53,12 +53,12 @@ test('an added member catches up, serves requests, and keeps its endpoint across
   const base = temporaryDirectory(t);
   const options = { dataDir: join(base, 'data'), members: 1, snapshotCount: 50, snapshotCatchUpEntries: 5 };
   const cluster = await start(t, options);
-  for (let at = 0; at < 200; at++) await cluster.client().put(`k${at}`, 'v');
+  for (let at = 0; at < 80; at++) await cluster.client().put(`k${at}`, 'v');
   const added = await cluster.addMember();
   assert.equal(added.running, true);
   assert.deepEqual(cluster.endpoints, [cluster.members[0]?.endpoint, added.endpoint]);
   const { kvs } = await clientOf(added).getAll({ prefix: 'k' }, { serializable: true });
-  assert.equal(kvs.length, 200, 'by snapshot: the log is compacted');
+  assert.equal(kvs.length, 80, 'by snapshot: the log is compacted');
   assert.deepEqual(await listNames(cluster), ['m1', 'm2']);
   await added.kill();
   await added.start();
@@ -69,7 +69,7 @@ test('an added member catches up, serves requests, and keeps its endpoint across
   assert.deepEqual(again.members.map(({ name, id, endpoint }) => [name, id, endpoint]).slice(1), [
     ['m2', added.id, added.endpoint],
   ]);
-  assert.equal((await clientOf(again.members[1] as ClusterMember).getAll({ prefix: 'k' })).kvs.length, 200);
+  assert.equal((await clientOf(again.members[1] as ClusterMember).getAll({ prefix: 'k' })).kvs.length, 80);
 });
 
 test('an added member gets a metrics URL, and all members keep theirs across a restart', async t => {

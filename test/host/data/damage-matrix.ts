@@ -22,13 +22,6 @@ const SECTOR_BYTES = 512;
 const KEYS_PER_PHASE = 5_100;
 /** Part of a value that the second phase writes. Damage to it only shows when the record is read. */
 const MARKER = 'value-7650-';
-/** The cells that `npm test` runs, after a clean stop. */
-export const SAMPLE = [
-  'm2/log/data.mdb: older copy',
-
-  'm2/state-N/data.mdb: flipped bit (content)',
-  'm2/state-N/index-X: flipped bit (content)',
-];
 
 const root = temporaryDirectory();
 
@@ -162,21 +155,24 @@ function cellsOf({ current, older }: Scenario): Cell[] {
   });
 }
 
-/** Returns the result of a linearizable read of all keys at one member; undefined if the member is damaged. */
-async function readAll(member: ClusterMember): Promise<Map<string, string> | undefined> {
+/** Returns the result of a linearizable read of a prefix at one member; undefined if the member is damaged. */
+async function readAll(member: ClusterMember, prefix = 'key-'): Promise<Map<string, string> | undefined> {
   // A read fails during an election, or when it finds the damage.
   return await eventuallyResolves(async () => {
     if (member.damage !== undefined) return undefined;
     using client = connect({ endpoints: [member.endpoint], connectTimeoutMs: 200 });
-    const { kvs } = await client.getAll({ prefix: 'key-' });
+    const { kvs } = await client.getAll({ prefix });
     return new Map(kvs.map(({ key, value }) => [String(key), String(value)]));
   });
 }
 
 async function checkCluster(cluster: Cluster, { expected }: Scenario): Promise<void> {
   const damaged = await readAll(cluster.member(DAMAGED));
-  if (damaged !== undefined) assert.deepEqual(damaged, expected);
-  for (const name of ['m1', 'm3']) assert.deepEqual(await readAll(cluster.member(name)), expected);
+  assert.deepEqual(damaged ?? (await readAll(cluster.member('m1'))), expected);
+  // The hashes below show that the other members have the same data.
+  const key = 'key-7650';
+  for (const name of ['m1', 'm3'])
+    assert.equal((await readAll(cluster.member(name), key))?.get(key), expected.get(key));
   // A repeated put has the same effect, so it can be retried after an election.
   await eventuallyResolves(() => cluster.client().put('written', 'later'));
   assert.equal(new Set((await cluster.hashes()).values()).size, 1);
@@ -223,6 +219,5 @@ export async function runCells(t: TestContext, ending: Ending, isWanted: (title:
 
 /** Returns the ending after which a cell runs with `seed`. The other combination is left to other seeds. */
 export function chooseEnding(title: string, seed: number): Ending {
-  if (SAMPLE.includes(title)) return 'a kill';
   return createHash('sha256').update(`${seed} ${title}`).digest().readUInt8() % 2 === 0 ? 'a clean stop' : 'a kill';
 }

@@ -103,7 +103,7 @@ test('without cluster.json and its copy, other options create no cluster over th
   const dataDir = await stoppedCluster({ members: 1, token: 'mine' });
   damageDescription(dataDir, undefined, false);
   for (const options of [{ members: 1 }, { token: 'mine' }]) {
-    await assert.rejects(startCluster({ dataDir, ...options }), { code: 'KVORUM_DATA_DIR_CORRUPT' });
+    await assert.rejects(startCluster({ ...ONE_THREAD, dataDir, ...options }), { code: 'KVORUM_DATA_DIR_CORRUPT' });
   }
   await assertIntact(await startTestCluster(t, { dataDir, members: 1, token: 'mine' }));
 });

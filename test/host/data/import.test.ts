@@ -56,7 +56,7 @@ test("startCluster imports a restore once, and keeps etcd's files, the name and 
     ['saved', 'etcd-cluster'],
     ['written', 'another'],
   ] as const) {
-    await using cluster = await startCluster({ dataDir, token });
+    await using cluster = await startCluster({ ...ONE_THREAD, dataDir, token });
     const client = cluster.client();
     assert.equal((await client.get('key'))?.value, expected);
     const members = (await client.memberList()).map(({ id, name, peerUrls }) => [id.toString(16), name, peerUrls]);
@@ -92,7 +92,7 @@ test('an import keeps the revision and the compaction of --bump-revision with --
     writer.bucket(Buffer.from('meta'));
     writer.put(Buffer.from(MetaKey.ScheduledCompact), revisionKey(1_002));
   });
-  await using cluster = await startCluster({ dataDir: restored('bumped', file) });
+  await using cluster = await startCluster({ ...ONE_THREAD, dataDir: restored('bumped', file) });
   const client = cluster.client();
   assert.equal((await client.getAll({ prefix: '' })).count, 1);
   await assert.rejects(client.get('k', { revision: 1_001 }), { code: GrpcCode.OutOfRange });
@@ -106,25 +106,34 @@ test('a restore with an extra WAL record or file is left unchanged', async () =>
   writeFileSync(join(opened, 'member', 'wal', '0.tmp'), '');
   for (const dataDir of [appended, opened]) {
     const files = treeOf(dataDir);
-    await assert.rejects(startCluster({ dataDir }), { ...MISMATCH, message: /kvorum snapshot restore .*db / });
+    await assert.rejects(startCluster({ ...ONE_THREAD, dataDir }), {
+      ...MISMATCH,
+      message: /kvorum snapshot restore .*db /,
+    });
     assert.deepEqual(treeOf(dataDir), files);
   }
 });
 
 test("an imported directory does not ignore later changes to etcd's files", async () => {
   const dataDir = restored('changed');
-  await (await startCluster({ dataDir })).close();
+  await (await startCluster({ ...ONE_THREAD, dataDir })).close();
   utimesSync(join(dataDir, 'member', 'snap', 'db'), 0, 0);
   const directory = DataDirectory.open(dataDir, { ephemeral: false });
   directory.close();
   assert.match(directory.warning ?? '', /is not imported again/);
 
   writeEtcdRestore(laterSnapshot, dataDir);
-  await assert.rejects(startCluster({ dataDir }), { ...MISMATCH, message: /both a kvorum cluster and a restore/ });
+  await assert.rejects(startCluster({ ...ONE_THREAD, dataDir }), {
+    ...MISMATCH,
+    message: /both a kvorum cluster and a restore/,
+  });
   writeFileSync(join(dataDir, 'member', 'wal', '0.tmp'), '');
-  await assert.rejects(startCluster({ dataDir }), { ...MISMATCH, message: /used by an etcd.*snapshot restore/ });
+  await assert.rejects(startCluster({ ...ONE_THREAD, dataDir }), {
+    ...MISMATCH,
+    message: /used by an etcd.*snapshot restore/,
+  });
   rmSync(join(dataDir, 'member'), { recursive: true });
-  await using cluster = await startCluster({ dataDir });
+  await using cluster = await startCluster({ ...ONE_THREAD, dataDir });
   assert.equal((await cluster.client().get('key'))?.value, 'saved');
 });
 
@@ -137,7 +146,7 @@ test("an import rejects a directory that has a store, or a folder with the membe
     mkdirSync(join(dataDir, folder));
     copyFileSync(snapshot, join(dataDir, folder, file));
     const files = treeOf(dataDir);
-    await assert.rejects(startCluster({ dataDir }), { code: 'KVORUM_FILE_EXISTS' });
+    await assert.rejects(startCluster({ ...ONE_THREAD, dataDir }), { code: 'KVORUM_FILE_EXISTS' });
     assert.deepEqual(treeOf(dataDir), files);
   }
 });

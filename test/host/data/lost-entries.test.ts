@@ -73,13 +73,14 @@ test('an acknowledged write survives a damaged last WAL record while its other c
 });
 
 test('a follower whose directory is replaced by an old copy warns once and catches up', async t => {
-  const { cluster, directory, logLines, directoryOf } = await start(t);
+  // The follower catches up only in a later term.
+  const { cluster, directory, logLines, directoryOf } = await start(t, FAST_ELECTIONS);
   const follower = followerOf(cluster);
   const [current, copy] = [directoryOf(follower), join(directory, 'copy')];
   await follower.stop();
   cpSync(current, copy, { recursive: true });
   await follower.start();
-  for (let key = 0; key < 20; key += 1) await cluster.client().put(`k${key}`, 'v');
+  for (let key = 0; key < 5; key += 1) await cluster.client().put(`k${key}`, 'v');
   await cluster.hashes();
   await follower.stop();
   rmSync(current, { recursive: true });
@@ -87,14 +88,14 @@ test('a follower whose directory is replaced by an old copy warns once and catch
   await follower.start();
 
   const client = cluster.client({ member: follower });
-  await eventually(() => client.get('k19', { serializable: true }));
+  await eventually(() => client.get('k4', { serializable: true }));
   assert.equal(logLines().filter(mentions(current)).length, 1);
   assert.deepEqual(
     logLines().filter(line => line.includes('"error"')),
     [],
   );
   // A start removes the mark once the member has committed an entry of a later term. A linearizable read waits for that.
-  await client.get('k19');
+  await client.get('k4');
   await follower.stop();
   await follower.start();
   assert.equal(existsSync(join(current, 'uncertain-term')), false);

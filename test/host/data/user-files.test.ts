@@ -9,6 +9,7 @@ import { DataDirectory } from '../../../src/host/data/directory.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { treeOf } from '../../support/etcd-restore.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { ONE_THREAD } from '../threads.js';
 
 const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
@@ -59,8 +60,12 @@ test('a restore into a volume keeps the directory and lost+found, also if the st
   const dataDir = directoryWith('volume', 'lost+found/#12');
   const [files, inode] = [treeOf(dataDir), statSync(dataDir).ino];
   const ports = [Number(new URL(from).port)];
-  await assert.rejects(startCluster({ dataDir, ports, fromSnapshot: snapshot }), { code: 'KVORUM_ADDRESS_IN_USE' });
-  await assert.rejects(startCluster({ dataDir, fromSnapshot: root }), { code: 'KVORUM_SNAPSHOT_FAILED' });
+  await assert.rejects(startCluster({ ...ONE_THREAD, dataDir, ports, fromSnapshot: snapshot }), {
+    code: 'KVORUM_ADDRESS_IN_USE',
+  });
+  await assert.rejects(startCluster({ ...ONE_THREAD, dataDir, fromSnapshot: root }), {
+    code: 'KVORUM_SNAPSHOT_FAILED',
+  });
   assert.deepEqual(treeOf(dataDir), files);
   await using cluster = await startCluster({ dataDir, members: 1, from });
   assert.equal((await cluster.client().get('key'))?.value, 'saved');

@@ -100,7 +100,7 @@ describe('health', () => {
       () => local(),
       value => value === 1,
     );
-    await behind.kill();
+    await behind.stop();
     const keys = 200;
     await Promise.all(Array.from({ length: keys }, (_, at) => client.put(`k${at}`, 'x'.repeat(5_000))));
     cluster.partition([behind]);

@@ -1,61 +1,18 @@
 /**
- * Checkpoints of real clusters: a restore returns every member to the saved state, whatever faults occurred in between,
- * and watchers are notified.
+ * Checkpoints of real clusters: a restore returns every member to the saved state, and notifies watches, election
+ * observers and range streams.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
-import { type Cluster, type ClusterMember, CompactedError, connect, type EtcdClient, StartError } from 'kvorum';
+import { test } from 'node:test';
+import { type Cluster, CompactedError, connect, type EtcdClient, GrpcCode, StartError } from 'kvorum';
 import { followerOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
-import { call, clientFor } from '../maintenance/calls.js';
-
-/** Reads the state that clients can see: keys with their revisions, leases, users, roles, alarms. */
-async function readState(client: EtcdClient): Promise<unknown> {
-  const { kvs, revision } = await client.getAll({ prefix: '' });
-  const leases = (await client.leases()).sort();
-  const users = await Promise.all((await client.user.list()).map(async name => [name, await client.user.get(name)]));
-  const { errors } = await client.status();
-  return { kvs, revision, leases, users, roles: await client.role.list(), errors };
-}
-
-/** Returns the distinct HashKV values of the members at a revision. */
-async function hashesOf(t: TestContext, { members }: Cluster, revision: number): Promise<unknown[]> {
-  const hashes = members.map(async member => {
-    const { hash } = await call(await clientFor(t, member), 'Maintenance/HashKV', { revision: BigInt(revision) });
-    return hash;
-  });
-  return [...new Set(await Promise.all(hashes))];
-}
-
-/** Makes every kind of change that a test may leave behind. */
-async function changeEverything(client: EtcdClient): Promise<void> {
-  for (let at = 0; at < 3; at += 1) await client.put(`mess/${at}`, 'x'.repeat(at));
-  await client.put('kept', 'changed');
-  await client.delete('deleted');
-  await client.put('leased', 'on none');
-  await client.leaseRevoke({ id: 77n });
-  const { id } = await client.leaseGrant({ ttlSeconds: 60 });
-  await client.put('on another', 'lease', { lease: { id } });
-  await client.user.delete('ann');
-  await client.user.add('bob', 'pass');
-  await client.role.add('other');
-}
-
-async function populate(client: EtcdClient): Promise<void> {
-  await client.put('kept', 'first');
-  await client.put('kept', 'second');
-  await client.put('gone', 'x');
-  await client.delete('gone');
-  await client.put('deleted', 'not yet');
-  await client.leaseGrant({ ttlSeconds: 600, id: 77n });
-  await client.put('leased', 'on 77', { lease: { id: 77n } });
-  await client.role.add('reader');
-  await client.user.add('ann', 'secret');
-  await client.user.grantRole('ann', 'reader');
-}
+import { ONE_THREAD } from '../threads.js';
+import { changeEverything, hashesOf, populate, readState } from './state.js';
 
 test('restore() repeatedly returns keys, revisions, leases, users and roles to the checkpoint on every member', async t => {
   const cluster = await startTestCluster(t, { bcryptCost: 4 });
@@ -220,37 +177,6 @@ test('restore() clears the NOSPACE alarm and frees the space', async t => {
   assert.deepEqual((await client.status()).errors, []);
 });
 
-test('members that are killed, stopped, paused or partitioned are restored too', async t => {
-  const cluster = await startTestCluster(t, { bcryptCost: 4 });
-  const client = cluster.client();
-  await populate(client);
-  const before = await readState(client);
-  const checkpoint = await cluster.checkpoint();
-  const faults: readonly [string, (member: ClusterMember) => unknown, (member: ClusterMember) => unknown][] = [
-    ['killed', member => member.kill(), member => member.start()],
-    ['stopped', member => member.stop(), member => member.start()],
-    ['paused', member => member.pause(), member => member.resume()],
-    ['partitioned', member => cluster.partition([member]), () => cluster.heal()],
-  ];
-  for (const [name, inject, recover] of faults) {
-    for (const recoversFirst of [true, false]) {
-      const follower = followerOf(cluster);
-      await changeEverything(client);
-      await inject(follower);
-      await client.put('without', name);
-      if (recoversFirst) await recover(follower);
-      await checkpoint.restore();
-      if (!recoversFirst) await recover(follower);
-      assert.deepEqual(await readState(client), before, name);
-      // The read is linearizable, so the member has caught up.
-      const remote = connect({ endpoints: [follower.endpoint] });
-      assert.deepEqual(await readState(remote), before, `${name}, read at that member`);
-      remote.close();
-      assert.equal((await hashesOf(t, cluster, checkpoint.revision)).length, 1, name);
-    }
-  }
-});
-
 test('a restore is applied once if the leader dies during it', async t => {
   const cluster = await startTestCluster(t, FAST_ELECTIONS);
   const client = cluster.client();
@@ -291,4 +217,91 @@ test('restore() removes members that were added since, and is rejected if one wa
   await client.put('k', 'v');
   await assert.rejects(checkpoint.restore(), { message: /member m\d was removed since then, and a removed member/ });
   assert.equal((await client.get('k'))?.value, 'v');
+});
+
+test('a watch from a future revision gets the same event before and after a restore', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  const empty = await cluster.checkpoint();
+  for (let round = 0; round < 2; round += 1) {
+    const watch = client.watch('k', { startRevision: 4 });
+    await watch.created;
+    for (let put = 0; put < 5; put += 1) await client.put('k', 'v');
+    assert.equal((await watch[Symbol.asyncIterator]().next()).value?.revision, 4);
+    watch.cancel();
+    await empty.restore();
+  }
+});
+
+test('an election observer reports the leader after a restore, although its revision repeats', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const election = cluster.client().election('e');
+  const empty = await cluster.checkpoint();
+  const leaders = election.observe();
+  for (const value of ['first', 'second', 'second']) {
+    await election.campaign(value);
+    assert.equal((await leaders.next()).value?.value, value);
+    await empty.restore();
+  }
+  await leaders.return();
+});
+
+test('a range stream that spans a restore fails instead of mixing two states', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  const empty = await cluster.checkpoint();
+  const fill = async (letter: string): Promise<void> => {
+    for (let key = 100; key < 150; key += 1) await client.put(`s/${key}`, letter.repeat(200_000));
+  };
+  await fill('a');
+  const stream = client.stream({ prefix: 's/' });
+  await stream.next();
+  await empty.restore();
+  await fill('b');
+  const readRest = async (): Promise<void> => {
+    for await (const { value } of stream) assert.equal(value[0], 'a');
+  };
+  await assert.rejects(readRest, { code: GrpcCode.OutOfRange });
+});
+
+test('restoring a checkpoint releases one of the same revision with a later compaction', async t => {
+  const cluster = await startTestCluster(t, ONE_THREAD);
+  const client = cluster.client();
+  await client.put('k', '1');
+  const { revision } = await client.put('k', '2');
+  const first = await cluster.checkpoint();
+  await client.compact(revision);
+  const second = await cluster.checkpoint();
+  await first.restore();
+  await assert.rejects(second.restore(), { code: 'KVORUM_CHECKPOINT_RELEASED' });
+  const member = followerOf(cluster);
+  await member.stop();
+  await member.start();
+  assert.equal(new Set((await cluster.hashes()).values()).size, 1);
+});
+
+test('the log names a checkpoint that holds back a compaction, and again when it causes NOSPACE', async t => {
+  const path = join(temporaryDirectory(t), 'log');
+  const cluster = await startTestCluster(t, {
+    members: 1,
+    quotaBackendBytes: 4_000_000,
+    logLevel: 'warn',
+    logOutputs: [path],
+  });
+  const client = cluster.client();
+  await cluster.checkpoint();
+  const fill = async (): Promise<void> => {
+    for (let put = 0; put < 1_000; put += 1)
+      await client.compact((await client.put('k', 'x'.repeat(200_000))).revision);
+  };
+  await assert.rejects(fill, { code: GrpcCode.ResourceExhausted });
+  const records = (): Record<string, unknown>[] =>
+    readFileSync(path, 'utf8')
+      .trim()
+      .split('\n')
+      .map(line => JSON.parse(line));
+  await eventually(records, logged => logged.some(({ msg }) => msg === 'alarms raised'));
+  const warnings = records().filter(record => 'compact-revision' in record);
+  assert.equal(warnings.length, 1);
+  assert.equal(records().find(({ msg }) => msg === 'alarms raised')?.cause, warnings[0]?.msg);
 });

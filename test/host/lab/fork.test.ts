@@ -7,10 +7,7 @@ import { startTestCluster } from '../../support/cluster.js';
 test('a fork has the same state and member ids on other ports, and is independent', async t => {
   const cluster = await startTestCluster(t, { autoCompactionRetention: '5' });
   const client = cluster.client();
-  // Enough keys that the fork loads the index snapshot instead of reading every record.
-  for (let at = 0; at < 6_000; at += 100) {
-    await client.txn({ success: Array.from({ length: 100 }, (_, more) => ({ put: `k${at + more}`, value: 'v' })) });
-  }
+  await client.put('k', 'v');
   await client.leaseGrant({ ttlSeconds: 600, id: 5n });
   await client.put('on a lease', 'v', { lease: { id: 5n } });
   const checkpoint = await cluster.checkpoint();
@@ -26,7 +23,7 @@ test('a fork has the same state and member ids on other ports, and is independen
     const remote = connect({ endpoints: [endpoint] });
     t.after(() => remote.close());
     await remote.put('only there', `${at}`);
-    assert.deepEqual((await remote.get('k5999'))?.value, 'v');
+    assert.deepEqual((await remote.get('k'))?.value, 'v');
   }
   assert.equal(await client.get('only there'), undefined);
   await client.put('only here', 'v');

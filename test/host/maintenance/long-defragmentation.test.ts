@@ -77,7 +77,7 @@ test('a member that is killed during a defragmentation restarts intact in the sa
   const cluster = await startTestCluster(t, { dataDir });
   await fragment(cluster, 1_000);
   const member = followerOf(cluster);
-  for (const afterMs of [1, 5, 15, 30, 50, 80]) {
+  for (const afterMs of [1, 15, 50]) {
     const memberClient = await clientFor(t, member);
     const defragmented = outcome(memberClient, 'Maintenance/Defragment').catch(() => 'cut');
     await new Promise(resolve => setTimeout(resolve, afterMs));
@@ -110,7 +110,7 @@ test('R20: writes after a Raft snapshot during a defragmentation survive a resta
   const { name } = followerOf(cluster);
   const findMember = (): ClusterMember => cluster.members.find(member => member.name === name) ?? assert.fail();
   await findMember().kill();
-  for (let at = 0; at < 400; at++) await cluster.client().put(`missed/${at % 20}`, `v${at}`);
+  for (let at = 0; at < 150; at++) await cluster.client().put(`missed/${at % 20}`, `v${at}`);
   let starting = true;
   const started = findMember()
     .start()

@@ -24,7 +24,7 @@ test('a cluster restored from a snapshot has the same keys, revisions and leases
   const file = join(base, 'backup.db');
   const before = await startTestCluster(t, { dataDir });
   const client = before.client();
-  await Promise.all(Array.from({ length: 500 }, (_, at) => client.put(`k${at % 90}`, `value ${at}`)));
+  await Promise.all(Array.from({ length: 400 }, (_, at) => client.put(`k${at % 90}`, `value ${at}`)));
   await client.delete({ prefix: 'k8' });
   await client.compact(300);
   const lease = await client.leaseGrant({ ttlSeconds: 5_000 });

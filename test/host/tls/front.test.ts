@@ -5,13 +5,10 @@ import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
-import { connect as connectHttp2 } from 'node:http2';
-import { request } from 'node:https';
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type ConnectionOptions, connect } from 'node:tls';
-import { startCluster } from 'kvorum';
 import { pino } from 'pino';
 import { TlsContexts, type TlsFiles } from '../../../src/host/tls/contexts.js';
 import { type Protocol, TlsFront } from '../../../src/host/tls/front.js';
@@ -367,31 +364,4 @@ test('a session cannot be resumed after the TLS files change', async t => {
   const revoked = await visit(port, { cert, key, session });
   assert.notEqual(revoked.received, 'hello');
   assert.equal(revoked.isReused, false);
-});
-
-test('a cluster with tls: true serves HTTP/1, HTTP/2, metrics and health over https', async () => {
-  await using cluster = await startCluster({ members: 1, tls: true });
-  const { tls: credentials, endpoints } = cluster;
-  assert.ok(credentials !== undefined);
-  const [endpoint] = endpoints as [string];
-  assert.match(endpoint, /^https:/);
-  const client = cluster.client();
-  assert.deepEqual((await client.memberList())[0]?.clientUrls, [endpoint]);
-  const { ca } = credentials;
-  const get = async (path: string): Promise<[number | undefined, string]> => {
-    const sent = request(`${endpoint}${path}`, { ca, agent: false }).end();
-    const [response] = (await once(sent, 'response')) as [import('node:http').IncomingMessage];
-    const chunks: Buffer[] = [];
-    for await (const chunk of response) chunks.push(chunk as Buffer);
-    return [response.statusCode, Buffer.concat(chunks).toString()];
-  };
-  assert.deepEqual(await get('/health'), [200, '{"health":"true","reason":""}']);
-  assert.equal((await get('/metrics'))[0], 200);
-  const session = connectHttp2(endpoint, { ca });
-  const stream = session.request({ ':path': '/version' });
-  const [headers] = (await once(stream, 'response')) as [Record<string, unknown>];
-  assert.equal(headers[':status'], 200);
-  stream.resume();
-  await once(stream, 'end');
-  session.close();
 });

@@ -1,14 +1,13 @@
-/**
- * Starting a cluster with TLS: invalid options, and generated certificates.
- */
+/** Clusters with TLS: invalid options, generated certificates, and client certificates that identify users. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { get } from 'node:https';
+import { connect as connectHttp2 } from 'node:http2';
+import { get, request } from 'node:https';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type ClusterOptions, connect, startCluster } from 'kvorum';
+import { type Cluster, type ClusterOptions, connect, startCluster } from 'kvorum';
 import { pino } from 'pino';
 import { memberCommand } from '../../../src/cli/member.js';
 import { snapshotCommand } from '../../../src/cli/snapshot.js';
@@ -19,10 +18,13 @@ import { autoTls } from '../../../src/host/tls/auto.js';
 import { openTls } from '../../../src/host/tls/open.js';
 import { revokedSerials } from '../../../src/host/tls/revocation-list.js';
 import { issue } from '../../../src/tasks/certificates.js';
-import { certificates } from '../../support/certificates.js';
+import { Method } from '../../../src/wire/methods.js';
+import { encode } from '../../../src/wire/schema.js';
+import { type CertificateName, certificates } from '../../support/certificates.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { assertMode } from '../../support/platform.js';
 
+const { ca, crlFile, of } = await certificates();
 const DAY_MS = 24 * 3_600_000;
 const silent = pino({ level: 'silent' });
 
@@ -37,7 +39,7 @@ function optionsError(options: ClusterOptions): string {
 }
 
 test('the URL scheme and the tls option determine which endpoints use TLS', async () => {
-  const { certFile, keyFile } = (await certificates()).of.server;
+  const { certFile, keyFile } = of.server;
   const urls = ['https://127.0.0.1:1', 'http://127.0.0.1:2', 'https://[::1]:3'];
   const mixed = resolveOptions({ listenClientUrls: urls, tls: { certFile, keyFile } });
   assert.deepEqual(
@@ -62,7 +64,6 @@ test('the URL scheme and the tls option determine which endpoints use TLS', asyn
 });
 
 test('openTls rejects invalid options and files with one-line errors', async t => {
-  const { of, ca, crlFile } = await certificates();
   const directory = temporaryDirectory(t);
   const { certFile, keyFile } = of.server;
   const none = join(directory, 'none.pem');
@@ -123,7 +124,6 @@ test('a failed TLS start releases the data directory', async t => {
 });
 
 test('revokedSerials parses DER and PEM and rejects anything else', async () => {
-  const { crlFile, of } = await certificates();
   const pem = readFileSync(crlFile);
   const serial = new X509Certificate(of.other.cert).serialNumber.toLowerCase();
   assert.deepEqual([...revokedSerials(pem)], [serial]);
@@ -208,7 +208,6 @@ test('members advertise advertiseClientUrls', async () => {
 test('an https metrics URL has the certificates and the client checks of the endpoints', async () => {
   const options = { members: 1, listenClientUrls: ['http://127.0.0.1:0'], listenMetricsUrls: ['https://127.0.0.1:0'] };
   await assert.rejects(startCluster(options), { code: 'KVORUM_INVALID_OPTION', message: /for metrics url/ });
-  const { ca, of } = await certificates();
   const { certFile, keyFile } = of.server;
   await using cluster = await startCluster({
     ...options,
@@ -224,4 +223,109 @@ test('an https metrics URL has the certificates and the client checks of the end
   };
   assert.equal(await statusFor({ cert: of.client.cert, key: of.client.key }), 200);
   await assert.rejects(statusFor({}));
+});
+
+test('a cluster with tls: true serves HTTP/1, HTTP/2, metrics and health over https', async () => {
+  await using cluster = await startCluster({ members: 1, tls: true });
+  const { tls: credentials, endpoints } = cluster;
+  assert.ok(credentials !== undefined);
+  const [endpoint] = endpoints as [string];
+  assert.match(endpoint, /^https:/);
+  const client = cluster.client();
+  assert.deepEqual((await client.memberList())[0]?.clientUrls, [endpoint]);
+  const trusted = credentials.ca;
+  const read = async (path: string): Promise<[number | undefined, string]> => {
+    const sent = request(`${endpoint}${path}`, { ca: trusted, agent: false }).end();
+    const [response] = (await once(sent, 'response')) as [import('node:http').IncomingMessage];
+    const chunks: Buffer[] = [];
+    for await (const chunk of response) chunks.push(chunk as Buffer);
+    return [response.statusCode, Buffer.concat(chunks).toString()];
+  };
+  assert.deepEqual(await read('/health'), [200, '{"health":"true","reason":""}']);
+  assert.equal((await read('/metrics'))[0], 200);
+  const session = connectHttp2(endpoint, { ca: trusted });
+  const stream = session.request({ ':path': '/version' });
+  const [headers] = (await once(stream, 'response')) as [Record<string, unknown>];
+  assert.equal(headers[':status'], 200);
+  stream.resume();
+  await once(stream, 'end');
+  session.close();
+});
+
+const DENIED = { code: 7, message: 'etcdserver: permission denied' };
+
+async function startWithUsers(clientCertAuth: boolean): Promise<Cluster> {
+  const { certFile, keyFile } = of.server;
+  const tls = { certFile, keyFile, trustedCaFile: ca.certFile, ...(clientCertAuth ? { clientCertAuth } : {}) };
+  const cluster = await startCluster({ members: 1, logLevel: 'silent', bcryptCost: 4, tls });
+  const { user, role } = cluster.client();
+  await user.add('root', 'secret');
+  await user.grantRole('root', 'root');
+  await user.add('alice', undefined);
+  await role.add('a');
+  await role.grantPermission('a', { prefix: 'a/' }, 'readwrite');
+  await user.grantRole('alice', 'a');
+  return cluster;
+}
+
+function clientOf(cluster: Cluster, name: CertificateName, credentials = {}) {
+  const { cert, key } = of[name];
+  return connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert, cert, key }, ...credentials });
+}
+
+/** Sends a gateway request with alice's certificate. */
+function gateway(cluster: Cluster): Promise<{ status: number | undefined; body: string }> {
+  const { cert, key } = of.client;
+  const url = `${cluster.endpoints[0]}/v3/kv/range`;
+  return new Promise((resolve, reject) => {
+    const sent = request(url, { method: 'POST', ca: ca.cert, cert, key, agent: false }, response => {
+      let body = '';
+      response.setEncoding('utf8').on('data', text => {
+        body += text;
+      });
+      response.on('end', () => resolve({ status: response.statusCode, body }));
+    });
+    sent.on('error', reject);
+    sent.end(JSON.stringify({ key: Buffer.from('a/b').toString('base64') }));
+  });
+}
+
+// The gateway is an exception, and a token takes precedence.
+test('the common name of a client certificate identifies the user', async () => {
+  const cluster = await startWithUsers(true);
+  using alice = clientOf(cluster, 'client');
+  using bob = clientOf(cluster, 'other');
+  using root = clientOf(cluster, 'client', { username: 'root', password: 'secret' });
+  try {
+    assert.equal((await gateway(cluster)).status, 200, 'auth is off');
+    await root.auth.enable();
+    await alice.put('a/b', '1');
+    await assert.rejects(alice.get('b'), DENIED);
+    await assert.rejects(bob.get('a/b'), DENIED, 'bob is not a user');
+    await root.put('b', '2');
+    const lock = encode('v3lockpb.LockRequest', { name: Buffer.from('a/lock') });
+    await alice.channel.unary(Method.Lock, lock);
+    await assert.rejects(bob.channel.unary(Method.Lock, lock), { code: 2, message: DENIED.message });
+    assert.deepEqual(await gateway(cluster), {
+      status: 400,
+      body: 'CommonName of client sending a request against gateway will be ignored and not used as expected\n',
+    });
+    await root.auth.disable();
+    assert.equal((await gateway(cluster)).status, 200);
+  } finally {
+    await cluster.close();
+  }
+});
+
+test('without clientCertAuth a certificate allows connecting but identifies no user', async () => {
+  const cluster = await startWithUsers(false);
+  using alice = clientOf(cluster, 'client');
+  using root = clientOf(cluster, 'client', { username: 'root', password: 'secret' });
+  try {
+    await root.auth.enable();
+    await assert.rejects(alice.put('a/b', '1'), { code: 3, message: 'etcdserver: user name is empty' });
+    await root.put('a/b', '1');
+  } finally {
+    await cluster.close();
+  }
 });
