@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, type TestContext, test } from 'node:test';
-import { inheritedOptions } from '../../src/host/exec-argv.js';
 import { readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 
@@ -44,27 +43,4 @@ test("a preloaded module that starts a cluster is not run again by the cluster's
 test('a program passed on the command line can start a cluster', async () => {
   const program = useThreads.replace('SNAPSHOT', join(base, 'snapshot'));
   await run(['--input-type=module', '-e', `${program}; await cluster.close();`]);
-});
-
-test('threads inherit only the options for module resolution and profiling', () => {
-  const { execArgv, env } = inheritedOptions(
-    ['--import', 'tsx', '--expose-gc', '--max-old-space-size=100', '-C', 'development', '--cpu-prof', '--inspect=0'],
-    {
-      HOME: '/home/ann',
-      NODE_OPTIONS:
-        '--preserve-symlinks -r "/a \\"b\\"/.pnp.cjs" --require ./etcd.cjs --experimental-loader=/a/.pnp.loader.mjs',
-    },
-  );
-  const ofTheCoverage = '--enable-source-maps';
-  assert.deepEqual(
-    execArgv.filter(word => word !== ofTheCoverage),
-    [
-      '--preserve-symlinks',
-      '--require=/a "b"/.pnp.cjs',
-      '--experimental-loader=/a/.pnp.loader.mjs',
-      '--conditions=development',
-      '--cpu-prof',
-    ],
-  );
-  assert.deepEqual(env, { HOME: '/home/ann' });
 });

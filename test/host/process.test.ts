@@ -1,6 +1,7 @@
-/** Programs that exit while their cluster is open: they exit promptly and leave no files behind. */
+/** Programs that exit while their cluster is open exit promptly and leave no files behind. Threads inherit few options. */
 import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
+import { inheritedOptions } from '../../src/host/exec-argv.js';
 import { type RunningCommand, startCommand } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
@@ -141,4 +142,27 @@ test('an exiting process waits for a commit in progress', async () => {
     });`);
   assert.equal(text, 'in the middle\n');
   assert.equal(code, 7);
+});
+
+test('threads inherit only the options for module resolution and profiling', () => {
+  const { execArgv, env } = inheritedOptions(
+    ['--import', 'tsx', '--expose-gc', '--max-old-space-size=100', '-C', 'development', '--cpu-prof', '--inspect=0'],
+    {
+      HOME: '/home/ann',
+      NODE_OPTIONS:
+        '--preserve-symlinks -r "/a \\"b\\"/.pnp.cjs" --require ./etcd.cjs --experimental-loader=/a/.pnp.loader.mjs',
+    },
+  );
+  const ofTheCoverage = '--enable-source-maps';
+  assert.deepEqual(
+    execArgv.filter(word => word !== ofTheCoverage),
+    [
+      '--preserve-symlinks',
+      '--require=/a "b"/.pnp.cjs',
+      '--experimental-loader=/a/.pnp.loader.mjs',
+      '--conditions=development',
+      '--cpu-prof',
+    ],
+  );
+  assert.deepEqual(env, { HOME: '/home/ann' });
 });

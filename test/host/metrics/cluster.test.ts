@@ -66,8 +66,11 @@ test('calls, writes and proposals are counted once, on the right members', async
 });
 
 test('byte counters match message sizes, and peers receive what was sent', async t => {
-  const { members } = await startTestCluster(t, ONE_THREAD);
-  const [first, second] = members as [ClusterMember, ClusterMember];
+  const cluster = await startTestCluster(t, ONE_THREAD);
+  const [first, second] = cluster.members as [ClusterMember, ClusterMember];
+  // Two followers exchange few messages.
+  await cluster.moveLeader(second);
+  await waitUntilSettled(cluster);
   const client = await GrpcClient.connect(new URL(first.endpoint).host);
   const request = Buffer.from('0a016b120176', 'hex');
   const { messages } = await client.unary('/etcdserverpb.KV/Put', request);
