@@ -56,6 +56,7 @@ for (const hasCopy of [true, false]) {
     const older = readFileSync(join(dataDir, 'cluster.json'), 'utf8');
     const first = await startTestCluster(t, { ...ONE_THREAD, dataDir, ...options });
     const { name, endpoint } = await first.addMember();
+    await first.moveLeader('m2');
     await waitUntilSettled(first);
     await first.member('m1').stop();
     await Promise.all([first.removeMember('m1'), first.client().put('k', 'v')]);
