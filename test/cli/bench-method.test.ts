@@ -1,14 +1,20 @@
 /** The method of `kvorum bench`, on given times and results: schedule, gaps, steadiness, verdict and space. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readArgs } from '../../src/cli/arguments.js';
+import { benchCommand } from '../../src/cli/bench/bench.js';
+import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
 import { findShortfalls, isGeneratorLimited, isSteady } from '../../src/cli/bench/method.js';
 import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
 import { median } from '../../src/cli/bench/numbers.js';
+import { createProgram } from '../../src/cli/bench/programs.js';
 import { assessFsync, parseMetrics } from '../../src/cli/bench/server-metrics.js';
 import { SpaceBudget } from '../../src/cli/bench/space.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { keyOf, requestTemplate } from '../../src/load/request-templates.js';
 import { Schedule } from '../../src/load/schedule.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { runSubcommand } from '../support/subcommand.js';
 
 const latencyMs = { mean: 2, p50: 2, p90: 5, p99: 100, p999: 200, max: 300 };
 
@@ -146,4 +152,60 @@ test('a template writes the same key as keyOf, also under a prefix that leaves o
       assert.equal(keyOf(number, shape).length, shape.keyBytes ?? 16);
     }
   }
+});
+
+function plan(...args: string[]) {
+  const { values, positionals } = readArgs(args, benchOptions);
+  return createPlan(values, positionals);
+}
+
+test('bench rejects invalid arguments and names the remedy', () => {
+  assert.throws(() => plan('fly'), /^StartError: unknown command bench fly; there are put, range,/);
+  assert.throws(() => plan('put', 'key'), /^StartError: bench put takes only flags/);
+  assert.throws(() => plan('put', '--clients', '0'), /--clients must be a number of at least 1, got 0/);
+  assert.throws(() => plan('put', '--clients', '1.5'), /--clients must be integers/);
+  assert.throws(() => plan('put', '--key-size', '8'), /--key-size must be a number of at least 16/);
+  assert.throws(() => plan('range', '--consistency', 'x'), /--consistency must be l or s/);
+  assert.throws(() => plan('txn-put', '--txn-ops', '3', '--key-space-size', '2'), /--txn-ops/);
+  assert.throws(() => plan('put', '--val-size', '1572864'), /--val-size: a request must not exceed 1572864 bytes/);
+  assert.throws(() => plan('range', '--cold'), /--cold requires one of put, txn-put, txn-mixed/);
+  assert.throws(() => plan('put', '--cold', '--target', '127.0.0.1:1'), /--cold requires .* started for the run/);
+  const matrix = (...args: string[]) => createProgram(readArgs(args, benchOptions).values, ['matrix']);
+  assert.throws(() => matrix(), /--vs \/usr\/bin\/etcd/);
+  assert.throws(() => matrix('--vs', '127.0.0.1:2379'), /must be a binary, not endpoints/);
+  assert.throws(() => plan('watch', '--watched-key-total', '7'), /--watched-key-total must divide/);
+  const program = (...args: string[]) => {
+    const { values, positionals } = readArgs(args, benchOptions);
+    return createProgram(values, positionals);
+  };
+  for (const args of [
+    ['--total', '5'],
+    ['put', '--max-p99', '5'],
+    ['put', '--total', '1.5'],
+    ['put', '--pairs', '0'],
+    ['range', '--target', 'in-process'],
+    ['compare'],
+    ['compare', 'call', '--vs', 'etcd'],
+    ['compare', 'memory', '--vs', '127.0.0.1:1'],
+    ['compare', 'all', '--vs', '127.0.0.1:1'],
+    ['compare', 'tls', '--tls', '--vs', 'etcd'],
+    ['compare', 'idle', '--target', 'in-process', '--vs', 'etcd'],
+  ]) {
+    assert.throws(() => program(...args), { code: 'KVORUM_INVALID_OPTION' }, args.join(' '));
+  }
+  assert.deepEqual(plan('put', '--svg', 'x').clients, [1, 10, 100, 1000]);
+  assert.equal(plan('watch-latency').ratePerSecond, 100);
+});
+
+test('bench rejects flags that contradict each other or have no cluster to apply to', async t => {
+  for (const args of [
+    ['--running', '--target', 'embedded'],
+    ['--running', '--tls'],
+    ['--user', 'root:secret'],
+    ['put', '--compact'],
+  ]) {
+    await assert.rejects(runSubcommand(benchCommand, ...args), { code: 'KVORUM_INVALID_OPTION' }, args.join(' '));
+  }
+  const empty = runSubcommand(benchCommand, '--data-dir', temporaryDirectory(t));
+  await assert.rejects(empty, { code: 'KVORUM_CLUSTER_NOT_RUNNING' });
 });

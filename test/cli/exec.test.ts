@@ -3,41 +3,13 @@
  * process or file is left over after a kill.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, watch } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { COMPILE_CACHE, listTemporaryFiles } from '../support/directory.js';
-import { requirePeer } from '../support/peers.js';
+import { type TestContext, test } from 'node:test';
+import { runKvorum, startKvorum } from '../support/command.js';
+import { COMPILE_CACHE, listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
-import { createTempDirectory } from '../support/server-process.js';
-
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-
-interface ProcessResult {
-  readonly code: number | null;
-  readonly out: string;
-  readonly error: string;
-}
-
-function start(
-  args: readonly string[],
-  variables: NodeJS.ProcessEnv = {},
-): { readonly child: ChildProcess; readonly ended: Promise<ProcessResult> } {
-  const env = { ...process.env, ...variables };
-  const child = spawn(process.execPath, [command, 'exec', ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
-  let [out, error] = ['', ''];
-  child.stdout.on('data', chunk => {
-    out += String(chunk);
-  });
-  child.stderr.on('data', chunk => {
-    error += String(chunk);
-  });
-  return { child, ended: once(child, 'close').then(([code]) => ({ code, out, error })) };
-}
+import { eventually } from '../support/wait.js';
 
 /** A script that prints the endpoints and then waits for SIGTERM. */
 const waiting = `
@@ -45,76 +17,62 @@ const waiting = `
   console.log(JSON.stringify({ endpoints: process.env.KVORUM_ENDPOINTS }));
   setInterval(() => {}, 1000);`;
 
-async function firstLine(child: ChildProcess): Promise<{ readonly endpoints: string }> {
-  for (let text = ''; ; text += String((await once(child.stdout as NodeJS.EventEmitter, 'data'))[0])) {
-    const line = /^\{.*\}$/m.exec(text);
-    if (line !== null) return JSON.parse(line[0]);
-  }
+/** Starts `exec` with the script `waiting`, and resolves when the script runs. */
+async function startWaiting(t: TestContext, env: NodeJS.ProcessEnv = {}) {
+  const exec = startKvorum(t, ['exec', '--members', '1', '--', process.execPath, '-e', waiting], { env });
+  const { endpoints } = JSON.parse(await exec.waitForLine(/^\{/, 'stdout')) as { endpoints: string };
+  return { exec, endpoints };
 }
 
-test('exec passes the endpoints to the command and exits with its exit code', async t => {
-  if (requirePeer(t, 'etcdctl') === undefined) return;
-  const script = 'etcdctl put greeting hello && etcdctl get greeting --print-value-only && exit 3';
-  const { code, out, error } = await start(['--members', '1', '--', 'sh', '-c', script]).ended;
-  assert.deepEqual([code, out, error], [3, 'OK\nhello\n', '']);
-});
-
-test('exec --tls passes the certificates to the command', async t => {
-  if (requirePeer(t, 'etcdctl') === undefined) return;
-  const { code, out, error } = await start(['--members=1', '--tls', '--', 'etcdctl', 'endpoint', 'health']).ended;
-  assert.equal(code, 0, error);
-  assert.match(out + error, /https:.*is healthy/);
-});
-
 test(
-  'exec forwards a signal to the command and stops the cluster when the command exits',
+  'exec passes the endpoints, forwards a signal, and ends the cluster with the exit code of the command',
   needsPosix('sends signals'),
-  async () => {
-    const { child, ended } = start(['--members', '1', '--', process.execPath, '-e', waiting]);
-    const { endpoints } = await firstLine(child);
-    child.kill('SIGTERM');
-    const { code, out } = await ended;
+  async t => {
+    const { exec, endpoints } = await startWaiting(t);
+    assert.equal((await fetch(`${endpoints}/health`)).status, 200);
+    const { code, stdout } = await exec.stop('SIGTERM');
     assert.equal(code, 7);
-    assert.match(out, /ended by a signal/);
+    assert.match(stdout, /ended by a signal/);
     await assert.rejects(fetch(`${endpoints}/health`));
   },
 );
 
-test('exec terminates the command and removes the data after kill -9', needsPosix('uses the guard shell'), async () => {
-  const { path: TMPDIR } = await createTempDirectory('kvorum-exec-');
-  const { child, ended } = start(['--members', '1', '--', process.execPath, '-e', waiting], { TMPDIR });
-  await firstLine(child);
+test('exec terminates the command and removes the data after kill -9', needsPosix('uses the guard shell'), async t => {
+  const TMPDIR = temporaryDirectory(t);
+  const { exec } = await startWaiting(t, { TMPDIR });
   assert.equal(listTemporaryFiles(TMPDIR).length, 1);
-  child.kill('SIGKILL');
   // The output closes only when its last writer, the command, has exited.
-  assert.match((await ended).out, /ended by a signal/);
-  while (listTemporaryFiles(TMPDIR).length > 0) await delay(50);
+  assert.match((await exec.stop('SIGKILL')).stdout, /ended by a signal/);
+  await eventually(
+    () => listTemporaryFiles(TMPDIR),
+    names => names.length === 0,
+  );
 });
 
 for (const signal of ['SIGKILL', 'SIGINT'] as const) {
-  test(`exec removes only its own data after ${signal} during startup`, {
-    ...needsPosix('uses the guard shell'),
-    timeout: 120_000,
-  }, async t => {
-    const { path: TMPDIR } = await createTempDirectory('kvorum exec *\n');
-    const { child, ended } = start(['--tls', '--', 'true'], { TMPDIR });
+  test(`exec removes only its own data after ${signal} during startup`, needsPosix('uses the guard shell'), async t => {
+    const TMPDIR = temporaryDirectory(t, { prefix: 'kvorum exec *\n' });
+    const exec = startKvorum(t, ['exec', '--members=1', '--tls', '--', 'true'], { env: { TMPDIR } });
     // A process in another container may have the same PID.
-    const other = `kvorum-${child.pid}-0`;
-    const watcher = watch(TMPDIR, (_, name) => name === other || name === COMPILE_CACHE || child.kill(signal));
+    const other = `kvorum-${exec.pid}-0`;
+    const watcher = watch(TMPDIR, (_, name) => name === other || name === COMPILE_CACHE || exec.kill(signal));
+    t.after(() => watcher.close());
     mkdirSync(join(TMPDIR, other));
-    await ended;
-    watcher.close();
-    while (listTemporaryFiles(TMPDIR).length > 1) await delay(50, undefined, { signal: t.signal });
+    await exec.waitForExit();
+    await eventually(
+      () => listTemporaryFiles(TMPDIR),
+      names => names.length <= 1,
+    );
     assert.deepEqual(listTemporaryFiles(TMPDIR), [other]);
   });
 }
 
 test('exec reports an unknown or missing command in one line', async () => {
-  const missing = await start(['--members', '1', '--', 'no-such-command']).ended;
-  assert.deepEqual([missing.code, missing.error], [127, 'kvorum: cannot run no-such-command: command not found\n']);
-  const none = await start(['--members', '1']).ended;
+  const missing = await runKvorum(['exec', '--members', '1', '--', 'no-such-command']);
+  assert.deepEqual([missing.code, missing.stderr], [127, 'kvorum: cannot run no-such-command: command not found\n']);
+  const none = await runKvorum(['exec', '--members', '1']);
   assert.deepEqual(
-    [none.code, none.error],
+    [none.code, none.stderr],
     [1, 'kvorum: no command to run; add it after --: kvorum exec -- COMMAND\n'],
   );
 });

@@ -2,10 +2,7 @@
  * The layout of the help texts on an 80-column terminal, and the suggestions for typos.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import type { Printer } from '../../src/cli/arguments.js';
 import { benchCommand } from '../../src/cli/bench/bench.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
@@ -15,10 +12,12 @@ import { START_FLAGS } from '../../src/cli/flag-table.js';
 import { kubernetesCommand } from '../../src/cli/kubernetes/command.js';
 import { labCommand } from '../../src/cli/lab.js';
 import { memberCommand } from '../../src/cli/member.js';
+import { migrateCommand, moveOutCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { startHelp } from '../../src/cli/start-help.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
+import { runKvorum } from '../support/command.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
@@ -71,11 +70,12 @@ test('--help-all lists every flag, and --help stays under 45 lines', () => {
 });
 
 test('move-out is an alias of migrate, and the help lists only migrate', async () => {
-  const main = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-  const kvorum = (...args: string[]) => promisify(execFile)(process.execPath, [main, ...args]);
   for (const name of ['migrate', 'move-out']) {
-    assert.match((await kvorum(name, '--help')).stdout, /^usage: kvorum migrate /, name);
-    await assert.rejects(kvorum(name, '--hosts', 'm1=127.0.0.1'), { code: 1, stderr: /--out DIR/ }, name);
+    const { code, stderr } = await runKvorum([name, '--hosts', 'm1=127.0.0.1']);
+    assert.deepEqual([code, /--out DIR/.test(stderr)], [1, true], stderr);
+  }
+  for (const command of [migrateCommand, moveOutCommand]) {
+    assert.match((await runSubcommand(command, '--help')).out, /^usage: kvorum migrate /);
   }
   assert.match(startHelp(false), /^ +migrate /m);
   assert.doesNotMatch(startHelp(true), /move-out/);

@@ -1,33 +1,24 @@
 /** The groups of `kvorum bench compare`, scaled down, beside a real etcd. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import type { MatrixReport } from '../../src/cli/bench/report/report.js';
 import { startTestCluster } from '../support/cluster.js';
+import { runKvorum } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd } from '../support/etcd.js';
 import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
 import { checkRatios } from '../support/ratios.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 const SMALL = ['--pairs', '1', '--seconds', '0.1', '--warmup', '0', '--key-space-size', '200', '--leases', '100'];
 
-async function createDirectory(t: TestContext): Promise<string> {
-  const directory = await createTempDirectory('kvorum-test-');
-  t.after(() => directory.remove());
-  return directory.path;
-}
-
 async function bench(t: TestContext, args: readonly string[], variables: NodeJS.ProcessEnv = {}) {
-  const json = join(await createDirectory(t), 'report.json');
-  const options = { env: { ...process.env, ...variables } };
-  const output = await new Promise<{ code: unknown; stdout: string; stderr: string }>(resolve => {
-    execFile(process.execPath, [command, 'bench', ...args, '--json', json], options, (error, stdout, stderr) =>
-      resolve({ code: error?.code ?? 0, stdout, stderr }),
-    );
+  const json = join(temporaryDirectory(t), 'report.json');
+  const output = await runKvorum(['bench', ...args, '--json', json], {
+    env: variables,
+    timeoutMs: SLOW_STEP_TIMEOUT_MS,
   });
   assert.notEqual(output.stdout, '', output.stderr);
   return { ...output, report: JSON.parse(readFileSync(json, 'utf8')) as MatrixReport };
@@ -40,7 +31,7 @@ function countFigures({ groups = [] }: MatrixReport): Record<string, number> {
 test('bench compare all measures every group, and skips kubernetes without an API server', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  const variables = { TEST_ASSET_KUBE_APISERVER: '', KUBEBUILDER_ASSETS: await createDirectory(t) };
+  const variables = { TEST_ASSET_KUBE_APISERVER: '', KUBEBUILDER_ASSETS: temporaryDirectory(t) };
   const { stdout, stderr, report } = await bench(t, ['compare', 'all', '--vs', etcd.server, ...SMALL], variables);
   assert.deepEqual(
     report.groups?.flatMap(({ failures }) => failures),
@@ -79,7 +70,7 @@ test('bench compare keeps the other results if a scenario fails, and exits with 
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
   // An etcd without etcdctl.
-  const directory = await createDirectory(t);
+  const directory = temporaryDirectory(t);
   symlinkSync(etcd.server, join(directory, 'etcd'));
   const args = ['compare', 'bulk', 'cold', '--vs', join(directory, 'etcd'), ...SMALL];
   const { code, stdout, report } = await bench(t, args, { PATH: directory });

@@ -1,11 +1,7 @@
 /** `kvorum bench` on a cluster of the user: which cluster it loads, what it leaves there, and faults during a run. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { type ClusterOptions, connect, type EtcdClient } from 'kvorum';
 import { readArgs } from '../../src/cli/arguments.js';
 import { benchCommand } from '../../src/cli/bench/bench.js';
@@ -15,38 +11,32 @@ import { listMemberEvents } from '../../src/cli/bench/monitor.js';
 import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
 import { type Target, withTargets } from '../../src/cli/bench/target.js';
 import type { Recorder } from '../../src/load/recorder.js';
-import { leaderOf, startTestCluster } from '../support/cluster.js';
+import { startTestCluster } from '../support/cluster.js';
+import { runKvorum, startKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 const SHORT_GOAL = ['--rate', '50', '--seconds', '0.5', '--warmup', '0.1', '--clients', '4'];
 
 /** Starts a cluster in the default data directory of a new folder. `bench` runs the command in that folder. */
 async function startInFolder(t: TestContext, options: ClusterOptions = {}) {
   const cwd = temporaryDirectory(t);
   const cluster = await startTestCluster(t, { dataDir: join(cwd, 'kvorum.data'), logLevel: 'silent', ...options });
-  const bench = (args: readonly string[], env: NodeJS.ProcessEnv = {}) => {
-    const child = spawn(process.execPath, [command, 'bench', ...args, '--json', '-'], {
-      cwd,
-      env: { ...process.env, ...env },
-    });
-    t.after(() => child.kill('SIGKILL'));
-    const ended = Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]).then(
-      ([[code], out, error]) => ({
-        code: code as number,
-        error,
-        get report(): BenchReport {
-          assert.notEqual(out, '', error);
-          return JSON.parse(out) as BenchReport;
-        },
-      }),
-    );
-    return Object.assign(ended, { child });
+  const bench = async (args: readonly string[], env: NodeJS.ProcessEnv = {}) => {
+    const { code, stdout, stderr } = await runKvorum(['bench', ...args, '--json', '-'], { cwd, env });
+    return {
+      code,
+      error: stderr,
+      get report(): BenchReport {
+        assert.notEqual(stdout, '', stderr);
+        return JSON.parse(stdout) as BenchReport;
+      },
+    };
   };
-  return { cluster, client: cluster.client(), bench };
+  return { cwd, cluster, client: cluster.client(), bench };
 }
 
 const revisionOf = async (client: EtcdClient) =>
@@ -79,7 +69,7 @@ for (const [operation, ...flags] of [
   ['lease-keepalive', '--streams', '3', '--leases', '30'],
 ] as const) {
   test(`bench ${operation} survives a killed leader, reports the election and cleans up`, async t => {
-    const cluster = await startTestCluster(t, { logLevel: 'silent' });
+    const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const client = cluster.client();
     const { values, positionals } = readArgs(
       [operation, ...flags, '--rate', '100', '--seconds', '600', '--warmup', '0'],
@@ -94,16 +84,19 @@ for (const [operation, ...flags] of [
         recorder = progress.recorder;
       });
       const succeeded = (): number => recorder?.succeeded ?? 0;
-      await eventually(() => succeeded() > 0);
-      const leader = leaderOf(cluster);
+      await eventually(succeeded, count => count > 0);
+      const leader = await cluster.waitForLeader({ timeoutMs: HANG_TIMEOUT_MS });
       await leader.kill();
       const events = () => listMemberEvents(target.history).map(event => event.text);
-      await eventually(() => events().includes(`${leader.name} stopped responding`));
-      await eventually(() => events().some(event => event.includes('elected')) && cluster.leader() !== undefined);
+      await eventually(events, texts => texts.includes(`${leader.name} stopped responding`));
+      await eventually(
+        events,
+        texts => texts.some(event => event.includes('elected')) && cluster.leader() !== undefined,
+      );
       const afterElection = succeeded();
-      await eventually(() => succeeded() > afterElection + 50);
+      await eventually(succeeded, count => count > afterElection + 50);
       await leader.start();
-      await eventually(() => events().includes(`${leader.name} responds again`));
+      await eventually(events, texts => texts.includes(`${leader.name} responds again`));
       isDone = true;
       return await measured;
     };
@@ -118,11 +111,13 @@ for (const [operation, ...flags] of [
 }
 
 test('bench deletes its keys when it is interrupted', async t => {
-  const { client, bench } = await startInFolder(t, { members: 1 });
-  const ended = bench(['put', '--running', '--rate', '100', '--seconds', '600']);
-  await eventually(async () => (await countKeys(client)) > 0);
-  ended.child.kill('SIGINT');
-  assert.deepEqual([(await ended).code, await countKeys(client)], [130, 0]);
+  const { cwd, client } = await startInFolder(t, { members: 1 });
+  const bench = startKvorum(t, ['bench', 'put', '--running', '--rate', '100', '--seconds', '600'], { cwd });
+  await eventually(
+    () => countKeys(client),
+    count => count > 0,
+  );
+  assert.deepEqual([(await bench.stop('SIGINT')).code, await countKeys(client)], [130, 0]);
 });
 
 test('bench --running uses the TLS files of the data directory, and --user logs in', async t => {
@@ -169,17 +164,4 @@ test('bench stops before the quota of etcd 3.5, which only its metrics report', 
   t.after(() => etcd.stop());
   using client = connect({ endpoints: etcd.endpoints });
   await assertStaysBelowQuota(client, etcd.endpoints.join());
-});
-
-test('bench rejects flags that contradict each other or have no cluster to apply to', async t => {
-  for (const args of [
-    ['--running', '--target', 'embedded'],
-    ['--running', '--tls'],
-    ['--user', 'root:secret'],
-    ['put', '--compact'],
-  ]) {
-    await assert.rejects(runSubcommand(benchCommand, ...args), { code: 'KVORUM_INVALID_OPTION' }, args.join(' '));
-  }
-  const empty = runSubcommand(benchCommand, '--data-dir', temporaryDirectory(t));
-  await assert.rejects(empty, { code: 'KVORUM_CLUSTER_NOT_RUNNING' });
 });

@@ -3,25 +3,21 @@
  * tiles and the alerts agree on its state.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type BenchReport, listOutcomes } from '../../src/cli/bench/report/report.js';
 import { requireRunningCluster } from '../../src/cli/running-cluster.js';
 import type { StatusReport } from '../../src/cli/status/report.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import type { Health } from '../../src/lab/health.js';
+import { runKvorum } from '../support/command.js';
 import { openConsole } from '../support/console.js';
 import { Monitoring } from '../support/monitoring.js';
-import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
 import { Prometheus } from '../support/prometheus.js';
-import { startServer } from '../support/server-process.js';
+import { startKvorumServer } from '../support/server.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 import { Machine } from './dashboards/support.js';
-
-const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 
 /** What the displays show for one state of the cluster. */
 interface Display {
@@ -46,9 +42,8 @@ async function startFolder(t: TestContext) {
   machine.installPrometheus(prometheusPath);
   const dataDir = machine.at('kvorum.data');
   const urls = (await freePorts(3)).map(port => `http://127.0.0.1:${port}`);
-  const flags = [MAIN, 'start', '--lab', '--data-dir', dataDir, '--listen-client-urls', urls.join()];
-  const { server } = await startServer('kvorum', process.execPath, flags, line => /ready to/.test(line) || undefined);
-  t.after(server.end);
+  const flags = ['start', '--lab', '--data-dir', dataDir, '--listen-client-urls', urls.join()];
+  const { command: server } = await startKvorumServer(t, flags);
   const { labUrl } = await eventually(
     () => requireRunningCluster(dataDir, HANG_TIMEOUT_MS),
     cluster => cluster.labUrl !== undefined,
@@ -63,12 +58,10 @@ async function startFolder(t: TestContext) {
   );
   const variables = { cluster: target?.metric.cluster as string };
 
-  const run = (...args: string[]) =>
-    new Promise<{ code: unknown; out: string; error: string }>(resolve => {
-      execFile(process.execPath, [MAIN, ...args], { cwd: machine.root, env: machine.env }, (failure, out, error) =>
-        resolve({ code: failure?.code ?? 0, out, error }),
-      );
-    });
+  const run = async (...args: string[]) => {
+    const { code, stdout, stderr } = await runKvorum(args, { cwd: machine.root, env: machine.env, inheritsEnv: false });
+    return { code, out: stdout, error: stderr };
+  };
   const lab = async (...args: string[]): Promise<void> => {
     const { code, error } = await run('lab', ...args);
     assert.equal(code, 0, error);
@@ -100,7 +93,7 @@ async function startFolder(t: TestContext) {
   return { server, prometheus, run, lab, expect };
 }
 
-test('status, the console, the tiles and the alerts report each fault', { timeout: 3 * HANG_TIMEOUT_MS }, async t => {
+test('status, the console, the tiles and the alerts report each fault', async t => {
   const folder = await startFolder(t);
   if (folder === undefined) return;
   const { server, prometheus, run, lab, expect } = folder;
@@ -155,11 +148,11 @@ test('status, the console, the tiles and the alerts report each fault', { timeou
   });
 
   await t.test('the process is suspended, and then killed', async () => {
-    process.kill(server.pid, 'SIGSTOP');
+    server.kill('SIGSTOP');
     await expect({ ...NO_QUORUM, text: /is stopped|is not responding/, tile: 'Down' });
-    process.kill(server.pid, 'SIGCONT');
+    server.kill('SIGCONT');
     await expect(HEALTHY);
-    await server.end();
+    await server.stop();
     await expect({ ...NO_QUORUM, text: /is not running|has stopped/, tile: 'Down' });
   });
 });

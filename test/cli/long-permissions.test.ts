@@ -1,16 +1,14 @@
 /** Every command that reads or writes a path reports a denied access in one line that names the path. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { chmodSync, copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { startTestCluster } from '../support/cluster.js';
+import { KVORUM, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsPosix } from '../support/platform.js';
 
-const COMMAND = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 const LIBRARY = join(packageRoot, 'dist', 'lib', 'src', 'index.js');
 
 /** Root keeps its user id, and so can read the checkout, but loses the capabilities that override file modes. */
@@ -57,11 +55,10 @@ test('a denied access to a file is reported in one line', needsPosix('sets file 
 
   const runNode = async (args: readonly string[], variables: NodeJS.ProcessEnv = {}) => {
     const [program = '', ...rest] = [...PREFIX, process.execPath, ...args];
-    const running = promisify(execFile)(program, rest, { cwd, env: { ...process.env, ...variables } });
-    return (await running.catch(failure => failure)) as { code?: number; stdout: string; stderr: string };
+    return await runCommand(program, rest, { cwd, env: variables });
   };
   const assertOneLine = async (args: readonly string[], expected: string, variables?: NodeJS.ProcessEnv) => {
-    const { code, stdout, stderr } = await runNode([COMMAND, ...args], variables);
+    const { code, stdout, stderr } = await runNode([KVORUM, ...args], variables);
     assert.match(stderr, /^.*(EACCES|permission denied).*\n$/);
     assert.ok(stderr.includes(expected), stderr);
     assert.deepEqual([code, stdout], [1, '']);

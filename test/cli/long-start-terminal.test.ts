@@ -1,6 +1,5 @@
 /** `kvorum start` on a terminal, which Python's pty module provides, and the commands of a second terminal. */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, statSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -9,55 +8,54 @@ import { type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { findRunningCluster } from '../../src/cli/running-cluster.js';
 import { reservePort } from '../../src/host/endpoint/ports.js';
+import { KVORUM, KVORUM_ETCD, runCommand, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';
-import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
+import { READY_MESSAGE, startServer } from '../support/server.js';
 import { suspendProcess } from '../support/suspend.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 
 const PYTHON = '/usr/bin/python3';
-const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
-const TIMEOUTS = { ETCDCTL_DIAL_TIMEOUT: '10m', ETCDCTL_COMMAND_TIMEOUT: '10m' };
+const TIMEOUTS = { ETCDCTL_DIAL_TIMEOUT: `${HANG_TIMEOUT_MS}ms`, ETCDCTL_COMMAND_TIMEOUT: `${HANG_TIMEOUT_MS}ms` };
 
 /** Returns a folder, and an environment in which `kvorum` is installed on the PATH. */
 function createFolder(t: TestContext) {
   const cwd = temporaryDirectory(t);
   mkdirSync(join(cwd, 'bin'));
-  symlinkSync(MAIN, join(cwd, 'bin', 'kvorum'));
+  symlinkSync(KVORUM, join(cwd, 'bin', 'kvorum'));
   const env = { PATH: `${join(cwd, 'bin')}:${process.env.PATH}`, TERM: 'xterm' };
 
-  const shell = (line: string, variables: NodeJS.ProcessEnv = TIMEOUTS) =>
-    new Promise<{ code: unknown; output: string }>(resolve => {
-      execFile('/bin/sh', ['-c', line], { cwd, env: { ...env, ...variables } }, (error, stdout, stderr) =>
-        resolve({ code: error?.code ?? 0, output: stdout + stderr }),
-      );
+  const shell = async (line: string, variables: NodeJS.ProcessEnv = TIMEOUTS) => {
+    const { code, stdout, stderr } = await runCommand('/bin/sh', ['-c', line], {
+      cwd,
+      env: { ...env, ...variables },
+      inheritsEnv: false,
     });
+    return { code, output: stdout + stderr };
+  };
 
   const start = async (dataDir: string, ...flags: string[]) => {
     const args = ['start', '--port', '0', '--data-dir', dataDir, ...flags];
     const script = 'import pty, sys; pty.spawn(sys.argv[1:])';
     // When Python exits, its terminal closes and the cluster gets SIGHUP.
-    const child = spawn(PYTHON, ['-c', script, process.execPath, MAIN, ...args], { cwd, env });
-    t.after(() => child.kill('SIGKILL'));
-    const exited = once(child, 'close');
-    let raw = '';
-    child.stdout.on('data', chunk => {
-      raw += chunk;
+    const terminal = startCommand(t, PYTHON, ['-c', script, process.execPath, KVORUM, ...args], {
+      cwd,
+      env,
+      inheritsEnv: false,
     });
-    const text = (): string => stripVTControlCharacters(raw).replaceAll('\r', '');
-    const printed = (pattern: RegExp) =>
-      eventually(() => pattern.test(text()) || (child.exitCode !== null && assert.fail(text())));
+    const text = (): string => stripVTControlCharacters(terminal.stdout).replaceAll('\r', '');
+    const printed = (pattern: RegExp) => terminal.waitFor(String(pattern), () => pattern.test(text()));
     await printed(/^ {2}benchmark .*\n\n/ms);
     const { pid, labUrl } = (await findRunningCluster(join(cwd, dataDir))) ?? assert.fail('no record');
     const end = async (signal: NodeJS.Signals): Promise<void> => {
       process.kill(pid, signal);
-      await exited;
+      await terminal.waitForExit();
     };
     /** Returns the command of a row of the banner, with its continuation lines. */
     const command = (label: string): string =>
       new RegExp(`^ {2}${label} +((?:.*\\\\\\n)*.*)`, 'm').exec(text())?.[1] ?? assert.fail(text());
-    return { pid, labUrl, raw, text, printed, command, end };
+    return { pid, labUrl, raw: terminal.stdout, text, printed, command, end };
   };
   return { cwd, shell, start };
 }
@@ -85,7 +83,10 @@ test("start prints a banner whose commands work, reports a failover, and keeps t
   assert.match(first.command('benchmark'), /^kvorum bench --running/);
   for (const label of ['status', 'write', 'failover']) {
     // A busy machine can cause an election.
-    await eventually(async () => (await shell(first.command(label))).code === 0);
+    await eventually(
+      () => shell(first.command(label)),
+      ({ code }) => code === 0,
+    );
   }
   await first.printed(/m\d(, the leader,)? is down/);
   await first.printed(/m\d was elected leader for term \d+/);
@@ -142,14 +143,16 @@ test('kvorum-etcd opens the lab with --lab only, and rejects it for several proc
   const { cwd, shell } = createFolder(t);
   const args = ['--port', '0', '--data-dir', 'data'];
   for (const flags of [[], ['--lab']]) {
-    const server = startEtcdCommand(t, [...args, ...flags], cwd, { ETCD_LAB: 'true' });
-    await server.line('ready to serve client requests');
+    const server = await startServer(t, process.execPath, [KVORUM_ETCD, ...args, ...flags], READY_MESSAGE, {
+      cwd,
+      env: { ETCD_LAB: 'true' },
+    });
     assert.equal((await shell('kvorum lab state --data-dir data')).code, flags.length === 0 ? 1 : 0);
-    await server.end('SIGTERM');
+    await server.stop('SIGTERM');
   }
   const cluster = ['--name', 'a', '--initial-cluster', 'a=http://localhost:2380,b=http://localhost:2381'];
   assert.match(
-    runToEnd(process.execPath, [kvorumEtcd, '--lab', '--port', '0', ...cluster], cwd).stderr,
+    (await runCommand(process.execPath, [KVORUM_ETCD, '--lab', '--port', '0', ...cluster], { cwd })).stderr,
     /--lab needs all members/,
   );
 });

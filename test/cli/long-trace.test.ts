@@ -1,37 +1,22 @@
-/** `kvorum trace` as a process: with a lab and without, with users and TLS, under `exec`, and in a pipe. */
+/**
+ * `kvorum trace` as a process: with a lab and without, with users and TLS, under `exec`, and in a pipe. `trace` and
+ * `status` against a real etcd.
+ */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { serveLab } from '../../src/cli/serve-lab.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
+import { followersOf, startTestCluster } from '../support/cluster.js';
+import { KVORUM } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
-import { packageRoot } from '../support/package-root.js';
-import { environmentWithout } from '../support/server-process.js';
 import { runSubcommand } from '../support/subcommand.js';
-
-const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
-
-function runKvorum(t: TestContext, ...args: readonly string[]) {
-  const child = spawn(process.execPath, [MAIN, ...args], { env: environmentWithout('ETCDCTL_') });
-  t.after(() => child.kill());
-  const [out, error] = [child.stdout, child.stderr].map(input => {
-    const lines = createInterface({ input })[Symbol.asyncIterator]();
-    return async (): Promise<string> => (await lines.next()).value;
-  }) as [() => Promise<string>, () => Promise<string>];
-  return { child, out, error, exitCode: once(child, 'exit').then(([code]) => code as number) };
-}
-
-async function startTrace(t: TestContext, ...args: readonly string[]) {
-  const trace = runKvorum(t, 'trace', ...args);
-  assert.equal(await trace.error(), 'kvorum: tracing requests');
-  return trace;
-}
+import { eventually } from '../support/wait.js';
+import { statesOf, untilStatus } from './status-support.js';
+import { startLineReader, startTrace } from './trace-support.js';
 
 for (const hasLab of [true, false]) {
   test(`trace follows a cluster with TLS ${hasLab ? 'through its' : 'without a'} lab, until the cluster stops`, async t => {
@@ -56,9 +41,12 @@ for (const hasLab of [true, false]) {
     assert.deepEqual([keys, code, rule], [[{ operation: 'put', key: 'jobs/\x1b[2J\x9b' }], 14, id]);
 
     // As `| head` does.
-    text.child.stdout.destroy();
-    while (text.child.exitCode === null) await client.get('jobs/1');
-    assert.deepEqual([await text.exitCode, await text.error()], [0, undefined]);
+    text.command.child.stdout.destroy();
+    await eventually(
+      () => client.get('jobs/1').then(() => text.command.isRunning),
+      isRunning => !isRunning,
+    );
+    assert.deepEqual([await text.waitForExit(), await text.error()], [0, undefined]);
 
     const rejects = (args: readonly string[], message: RegExp) =>
       assert.rejects(runSubcommand(traceCommand, ...target, ...args), { name: 'StartError', message });
@@ -80,7 +68,7 @@ for (const hasLab of [true, false]) {
 
     await Promise.all([lab?.close(), cluster.close()]);
     assert.deepEqual(
-      [await limited.exitCode, await limited.error()],
+      [await limited.waitForExit(), await limited.error()],
       [1, 'kvorum: the trace has ended, because the cluster has stopped'],
     );
   });
@@ -123,15 +111,15 @@ for (const hasLab of [true, false]) {
 }
 
 test('trace without a lab continues at another member when its member is killed', async t => {
-  await using cluster = await Cluster.start({ logLevel: 'silent' });
-  const [m1, m2] = [cluster.member('m1'), cluster.member('m2')];
-  await m2.stop();
-  const trace = await startTrace(t, '--endpoints', `${m1.endpoint},${m2.endpoint}`);
-  await m2.start();
-  await m1.kill();
+  const cluster = await startTestCluster(t);
+  const [first, second] = followersOf(cluster);
+  await second.stop();
+  const trace = await startTrace(t, '--endpoints', `${first.endpoint},${second.endpoint}`);
+  await second.start();
+  await first.kill();
   assert.match(await trace.error(), /requests in between are missing/);
-  await cluster.client({ member: m2 }).get('key', { serializable: true });
-  assert.match(await trace.out(), / m2 Range key /);
+  await cluster.client({ member: second }).get('key', { serializable: true });
+  assert.match(await trace.out(), new RegExp(` ${second.name} Range key `));
 });
 
 for (const flags of [[], ['--lab']]) {
@@ -142,9 +130,9 @@ for (const flags of [[], ['--lab']]) {
       const put = [process.argv[1], 'put', 'greeting', 'hello', '--dial-timeout=10m', '--command-timeout=10m'];
       trace.stderr.once('data', () => execFileSync(process.execPath, put));
       trace.stdout.once('data', line => { process.stdout.write(line); trace.kill(); });`;
-    const exec = runKvorum(t, 'exec', '--members', '1', ...flags, '--', process.execPath, '-e', script, MAIN);
+    const exec = startLineReader(t, 'exec', '--members', '1', ...flags, '--', process.execPath, '-e', script, KVORUM);
     assert.match(await exec.out(), / m1 Put greeting rev 2 /);
-    assert.equal(await exec.exitCode, 0);
+    assert.equal(await exec.waitForExit(), 0);
   });
 }
 
@@ -153,4 +141,19 @@ test('trace reports that etcd has no trace', async t => {
   const etcd = await startEtcd({ members: 1, version: '3.5' });
   t.after(() => etcd.stop());
   await assert.rejects(runSubcommand(traceCommand, '--endpoints', etcd.endpoints.join(',')), /has no request trace/);
+});
+
+test('status finds all members of an etcd from one endpoint, and reports the loss of its quorum', async t => {
+  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  const etcd = await startEtcd({ members: 3, version: '3.4' });
+  t.after(() => etcd.stop());
+  const args = ['--endpoints', etcd.endpoints[0] as string];
+  const { members } = await untilStatus(args, ({ level }) => level === 'healthy');
+  assert.deepEqual(members.map(({ role }) => role).toSorted(), ['follower', 'follower', 'leader']);
+  await etcd.kill(2);
+  await untilStatus(args, report => report.level === 'degraded' && statesOf(report) === 'running,running,unreachable');
+  await etcd.kill(1);
+  assert.equal((await untilStatus(args, ({ members }) => members.length === 3)).hasQuorum, false);
+  await etcd.kill(0);
+  assert.match((await untilStatus(args, () => true)).sentence, /^No member responds/);
 });

@@ -1,10 +1,21 @@
-/** `kvorum member` against a running cluster, and its errors. */
+/** `kvorum member`. `replace` and `recover` mostly run as the commands that the error messages name. */
 import assert from 'node:assert/strict';
+import { exec } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
-import { startCluster } from 'kvorum';
+import { promisify } from 'node:util';
+import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
+import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
+import { shellQuote } from '../../src/host/data/files.js';
 import { StartError } from '../../src/host/start-error.js';
+import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
+import { followersOf, leaderOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
+import { KVORUM } from '../support/command.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { HANG_TIMEOUT_MS, NO_ELECTIONS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 
 async function run(...args: string[]): Promise<string> {
   const { code, out, error } = await runSubcommand(memberCommand, ...args);
@@ -12,8 +23,8 @@ async function run(...args: string[]): Promise<string> {
   return out + error;
 }
 
-test('a learner is added, started, promoted and removed', async () => {
-  await using cluster = await startCluster({ members: 1, strictReconfigCheck: false, logLevel: 'silent' });
+test('a learner is added, started, promoted and removed', async t => {
+  const cluster = await startTestCluster(t, { ...NO_ELECTIONS, members: 1, strictReconfigCheck: false });
   const endpoints = `--endpoints=${new URL(cluster.endpoints[0] as string).host}`;
   await cluster.client().put('k', 'v');
   const added = await run('add', '--learner', endpoints);
@@ -21,26 +32,138 @@ test('a learner is added, started, promoted and removed', async () => {
   assert.notEqual(id, '', added);
   assert.equal(await run('list', endpoints).then(text => text.includes(`${id}  ${name}  ${url}  learner`)), true);
   // The leader rejects the promotion until the learner has caught up.
-  for (;;) {
-    try {
-      assert.equal(await run('promote', id, endpoints), `promoted ${id}\n`);
-      break;
-    } catch (error) {
-      assert.match((error as Error).message, /in sync with leader/);
-    }
-  }
+  const promoted = await eventually(
+    () => run('promote', id, endpoints).catch(({ message }: Error) => message),
+    text => !text.includes('in sync with leader'),
+  );
+  assert.equal(promoted, `promoted ${id}\n`);
   assert.equal(await run('remove', id, endpoints), `removed ${id}\n`);
   assert.equal((await run('list', endpoints)).split('\n').length, 2);
 });
 
-test('member reports invalid arguments and server errors as StartError', async () => {
+test('member reports invalid arguments and server errors as StartError', async t => {
   const assertRejected = (expected: RegExp, ...args: string[]) =>
     assert.rejects(run(...args), (error: Error) => error instanceof StartError && expected.test(error.message));
   await assertRejected(/^unknown command member grow; there are list, add/, 'grow');
   await assertRejected(/^member remove takes one ID/, 'remove');
   await assertRejected(/invalid member ID xyz/, 'remove', 'xyz');
-  await assertRejected(/no connection to 127\.0\.0\.1:1/, 'list', '--endpoints=127.0.0.1:1');
-  await using cluster = await startCluster({ members: 1, logLevel: 'silent' });
+  const cluster = await startTestCluster(t, { members: 1 });
   const endpoints = `--endpoints=${new URL(cluster.endpoints[0] as string).host}`;
   await assertRejected(/^etcdserver: member not found$/, 'remove', 'abc', endpoints);
+});
+
+/** Runs the command with which the error of `failing` ends, in a shell. */
+async function runRemedy(failing: Promise<unknown>): Promise<string> {
+  const { message } = await failing.then(
+    () => assert.fail('expected an error'),
+    (error: Error) => error,
+  );
+  const [, args = assert.fail(message)] = / run: kvorum (member .*)$/.exec(message) ?? [];
+  const line = `${[process.execPath, KVORUM].map(shellQuote).join(' ')} ${args}`;
+  // `exec` picks the platform's shell, whose quoting the message must follow.
+  return (await promisify(exec)(line, { timeout: HANG_TIMEOUT_MS })).stdout;
+}
+
+function member(...args: string[]) {
+  return runSubcommand(memberCommand, ...args);
+}
+
+async function enableAuth(cluster: Cluster): Promise<void> {
+  const client = cluster.client();
+  await client.user.add('root', 'secret');
+  await client.user.add('ann', 'secret');
+  await client.role.add('root');
+  await client.user.grantRole('root', 'root');
+  await client.auth.enable();
+}
+
+test('the remedy for a damaged member works in a running cluster with TLS and auth', async t => {
+  const dataDir = await stoppedCluster();
+  damage(dataDir, 'm2');
+  const cluster = await startTestCluster(t, { dataDir, tls: true, bcryptCost: 4 });
+  await enableAuth(cluster);
+  const output = await runRemedy(cluster.member('m2').start());
+  assert.ok(output.includes(previousFiles(dataDir, 'm2')[0] as string), output);
+  await assertIntact(cluster);
+  await cluster.member('m1').stop();
+  await assert.rejects(member('replace', 'm2', '--data-dir', dataDir), { code: 'KVORUM_NO_LEADER' });
+});
+
+test('replace rebuilds a member of a stopped cluster, but only from a majority', async t => {
+  const dataDir = await stoppedCluster();
+  damage(dataDir, 'm2');
+  await assert.rejects(member('replace', 'm1', '--data-dir', dataDir), { code: 'KVORUM_NO_LEADER' });
+  await member('replace', 'm2', '--data-dir', dataDir);
+  assert.deepEqual([previousFiles(dataDir, 'm1').length, previousFiles(dataDir, 'm2').length], [0, 1]);
+  await assertIntact(await startTestCluster(t, { dataDir }));
+});
+
+test("replace --endpoints needs root, and also works at the replaced member's own endpoint", async t => {
+  const cluster = await startTestCluster(t, { bcryptCost: 4 });
+  await cluster.client().put('k', 'v');
+  await enableAuth(cluster);
+  await waitUntilSettled(cluster);
+  const [replaced, other] = followersOf(cluster);
+  const replace = (name: string, user: string) =>
+    member('replace', name, '--endpoints', replaced.endpoint, '--user', `${user}:secret`);
+  await assert.rejects(replace(other.name, 'ann'), { code: 'KVORUM_COMMAND_FAILED', message: /permission denied/ });
+  await assert.rejects(replace('m9', 'root'), { code: 'KVORUM_COMMAND_FAILED', message: /no member m9/ });
+  await replace(replaced.name, 'root');
+  assert.deepEqual(
+    [other, replaced].map(({ name }) => previousFiles(cluster.dataDir, name).length),
+    [0, 1],
+  );
+  await assertIntact(cluster);
+});
+
+test('the remedy for a lost quorum keeps the entries that are only in the log of the last member', async t => {
+  const dataDir = newDirectory();
+  const cluster = await startTestCluster(t, { dataDir, keepProcessAlive: true });
+  const survivor = leaderOf(cluster) as MemberSupervisor;
+  const others = cluster.members.filter(each => each !== survivor);
+  await cluster.client().put('k', 'committed');
+  await Promise.all(others.map(each => each.pause()));
+  const value = 'v'.repeat(700_000);
+  const lastIndex = async () => (await survivor.handle.query(control => control.entries(1, 100)))?.[0]?.index ?? 0;
+  for (const key of ['a', 'b', 'k']) {
+    const before = await lastIndex();
+    cluster
+      .client()
+      .put(key, value)
+      .catch(() => undefined);
+    await eventually(lastIndex, index => index > before);
+  }
+  await Promise.all(cluster.members.map(each => each.kill()));
+  await cluster.close();
+  damage(dataDir, ...others.map(({ name }) => name));
+
+  await runRemedy(startCluster({ dataDir, logLevel: 'silent' }));
+  assert.deepEqual(
+    others.map(({ name }) => previousFiles(dataDir, name).length),
+    [1, 1],
+  );
+  assert.match((await member('recover', '--data-dir', dataDir)).out, /no member needs/);
+  const recovered = await startTestCluster(t, { dataDir });
+  await assertIntact(recovered, value);
+});
+
+test('replace and recover reject wrong directories, members and flags, and change nothing', async t => {
+  const dataDir = await stoppedCluster();
+  const missing = join(dataDir, 'missing');
+  damage(dataDir, 'm2');
+  const cases: [code: string, ...args: string[]][] = [
+    ['KVORUM_FILE_ACCESS', 'replace', 'm2', '--data-dir', missing],
+    ['KVORUM_DATA_DIR_MISMATCH', 'recover', '--data-dir', newDirectory()],
+    ['KVORUM_UNKNOWN_MEMBER', 'replace', 'm9', '--data-dir', dataDir],
+    ['KVORUM_DATA_DIR_CORRUPT', 'recover', 'm2', '--data-dir', dataDir],
+    ['KVORUM_INVALID_OPTION', 'replace', '--data-dir', dataDir],
+    ['KVORUM_CLUSTER_NOT_RUNNING', 'list', '--data-dir', dataDir],
+    ['KVORUM_INVALID_OPTION', 'list', '--data-dir', dataDir, '--data-dir', missing],
+    ['KVORUM_INVALID_OPTION', 'recover', '--endpoints', '127.0.0.1:1'],
+  ];
+  for (const [code, ...args] of cases) await assert.rejects(member(...args), { code }, args.join(' '));
+  assert.equal(existsSync(missing), false);
+  await startTestCluster(t, { dataDir });
+  await assert.rejects(member('recover', '--data-dir', dataDir), { code: 'KVORUM_DATA_DIR_IN_USE' });
+  assert.deepEqual(previousFiles(dataDir, 'm2'), []);
 });

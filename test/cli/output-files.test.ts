@@ -1,4 +1,4 @@
-/** Commands and library calls that write files replace their own unchanged output, and nothing else. */
+/** The files that commands and library calls write. They replace their own unchanged output, and nothing else. */
 import assert from 'node:assert/strict';
 import {
   appendFileSync,
@@ -18,10 +18,13 @@ import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { startCluster } from 'kvorum';
+import { parse } from 'yaml';
 import { benchCommand } from '../../src/cli/bench/bench.js';
 import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { startTestCluster } from '../support/cluster.js';
+import { readDashboards } from '../support/dashboards.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { runSubcommand } from '../support/subcommand.js';
@@ -34,7 +37,7 @@ after(() => cluster.close());
 const endpoint = cluster.endpoints[0] as string;
 
 /** Returns a function that resolves paths in a temporary directory. */
-async function temporary(t: TestContext): Promise<(...parts: string[]) => string> {
+function temporary(t: TestContext): (...parts: string[]) => string {
   const path = temporaryDirectory(t);
   return (...parts) => join(path, ...parts);
 }
@@ -54,7 +57,7 @@ const singleFileWriters: Record<string, (path: string) => Promise<unknown>> = {
 
 for (const [name, write] of Object.entries(singleFileWriters)) {
   test(`${name} replaces an empty file and its own output, but no edited file`, async t => {
-    const at = await temporary(t);
+    const at = temporary(t);
     writeFileSync(at('out'), '');
     await write(at('out'));
     const first = readFileSync(at('out'));
@@ -72,7 +75,7 @@ for (const [name, write] of Object.entries(singleFileWriters)) {
     `${name} rejects a foreign file, a directory and symbolic links, and writes nothing`,
     needsPosix('creates symbolic links'),
     async t => {
-      const at = await temporary(t);
+      const at = temporary(t);
       writeFileSync(at('package.json'), '{}\n');
       mkdirSync(at('directory'));
       symlinkSync(at('package.json'), at('link'));
@@ -86,7 +89,7 @@ for (const [name, write] of Object.entries(singleFileWriters)) {
 }
 
 test("a snapshot removes only its own stale temporary files, and leaves the user's .part file alone", async t => {
-  const at = await temporary(t);
+  const at = temporary(t);
   const [foreign, stale, active] = ['a.db.part', 'a.db.kvorum-000000000000.part', 'a.db.kvorum-111111111111.part'];
   for (const name of [foreign, stale, active]) writeFileSync(at(name), 'content');
   for (const name of [foreign, stale]) utimesSync(at(name), 0, 0);
@@ -96,7 +99,7 @@ test("a snapshot removes only its own stale temporary files, and leaves the user
 });
 
 test('bench replaces reports without a digest, writes to a device, and rejects one path for two reports', async t => {
-  const at = await temporary(t);
+  const at = temporary(t);
   const flags = ['--json', at('r.json'), '--svg', at('r.svg')];
   await bench(...flags);
   const { sha256, ...report } = JSON.parse(read(at('r.json'))) as { sha256: string };
@@ -109,7 +112,7 @@ test('bench replaces reports without a digest, writes to a device, and rejects o
 });
 
 test("dashboards rejects a project's compose.yml before it writes anything, unless --overwrite is given", async t => {
-  const at = await temporary(t);
+  const at = temporary(t);
   writeFileSync(at('compose.yml'), 'mine');
   await assert.rejects(dashboards(at()), EXISTS);
   assert.deepEqual([readdirSync(at()), read(at('compose.yml'))], [['compose.yml'], 'mine']);
@@ -118,9 +121,10 @@ test("dashboards rejects a project's compose.yml before it writes anything, unle
 });
 
 test('dashboards updates its own output, with or without a manifest, and rejects each edited file', async t => {
-  const at = await temporary(t);
+  const at = temporary(t);
   const targets = at('prometheus', 'targets.json');
-  await runSubcommand(dashboardsCommand, '--out', at(), '--endpoints', '127.0.0.1:1');
+  const other = await startTestCluster(t, { members: 1 });
+  await runSubcommand(dashboardsCommand, '--out', at(), '--endpoints', other.endpoints.join());
   const first = read(targets);
   await dashboards(at());
   assert.ok(read(targets).includes(new URL(endpoint).host));
@@ -140,7 +144,7 @@ test(
   "dashboards writes files that a container's user can read under umask 027",
   needsPosix('checks file modes'),
   async t => {
-    const at = await temporary(t);
+    const at = temporary(t);
     const umask = process.umask(0o027);
     t.after(() => process.umask(umask));
     await dashboards(at());
@@ -165,7 +169,7 @@ for (const [name, write, file, directory] of [
     `${name} does not write through a symbolic link, even with --overwrite`,
     needsPosix('creates symbolic links'),
     async t => {
-      const at = await temporary(t);
+      const at = temporary(t);
       for (const folder of ['out', 'elsewhere']) mkdirSync(at(folder));
       writeFileSync(at('mine'), 'mine');
       symlinkSync(at('mine'), at('out', file));
@@ -182,10 +186,45 @@ for (const [name, write, file, directory] of [
 }
 
 test('autoTls does not replace a certificate that the user has put into the data directory', async t => {
-  const at = await temporary(t);
+  const at = temporary(t);
   mkdirSync(at('tls'));
   writeFileSync(at('tls', 'server.pem'), FOREIGN_CERTIFICATE);
   await assert.rejects(startCluster({ members: 1, dataDir: at(), tls: { autoTls: true }, logLevel: 'silent' }), EXISTS);
   assert.equal(read(at('tls', 'server.pem')), FOREIGN_CERTIFICATE);
   assert.ok(!existsSync(at('tls', 'ca.pem')));
+});
+
+const readYaml = (...path: string[]) => parse(readFileSync(join(...path), 'utf8'));
+
+test('dashboards --out writes all files, with a labeled target for each member of the cluster', async t => {
+  const out = join(temporaryDirectory(t), 'new', 'folder');
+  const cluster = await startTestCluster(t, { members: 3 });
+  const hosts = cluster.endpoints.map(endpoint => new URL(endpoint).host);
+  const result = await runSubcommand(dashboardsCommand, '--out', out, '--endpoints', cluster.endpoints[1] as string);
+  assert.deepEqual(
+    readYaml(out, 'prometheus/targets.json'),
+    hosts.map((host, index) => ({ targets: [host], labels: { cluster: 'dev', member: `m${index + 1}` } })),
+  );
+  assert.equal(result.out.split('\n')[0], `written to ${out} for ${hosts.join(', ')}`);
+  const mounted = [...readFileSync(join(out, 'compose.yml'), 'utf8').matchAll(/^ +- \.\/([\w/]+):/gm)];
+  assert.deepEqual(
+    mounted.map(([, folder]) => readdirSync(join(out, folder as string)).sort()),
+    [['prometheus.yml', 'rules', 'targets.json'], ['dashboards', 'datasources'], [...readDashboards().keys()]],
+  );
+  const [source] = readYaml(out, 'grafana/provisioning/datasources/prometheus.yml').datasources;
+  assert.equal(source.jsonData.timeInterval, readYaml(out, 'prometheus/prometheus.yml').global.scrape_interval);
+});
+
+test('dashboards rejects invalid arguments', async () => {
+  for (const [message, ...args] of [
+    [/--up or --out/],
+    [/takes only flags, got more/, 'more', '--out=x'],
+    [/^invalid endpoint somewhere: expected HOST:PORT$/, '--out=x', '--endpoints=somewhere'],
+    [/--out must not be empty/, '--out='],
+    [/--runtime requires --up/, '--out=x', '--runtime=docker'],
+    [/--runtime must be docker or binaries, got podman/, '--up', '--runtime=podman'],
+    [/--overwrite requires --out/, '--overwrite'],
+  ] as const) {
+    await assert.rejects(runSubcommand(dashboardsCommand, ...args), { code: 'KVORUM_INVALID_OPTION', message });
+  }
 });

@@ -1,10 +1,14 @@
-/** The record of a running cluster, and how commands choose their cluster with it. */
+/** The ports and the record of a running cluster, and how commands choose their cluster. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { ClusterOptions } from 'kvorum';
+import { type ClusterOptions, startCluster } from 'kvorum';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
+import { dashboardsCommand } from '../../src/cli/dashboards.js';
+import { clusterOptions, readFlags } from '../../src/cli/flags.js';
 import { memberCommand } from '../../src/cli/member.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { prepareServer } from '../../src/cli/prepare-server.js';
@@ -12,13 +16,14 @@ import { findRunningCluster, findTarget, listEndpoints } from '../../src/cli/run
 import { connectTo } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { LAB_ADDRESS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
-import { reservePort } from '../../src/host/endpoint/ports.js';
+import { freePorts, reservePort } from '../../src/host/endpoint/ports.js';
+import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
 import { certificates } from '../support/certificates.js';
-import { startTestCluster } from '../support/cluster.js';
+import { followerOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { assertMode } from '../support/platform.js';
 import { runSubcommand } from '../support/subcommand.js';
-import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS, NO_ELECTIONS, NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 
 const NOT_RUNNING = { code: 'KVORUM_CLUSTER_NOT_RUNNING' };
 
@@ -130,11 +135,12 @@ test('endpoints win over the data directory, and a folder without a cluster uses
 });
 
 test('put succeeds with users while the first member is partitioned, paused or killed', async t => {
-  const { dataDir, cluster } = await startInDirectory(t, { members: 3, bcryptCost: 4 });
+  const { dataDir, cluster } = await startInDirectory(t, { ...STABLE_ELECTIONS, bcryptCost: 4 });
   const client = cluster.client();
   await client.user.add('root', 'secret');
   await client.user.grantRole('root', 'root');
   await client.auth.enable();
+  await waitUntilSettled(cluster);
   const m1 = cluster.member('m1');
   const faults = { partitioned: () => cluster.partition([m1]), paused: () => m1.pause(), killed: () => m1.kill() };
   for (const [name, inject] of Object.entries(faults)) {
@@ -163,4 +169,88 @@ test("commands reach a cluster with the user's certificate without the CA", asyn
   const { dataDir, cluster } = await startInDirectory(t, options);
   await put(dataDir, 'found');
   assert.equal((await cluster.client().get('key'))?.value, 'found');
+});
+
+/** Sets a variable for one test. */
+function setVariable(context: TestContext, name: string, value: string): void {
+  const previous = process.env[name];
+  process.env[name] = value;
+  context.after(() => {
+    if (previous === undefined) delete process.env[name];
+    else process.env[name] = previous;
+  });
+}
+
+test('member, snapshot save and dashboards use ETCDCTL_ENDPOINTS', async context => {
+  const path = temporaryDirectory(context);
+  const cluster = await startTestCluster(context, { members: 1, token: 'the-one-that-is-meant' });
+  const [url] = cluster.endpoints;
+  // The second endpoint is unreachable. Every command must accept the list of all endpoints.
+  setVariable(context, 'ETCDCTL_ENDPOINTS', `${url},127.0.0.1:${(await freePorts(1))[0]}`);
+  const { out } = await runSubcommand(memberCommand, 'list');
+  assert.ok(out.includes(url as string), out);
+  assert.equal((await runSubcommand(snapshotCommand, 'save', join(path, 'saved.db'))).code, 0);
+  assert.equal((await runSubcommand(dashboardsCommand, '--out', path)).code, 0);
+  const [{ targets }, ...others] = JSON.parse(readFileSync(join(path, 'prometheus', 'targets.json'), 'utf8'));
+  assert.deepEqual([targets, others], [[new URL(url as string).host], []]);
+});
+
+/** Returns a port that is in use until the test ends. */
+async function takenPort(t: TestContext): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.after(() => server.close());
+  return (server.address() as { port: number }).port;
+}
+
+const quiet = ['--ephemeral', '--log-level=error'];
+const portOf = (url: string): number => Number(new URL(url).port);
+
+test('default ports that are in use fall back to the next free ones, with one log line', async t => {
+  const path = temporaryDirectory(t);
+  const log = join(path, 'log');
+  const [taken, other] = [await takenPort(t), await takenPort(t)];
+  const values = readFlags(['--ephemeral', '--members=2', `--log-outputs=${log}`], {});
+  await using cluster = await startCluster({ ...clusterOptions(values, [taken, other]), ...NO_ELECTIONS });
+  const ports = cluster.endpoints.map(portOf);
+  assert.ok((ports[0] as number) > taken && (ports[1] as number) > other, String(ports));
+  const logged = readFileSync(log, 'utf8').match(/"msg":"port[^"]*in use[^"]*"/g);
+  assert.deepEqual(logged, [`"msg":"ports ${taken}, ${other} in use; took ${ports.join(', ')}"`]);
+  // A member keeps its port: if another process has taken it, the restart fails.
+  const follower = followerOf(cluster);
+  await follower.kill();
+  const blocker = createServer().listen(portOf(follower.endpoint), '127.0.0.1');
+  await once(blocker, 'listening');
+  await assert.rejects(follower.start(), { message: /is in use/ });
+  blocker.close();
+});
+
+test('the start fails if an explicit port is in use', async t => {
+  const taken = await takenPort(t);
+  const start = (...args: string[]) => startCluster(clusterOptions(readFlags([...quiet, ...args], {}), []));
+  const inUse = { message: new RegExp(`^127\\.0\\.0\\.1:${taken} is in use; stop what listens there or choose`) };
+  await assert.rejects(start('--members=1', `--port=${taken}`), inUse);
+  await assert.rejects(start(`--listen-client-urls=http://127.0.0.1:${taken}`), inUse);
+  assert.throws(() => start('--port=0', '--listen-client-urls=http://127.0.0.1:0'), /mutually exclusive/);
+});
+
+test('port 0 applies to all members', async () => {
+  const read = (...args: string[]) => clusterOptions(readFlags([...quiet, ...args], {}), [1, 2, 3]);
+  assert.deepEqual(read('--port', '0').ports, [0, 0, 0]);
+  assert.deepEqual(read('--port', '4000', '--members', '2').ports, [4000, 4001]);
+  await using cluster = await startCluster(read('--listen-client-urls=http://127.0.0.1:0', ...NO_ELECTIONS_FLAGS));
+  assert.equal(new Set(cluster.endpoints.map(portOf)).size, 3);
+});
+
+test('ETCD_PORT from a container service named etcd is ignored', () => {
+  const values = readFlags([], { ETCD_PORT: 'tcp://10.0.0.1:2379' });
+  assert.deepEqual(clusterOptions(values, [1, 2, 3]).ports, [1, 2, 3]);
+});
+
+test('the number of members defaults to that of the data directory', async t => {
+  const path = temporaryDirectory(t);
+  const dataDir = join(path, 'data');
+  await (await startCluster({ members: 1, dataDir })).close();
+  const options = clusterOptions(readFlags([`--data-dir=${dataDir}`, '--port=0'], {}), []);
+  assert.deepEqual([options.members, options.ports], [1, [0]]);
 });

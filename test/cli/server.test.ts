@@ -1,8 +1,11 @@
-/** Endpoint selection of the commands: the flag, the environment variable, or the default ports. */
+/**
+ * Endpoint selection of the commands, and servers that are slow or unreachable. running-cluster.test.ts has the running
+ * ones.
+ */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
 import { startCluster } from 'kvorum';
@@ -10,59 +13,18 @@ import { dashboardsCommand } from '../../src/cli/dashboards.js';
 import { memberCommand } from '../../src/cli/member.js';
 import { parseEndpoints } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { StartError } from '../../src/host/start-error.js';
 import { encode, type MessageInput } from '../../src/wire/schema.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { IMPOSSIBLE_PATH } from '../support/platform.js';
 import { runSubcommand } from '../support/subcommand.js';
-
-/** Sets a variable for one test. */
-function setVariable(context: TestContext, name: string, value: string): void {
-  const previous = process.env[name];
-  process.env[name] = value;
-  context.after(() => {
-    if (previous === undefined) delete process.env[name];
-    else process.env[name] = previous;
-  });
-}
 
 test('the endpoints come from the flag, then from the variable, then from the default', () => {
   assert.deepEqual(parseEndpoints('a:1,b:2', { ETCDCTL_ENDPOINTS: 'c:3' }, 'd:4'), ['a:1', 'b:2']);
   assert.deepEqual(parseEndpoints(undefined, { ETCDCTL_ENDPOINTS: 'c:3, e:5' }, 'd:4'), ['c:3', 'e:5']);
   assert.deepEqual(parseEndpoints(undefined, { ETCDCTL_ENDPOINTS: '' }, 'd:4'), ['d:4']);
   assert.deepEqual(parseEndpoints(undefined, {}, 'd:4'), ['d:4']);
-});
-
-test('member, snapshot save and dashboards use ETCDCTL_ENDPOINTS', async context => {
-  const path = temporaryDirectory(context);
-  await using cluster = await startCluster({ members: 1, token: 'the-one-that-is-meant', logLevel: 'silent' });
-  const [url] = cluster.endpoints;
-  // The second endpoint is unreachable. Every command must accept the list of all endpoints.
-  setVariable(context, 'ETCDCTL_ENDPOINTS', `${url},127.0.0.1:1`);
-  const { out } = await runSubcommand(memberCommand, 'list');
-  assert.ok(out.includes(url as string), out);
-  assert.equal((await runSubcommand(snapshotCommand, 'save', join(path, 'saved.db'))).code, 0);
-  assert.equal((await runSubcommand(dashboardsCommand, '--out', path)).code, 0);
-  assert.deepEqual(targetsIn(path), [new URL(url as string).host]);
-});
-
-test('dashboards waits for a cluster that is slow to list all its members', async context => {
-  const path = temporaryDirectory(context);
-  const member = (id: number, clientURLs: string[]) => ({
-    ID: id,
-    name: clientURLs.length > 0 ? `m${id}` : '',
-    clientURLs,
-  });
-  const responses: MessageInput<'etcdserverpb.MemberListResponse'>['members'][] = [
-    [member(1, ['http://a:1']), member(2, []), member(3, [])],
-    [member(1, ['http://a:1']), member(2, ['http://b:2']), member(3, ['http://c:3'])],
-  ];
-  const endpoint = await startFakeCluster(context, async () => {
-    // Respond later than the connection timeout.
-    await new Promise(resolve => setTimeout(resolve, 2_500));
-    return responses.shift();
-  });
-  assert.equal((await runSubcommand(dashboardsCommand, '--out', path, '--endpoints', endpoint)).code, 0);
-  assert.deepEqual(targetsIn(path), ['a:1', 'b:2', 'c:3']);
 });
 
 test('dashboards writes nothing if the cluster rejects the member list request', async context => {
@@ -72,6 +34,82 @@ test('dashboards writes nothing if the cluster rejects the member list request',
     (error: Error) => error instanceof StartError && /^cannot list the members \(not now\)/.test(error.message),
   );
 });
+
+// Each of these tests waits for a timeout of the product, and uses almost no CPU time.
+describe('with a slow or unreachable server', { concurrency: true }, () => {
+  test('dashboards waits for a cluster that is slow to list all its members', async context => {
+    const path = temporaryDirectory(context);
+    const member = (id: number, clientURLs: string[]) => ({
+      ID: id,
+      name: clientURLs.length > 0 ? `m${id}` : '',
+      clientURLs,
+    });
+    const responses: MessageInput<'etcdserverpb.MemberListResponse'>['members'][] = [
+      [member(1, ['http://a:1']), member(2, []), member(3, [])],
+      [member(1, ['http://a:1']), member(2, ['http://b:2']), member(3, ['http://c:3'])],
+    ];
+    const endpoint = await startFakeCluster(context, async () => {
+      // Respond later than the connection timeout.
+      await new Promise(resolve => setTimeout(resolve, 2_500));
+      return responses.shift();
+    });
+    assert.equal((await runSubcommand(dashboardsCommand, '--out', path, '--endpoints', endpoint)).code, 0);
+    assert.deepEqual(targetsIn(path), ['a:1', 'b:2', 'c:3']);
+  });
+
+  test('dashboards --out falls back to the given endpoints if no server listens', async t => {
+    const out = temporaryDirectory(t);
+    const [first, second] = (await freePorts(2)).map(port => `127.0.0.1:${port}`);
+    const result = await runSubcommand(dashboardsCommand, '--out', out, `--endpoints=http://${first},${second}/`);
+    assert.equal(result.error, `cannot list the members (no server is listening); using ${first}, ${second}\n`);
+    assert.deepEqual(JSON.parse(readFileSync(join(out, 'prometheus', 'targets.json'), 'utf8')), [
+      { targets: [first], labels: { cluster: 'dev', member: 'm1' } },
+      { targets: [second], labels: { cluster: 'dev', member: 'm2' } },
+    ]);
+    const unwritable = runSubcommand(dashboardsCommand, `--out=${IMPOSSIBLE_PATH}`, `--endpoints=${first}`);
+    await assert.rejects(unwritable, { code: 'KVORUM_FILE_ACCESS' });
+  });
+
+  test('from rejects an unreachable server, an invalid endpoint, and a combination with fromSnapshot', async t => {
+    const path = temporaryDirectory(t);
+    const dataDir = join(path, 'data');
+    const closed = await findClosedEndpoint();
+    for (const [options, pattern] of [
+      [{ from: `http://${closed}` }, /^cannot start from http:\/\/127\.0\.0\.1:\d+: no connection/],
+      [{ from: 'no endpoint' }, /^cannot start from no endpoint: .*not an endpoint/],
+      [{ from: closed, fromSnapshot: 'a.db' }, /drop one of fromSnapshot and from$/],
+    ] as const) {
+      await assert.rejects(startCluster({ dataDir, ...options, logLevel: 'silent' }), (error: StartError) => {
+        assert.equal(error.name, 'StartError', error.stack);
+        assert.match(error.message, pattern);
+        return true;
+      });
+      assert.deepEqual(readdirSync(path), []);
+    }
+  });
+
+  test('member list names the endpoint that it cannot reach', async () => {
+    const endpoint = await findClosedEndpoint();
+    const message = new RegExp(`no connection to ${endpoint}`);
+    await assert.rejects(runSubcommand(memberCommand, 'list', `--endpoints=${endpoint}`), {
+      name: 'StartError',
+      message,
+    });
+  });
+
+  test('snapshot save names the endpoint that it cannot reach in one line, and writes nothing', async t => {
+    const [directory, endpoint] = [temporaryDirectory(t), await findClosedEndpoint()];
+    await assert.rejects(runSubcommand(snapshotCommand, 'save', join(directory, 'a.db'), '--endpoints', endpoint), {
+      name: 'StartError',
+      message: new RegExp(`^cannot save .*no connection to ${endpoint}.*$`),
+    });
+    assert.deepEqual(readdirSync(directory), []);
+  });
+});
+
+async function findClosedEndpoint(): Promise<string> {
+  return `127.0.0.1:${(await freePorts(1))[0]}`;
+}
 
 function targetsIn(directory: string): string[] {
   const text = readFileSync(join(directory, 'prometheus', 'targets.json'), 'utf8');

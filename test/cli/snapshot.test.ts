@@ -1,27 +1,25 @@
-/**
- * The command line of `kvorum snapshot save` and `restore`, and its error messages.
- */
+/** The command line of `kvorum snapshot save` and `restore`, its error messages, and `kvorum get --snapshot`. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
-import { startCluster } from 'kvorum';
+import { test } from 'node:test';
+import { ExitCode } from '../../src/cli/control/errors.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { StartError } from '../../src/host/start-error.js';
-import { removeDirectory } from '../support/directory.js';
+import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
+import { startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { get } from './get-snapshot-support.js';
 
-const base = mkdtempSync(join(tmpdir(), 'kvorum-cli-'));
+const base = temporaryDirectory();
 mkdirSync(join(base, 'kept', 'something'), { recursive: true });
-after(() => removeDirectory(base));
 
 const rejections: [args: string[], expected: RegExp][] = [
   [['save'], /snapshot save takes one file/],
   [['save', 'a.db', 'b.db'], /snapshot save takes one file/],
   [['save', 'a.db', '--endpoints', 'h:1,h:2'], /one selected node, not multiple \[h:1 h:2\]/],
-  [['save', join(base, 'none', 'a.db')], /cannot write .*ENOENT/],
-  [['save', join(base, 'a.db'), '--endpoints', '127.0.0.1:1'], /cannot save .*no connection to 127\.0\.0\.1:1/],
+  [['save', join(base, 'none', 'a.db'), '--endpoints', `unix://${join(base, 'none.sock')}`], /cannot write .*ENOENT/],
   [['save', join(base, 'a.db'), '--endpoints', 'no endpoint'], /cannot save .*not an endpoint/],
   [['save', join(base, 'a.db'), '--cacert', join(base, 'none')], /--cacert: cannot read .*none: ENOENT/],
   [['restore'], /snapshot restore takes one file/],
@@ -76,8 +74,8 @@ for (const [args, expected] of rejections) {
   });
 }
 
-test('a saved snapshot is restored, and the cluster starts with the printed options', async () => {
-  const source = await startCluster({ members: 1, logLevel: 'silent' });
+test('a saved snapshot is restored, and the cluster starts with the printed options', async t => {
+  const source = await startTestCluster(t, { members: 1 });
   await source.client().put('k', 'v');
   const file = join(base, 'saved.db');
   const saved = await runSubcommand(snapshotCommand, 'save', file, '--endpoints', source.endpoints[0] as string);
@@ -102,7 +100,7 @@ test('a saved snapshot is restored, and the cluster starts with the printed opti
     `restored ${dataDir}: 2 members, revision 2, 1 records\n` +
       `start it with: kvorum --data-dir ${dataDir} --members 2 --initial-cluster-token mine\n`,
   );
-  const cluster = await startCluster({ dataDir, members: 2, token: 'mine', logLevel: 'silent' });
+  const cluster = await startTestCluster(t, { dataDir, members: 2, token: 'mine' });
   const list = await cluster.client().memberList();
   assert.deepEqual(list.map(({ name, peerUrls }) => [name, ...peerUrls].join(' ')).sort(), [
     'a http://h:1 http://h:3',
@@ -115,4 +113,25 @@ test('a saved snapshot is restored, and the cluster starts with the printed opti
     /--bump-revision N .*--mark-compacted/s,
   );
   assert.ok(!existsSync(`${dataDir}.restoring`));
+});
+
+test('get --snapshot decodes objects, and reports an unusable file or flag in one line', async t => {
+  const directory = temporaryDirectory(t);
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { revision } = await cluster.client().put('pod', samplePod('nginx'));
+  const path = join(directory, 'snapshot.db');
+  await runSubcommand(snapshotCommand, 'save', path, '--endpoints', cluster.endpoints.join());
+  await cluster.close();
+  assert.equal((await get('pod', '--snapshot', path, '-w', 'yaml')).out, `# pod\n${samplePodYaml('nginx', revision)}`);
+
+  const bytes = readFileSync(path);
+  const files = { changed: Buffer.from(bytes).fill(1, 9000, 9001), cut: bytes.subarray(0, 8192), text: 'text' };
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
+  for (const name of [...Object.keys(files), 'missing', '.']) {
+    const { code, out, error } = await get('pod', '--snapshot', join(directory, name));
+    assert.deepEqual([code, out, error.split('\n').length], [ExitCode.Error, '', 2], name);
+    assert.ok(error.includes(join(directory, name)), error);
+  }
+  assert.equal((await get('pod', '--snapshot', path, '--data-dir', directory)).code, ExitCode.BadArguments);
+  assert.equal((await get('pod', '--snapshot')).code, ExitCode.BadArguments);
 });

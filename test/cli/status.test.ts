@@ -1,37 +1,23 @@
-/** `kvorum status`, with a lab, without one, and against etcd. */
+/** `kvorum status`, with a lab and without one, and `kvorum trace`. long-trace.test.ts has the other cases. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { serveLab } from '../../src/cli/serve-lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
-import { reportFromProbes, type StatusReport } from '../../src/cli/status/report.js';
+import { reportFromProbes } from '../../src/cli/status/report.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
-import { startTestCluster } from '../support/cluster.js';
+import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
-
-/** Runs `status --json` until its result is the wanted one. The timeout grows, because a busy member is slow. */
-async function untilStatus(
-  args: readonly string[],
-  isWanted: (report: StatusReport) => boolean,
-): Promise<StatusReport> {
-  for (let timeoutMs = 200; ; timeoutMs = Math.min(2 * timeoutMs, 20_000)) {
-    const { code, out } = await runSubcommand(statusCommand, '--json', `--command-timeout=${timeoutMs}ms`, ...args);
-    const report = JSON.parse(out) as StatusReport;
-    assert.equal(code, report.hasQuorum ? 0 : 1);
-    if (isWanted(report)) return report;
-    await new Promise(resolve => setTimeout(resolve, 50));
-  }
-}
-
-const statesOf = ({ members }: StatusReport): string => members.map(({ state }) => state).join();
+import { statesOf, untilStatus } from './status-support.js';
+import { startTrace } from './trace-support.js';
 
 for (const hasLab of [true, false]) {
   test(`status reports each fault ${hasLab ? 'with' : 'without'} a lab, and exits with 1 without a quorum`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
-    await using cluster = await Cluster.start({ dataDir, logLevel: 'silent' });
+    await using cluster = await Cluster.start(withTestDefaults({ ...FAST_ELECTIONS, dataDir, logLevel: 'silent' }));
     const lab = hasLab ? await serveLab(cluster) : undefined;
     t.after(() => lab?.close());
     const args = ['--data-dir', dataDir];
@@ -45,17 +31,19 @@ for (const hasLab of [true, false]) {
       healthy.members.map(({ endpoint }) => endpoint),
       cluster.endpoints,
     );
-    const { out } = await runSubcommand(statusCommand, ...args, '--command-timeout=10m');
+    const { out } = await runSubcommand(statusCommand, ...args, `--command-timeout=${HANG_TIMEOUT_MS}ms`);
     assert.match(out, /^MEMBER +ENDPOINT +ROLE +TERM +INDEX +SIZE +FAULTS +ALARMS\nm1 +127\.0\.0\.1:\d+ .* MB/);
 
     m3.disk({ full: true });
     // The member itself notices a full disk only when it writes.
     const pinned = cluster.client({ member: m3 });
-    await eventually(() =>
-      pinned.put('key', 'value').then(
-        () => false,
-        ({ message }) => /space exceeded/.test(message),
-      ),
+    await eventually(
+      () =>
+        pinned.put('key', 'value').then(
+          () => 'accepted',
+          ({ message }: Error) => message,
+        ),
+      result => result.includes('space exceeded'),
     );
     const full = await untilStatus(args, ({ members }) => members[2]?.faults.includes('disk full') === true);
     assert.notEqual(full.level, 'healthy');
@@ -99,34 +87,16 @@ test('status shows an alarm, and asks for a user if the cluster requires one', a
   await client.user.add('root', 'secret');
   await client.user.grantRole('root', 'root');
   await client.auth.enable();
-  await eventually(() =>
-    client.put('key', 'x'.repeat(100_000)).then(
-      () => false,
-      () => true,
-    ),
-  );
+  await assert.rejects(async () => {
+    for (let count = 0; count < 100; count++) await client.put('key', 'x'.repeat(100_000));
+  }, /space exceeded/);
   const args = ['--endpoints', cluster.endpoints[0] as string];
-  await assert.rejects(runSubcommand(statusCommand, ...args, '--command-timeout=10m'), {
+  await assert.rejects(runSubcommand(statusCommand, ...args, `--command-timeout=${HANG_TIMEOUT_MS}ms`), {
     code: 'KVORUM_COMMAND_FAILED',
     message: /--user/,
   });
   const report = await untilStatus([...args, '--user', 'root:secret'], ({ alarms }) => alarms.length > 0);
   assert.deepEqual([report.level, report.alarms, report.members[0]?.alarms], ['unavailable', ['NOSPACE'], ['NOSPACE']]);
-});
-
-test('status finds all members of an etcd from one endpoint, and reports the loss of its quorum', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const etcd = await startEtcd({ members: 3, version: '3.4' });
-  t.after(() => etcd.stop());
-  const args = ['--endpoints', etcd.endpoints[0] as string];
-  const { members } = await untilStatus(args, ({ level }) => level === 'healthy');
-  assert.deepEqual(members.map(({ role }) => role).toSorted(), ['follower', 'follower', 'leader']);
-  await etcd.kill(2);
-  await untilStatus(args, report => report.level === 'degraded' && statesOf(report) === 'running,running,unreachable');
-  await etcd.kill(1);
-  assert.equal((await untilStatus(args, ({ members }) => members.length === 3)).hasQuorum, false);
-  await etcd.kill(0);
-  assert.match((await untilStatus(args, () => true)).sentence, /^No member responds/);
 });
 
 test('status reports a quorum if a read succeeds, although the other members are not reachable from here', async t => {
@@ -145,4 +115,13 @@ test('status reports a quorum if a read succeeds, although the other members are
     ]);
   assert.deepEqual([report(true).level, report(true).hasQuorum], ['degraded', true]);
   assert.equal(report(false).hasQuorum, false);
+});
+
+test('trace finds the cluster of a data directory, and prints its requests until it stops', async t => {
+  const cluster = await startTestCluster(t, { members: 1, dataDir: join(temporaryDirectory(t), 'data') });
+  const trace = await startTrace(t, '--data-dir', cluster.dataDir);
+  await cluster.client().put('key', 'value');
+  assert.match(await trace.out(), / m1 Put key rev 2 /);
+  await cluster.close();
+  assert.equal(await trace.waitForExit(), 1);
 });

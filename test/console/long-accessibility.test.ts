@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import axe from 'axe-core';
 import type { Page } from 'playwright-core';
-import { startTestLab } from '../lab/lab-fixture.js';
+import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
+import { followerOf } from '../support/cluster.js';
 import { clickWhenEnabled, openConsole } from '../support/console.js';
 
 async function assertAccessible(page: Page, label: string): Promise<void> {
@@ -18,7 +19,7 @@ async function assertAccessible(page: Page, label: string): Promise<void> {
 }
 
 test('axe-core finds no violation in any view, dialog or error page', async t => {
-  const { cluster, lab } = await startTestLab(t);
+  const { cluster, lab } = await startTestLab(t, STABLE_ELECTIONS);
   const client = cluster.client();
   const lease = await client.leaseGrant({ ttlSeconds: 3_600 });
   for (const value of ['{"a":1}', '{"a":2}']) await client.put('config/flags', value, { lease });
@@ -94,7 +95,7 @@ test('no two members or link labels overlap in a cluster of seven, and axe-core 
   const opened = await openConsole(t, lab.url);
   if (opened === undefined) return;
   const { page } = opened;
-  cluster.partition(['m7']);
+  cluster.partition([followerOf(cluster)]);
   for (const { name } of cluster.members) {
     await page.getByRole('button', { name: new RegExp(`^${name}, `) }).click();
     await page

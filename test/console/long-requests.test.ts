@@ -1,8 +1,11 @@
-/** The Requests view, and the proxies and rules of the Cluster view, in a real browser. */
+/** The Requests view, the proxies and rules of the Cluster view, and a server that is frozen, killed and restarted. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { findRunningCluster } from '../../src/cli/running-cluster.js';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { openConsole } from '../support/console.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { startKvorumServer } from '../support/server.js';
 import { eventually } from '../support/wait.js';
 
 test('the Cluster view opens and cuts a proxy, adds a rule, releases its request and heals both', async t => {
@@ -38,7 +41,10 @@ test('the Cluster view opens and cuts a proxy, adds a rule, releases its request
   await waitForHeadline('healthy');
   await click('Close proxy worker-1');
   await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
-  await eventually(() => cluster.proxies.length === 0);
+  await eventually(
+    () => cluster.proxies.length,
+    count => count === 0,
+  );
   assert.deepEqual(complaints, []);
 });
 
@@ -51,7 +57,10 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
   const [client, worker] = [cluster.client(), (await cluster.proxy('worker-1')).client()];
   const row = (text: string | RegExp) => page.getByRole('row').filter({ hasText: text });
   const waitForTrace = async (isWanted: (options: object) => boolean): Promise<void> => {
-    await eventually(() => traces.mock.calls.some(({ arguments: [options = {}] }) => isWanted(options)));
+    await eventually(
+      () => traces.mock.calls.map(({ arguments: [options = {}] }) => options),
+      all => all.some(isWanted),
+    );
     await page.getByText('Waiting for requests').waitFor();
   };
   await opened.readHeadline();
@@ -73,12 +82,18 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
 
   const stop = t.mock.method(traces.mock.calls.at(-1)?.result as { stop(): unknown }, 'stop');
   await page.getByRole('button', { name: 'Pause' }).click();
-  await eventually(() => stop.mock.callCount() > 0);
+  await eventually(
+    () => stop.mock.callCount(),
+    count => count > 0,
+  );
   assert.equal(await row('locks/1').count(), 2, 'the rows stay');
   await page.getByRole('button', { name: 'Follow' }).click();
   await page.getByText('Newest first').waitFor();
   const gap = page.getByText(/records? dropped/);
-  while (!(await gap.isVisible())) await Promise.all(Array.from({ length: 2_000 }, () => client.get('locks/1')));
+  await eventually(async () => {
+    await Promise.all(Array.from({ length: 2_000 }, () => client.get('locks/1')));
+    return await gap.isVisible();
+  });
   assert.deepEqual(complaints, []);
 
   await client.user.add('root', 'secret');
@@ -91,4 +106,30 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
   await page.getByText('Waiting for requests').waitFor();
   await client.put('locks/2', '');
   await row('Putlocks/2').waitFor();
+});
+
+test('the console reports a frozen and an ended process, and recovers without a reload', async t => {
+  const dataDir = temporaryDirectory(t);
+  const flags = ['start', '--lab', '--members', '1', '--port', '0', '--data-dir', dataDir];
+  const { command: server } = await startKvorumServer(t, flags);
+  const opened = await openConsole(t, (await findRunningCluster(dataDir))?.labUrl ?? assert.fail('no lab'));
+  if (opened === undefined) return;
+  const { page, waitForHeadline, show } = opened;
+  await waitForHeadline('healthy');
+
+  server.kill('SIGSTOP');
+  await waitForHeadline('unavailable', /^The server is not responding/);
+  assert.equal(await page.getByText('leads term').isVisible(), false, 'the last state is hidden');
+  server.kill('SIGCONT');
+  await waitForHeadline('healthy');
+
+  await show('keys?new=');
+  await page.getByRole('textbox', { name: 'Key', exact: true }).fill('typed');
+  await server.stop();
+  await waitForHeadline('unavailable', /^The server has stopped/);
+  await startKvorumServer(t, flags);
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.getByRole('link', { name: 'typed' }).waitFor();
+  await show('');
+  await waitForHeadline('healthy', /leads term 3/);
 });

@@ -1,12 +1,12 @@
 /** The guided scenario and the load button, in a real browser against a real cluster. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startTestLab } from '../lab/lab-fixture.js';
+import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
 import { clickWhenEnabled, openConsole } from '../support/console.js';
 import { eventually } from '../support/wait.js';
 
 test('the guided scenario runs to its end, and leaves no fault when it is abandoned or its page is left', async t => {
-  const { cluster, lab, readState } = await startTestLab(t);
+  const { cluster, lab, readState } = await startTestLab(t, STABLE_ELECTIONS);
   const opened = await openConsole(t, lab.url);
   if (opened === undefined) return;
   const { page, complaints, waitForHeadline, show } = opened;
@@ -18,11 +18,8 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
     await panel.getByRole('button', { name: 'Heal the partition' }).waitFor();
     assert.equal((await readState()).links.filter(({ cut }) => cut).length, 4);
   };
-  const waitUntilClean = (): Promise<void> =>
-    eventually(async () => {
-      const { links, load } = await readState();
-      return load === null && links.every(({ cut }) => !cut);
-    });
+  const waitUntilClean = () =>
+    eventually(readState, ({ links, load }) => load === null && links.every(({ cut }) => !cut));
 
   await diverge();
   await show('log');

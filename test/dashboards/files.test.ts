@@ -1,26 +1,17 @@
 /**
- * Static checks of dashboards/: complete panels that do not overlap, expressions and rules that parse, alerts that fire
- * when they should (rules.yml).
+ * Static checks of dashboards/: complete panels that do not overlap, and queries for metrics that exist. long-
+ * rules.test.ts evaluates the expressions and the rules.
  */
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { startCluster } from 'kvorum';
 import { DASHBOARDS } from '../../scripts/dashboards/all.js';
-import {
-  type Dashboard,
-  displayValue,
-  type Panel,
-  readDashboards,
-  substituteVariables,
-} from '../support/dashboards.js';
-import { temporaryDirectory } from '../support/directory.js';
+import { startTestCluster } from '../support/cluster.js';
+import { type Dashboard, displayValue, type Panel, readDashboards, readHealthTiles } from '../support/dashboards.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
-import { requirePeer } from '../support/peers.js';
-import { promtool } from '../support/prometheus.js';
 
 const rules = ['alerts.yml', 'recording.yml'].map(name => join(packageRoot, 'dashboards', 'prometheus', 'rules', name));
 
@@ -92,28 +83,8 @@ test('every tile has an instant query, and is gray without a value', () => {
   }
 });
 
-test('promtool accepts the configuration, rules and panel expressions, and the rule tests pass', async t => {
-  if (requirePeer(t, 'promtool') === undefined) return;
-  const expressions = [...readDashboards().values()].flatMap(({ panels }) =>
-    panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => substituteVariables(expr))),
-  );
-  const asRules = expressions.map((expr, at) => ({ record: `panel:expression:${at}`, expr }));
-  const file = join(temporaryDirectory(t), 'panels.json');
-  writeFileSync(file, JSON.stringify({ groups: [{ name: 'panels', rules: asRules }] }));
-  const checks = [
-    ['check', 'config', '--lint=all', '--lint-fatal', join(packageRoot, 'dashboards', 'prometheus', 'prometheus.yml')],
-    ['check', 'rules', '--lint=all', '--lint-fatal', ...rules, file],
-    ['test', 'rules', join(packageRoot, 'test', 'dashboards', 'rules.yml')],
-  ];
-  for (const check of checks) {
-    const { code, text } = await promtool(check);
-    assert.equal(code, 0, text);
-  }
-  assert.ok(expressions.length > 100, `${expressions.length} expressions`);
-});
-
-test('every query uses only recorded metrics and those exposed with default options', async () => {
-  await using cluster = await startCluster({ members: 1, logLevel: 'silent' });
+test('every query uses only recorded metrics and those exposed with default options', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
   const { families } = await scrape(cluster.endpoints[0] as string);
   const texts = rules.map(file => readFileSync(file, 'utf8'));
   const recorded = texts.flatMap(text => [...text.matchAll(/- record: (\S+)/g)].map(match => match[1]));
@@ -137,4 +108,10 @@ test('every alert has a rule test', () => {
     .map(match => match[1] as string)
     .filter(name => !examples.includes(`alertname: ${name}\n`));
   assert.deepEqual(missing, []);
+});
+
+test('the Member dashboard has the same health tiles, and none depends on the selected member', () => {
+  assert.equal(readHealthTiles().length, 6);
+  assert.deepEqual(readHealthTiles('member.json'), readHealthTiles());
+  assert.doesNotMatch(JSON.stringify(readHealthTiles()), /\$instance/);
 });

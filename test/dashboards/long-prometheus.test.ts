@@ -1,13 +1,15 @@
 /** A real Prometheus with the shipped rules scrapes clusters that run with default options. */
 import { describe, test } from 'node:test';
 import type { ClusterMember } from 'kvorum';
-import { startTestCluster } from '../support/cluster.js';
+import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
+import { followerOf, startTestCluster } from '../support/cluster.js';
 import { type Panel, readDashboards, substituteVariables } from '../support/dashboards.js';
 import { type HealthView, SPEED_ALERTS, startMonitoring } from '../support/monitoring.js';
 import { requirePeer } from '../support/peers.js';
 import type { Prometheus } from '../support/prometheus.js';
 import { startSubject } from '../support/subject.js';
-import { eventually } from '../support/wait.js';
+import { FAST_ELECTIONS, NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { eventually, eventuallyResolves } from '../support/wait.js';
 import { startWorkload } from '../support/workload.js';
 import { OFFICIAL_ALERTS, OFFICIAL_PANELS, officialRules, seriesOf } from './official.js';
 
@@ -48,7 +50,7 @@ async function allHaveData(prometheus: Prometheus, queries: readonly string[]): 
 describe('with a real Prometheus', () => {
   test('every panel has data under load, no tile is red, and elections are annotated', async t => {
     if (requirePeer(t, 'prometheus') === undefined) return;
-    const cluster = await startTestCluster(t, { members: 3 });
+    const cluster = await startTestCluster(t);
     const monitoring = await startMonitoring(t, { dev: cluster.members });
     const { prometheus } = monitoring;
     await monitoring.waitFor(isHealthy);
@@ -59,40 +61,33 @@ describe('with a real Prometheus', () => {
     const workload = await startWorkload(cluster.endpoints, 200);
     await allHaveData(prometheus, queries);
     const tiles = allPanels().filter(({ type }) => type === 'stat');
-    await eventually(async () => {
-      const shown = Object.values(await monitoring.readTiles(tiles, { instance }));
-      return shown.every(({ color }) => color !== 'red' && color !== 'gray');
-    });
+    await eventually(
+      () => monitoring.readTiles(tiles, { instance }),
+      shown => Object.values(shown).every(({ color }) => color !== 'red' && color !== 'gray'),
+    );
     await workload.stop();
 
     const peerTraffic = queries.find(query => query.includes('peer_sent_bytes')) as string;
     await eventually(
-      async () =>
-        (await prometheus.query(peerTraffic))
-          .map(({ metric }) => metric.peer)
-          .sort()
-          .join() === 'm2,m3',
+      async () => (await prometheus.query(peerTraffic)).map(({ metric }) => metric.peer),
+      peers => peers.sort().join() === 'm2,m3',
     );
 
-    // On a busy machine another election may follow before the next scrape, so the attempt is repeated.
     const annotation = substituteVariables(readDashboards().get('cluster.json')?.annotations?.list?.[0]?.expr ?? '');
-    await eventually(async () => {
-      await monitoring.waitFor(isHealthy);
-      const previous = await cluster.waitForLeader();
-      await previous.stop();
-      const next = await cluster.waitForLeader({ not: previous });
-      await monitoring.waitFor(view => view.tiles.Leader?.text !== previous.name && shows('Degraded')(view));
-      await previous.start();
-      const marks = await prometheus.query(`count_over_time((${annotation})[5m:1s])`);
-      return marks.some(({ metric }) => metric.member === next.name);
-    });
+    await monitoring.waitFor(isHealthy);
+    const next = followerOf(cluster);
+    await cluster.moveLeader(next);
+    await eventually(
+      () => prometheus.query(`count_over_time((${annotation})[5m:1s])`),
+      marks => marks.some(({ metric }) => metric.member === next.name),
+    );
   });
 
   test('the tiles and alerts report each fault of one cluster, and not for the other', async t => {
     if (requirePeer(t, 'prometheus') === undefined) return;
-    const cluster = await startTestCluster(t, { members: 3 });
+    const cluster = await startTestCluster(t, { ...FAST_ELECTIONS, strictReconfigCheck: false });
     const other = await startTestCluster(t, { members: 1, quotaBackendBytes: 1024 * 1024 });
-    await eventually(() => cluster.addMember({ learner: true }).then(Boolean, () => false));
+    await eventuallyResolves(() => cluster.addMember({ learner: true }));
     const [m1, m2, m3, learner] = cluster.members as [ClusterMember, ClusterMember, ClusterMember, ClusterMember];
     const monitoring = await startMonitoring(t, { dev: cluster.members, other: other.members });
     const tolerates = (count: number) => (view: HealthView) =>
@@ -129,16 +124,19 @@ describe('with a real Prometheus', () => {
     m2.disk({});
     await monitoring.waitFor(isHealthy);
 
-    await eventually(async () => {
-      await Promise.allSettled([other.client().put('k', 'v'.repeat(400_000))]);
-      return shows('Alarm', 'KvorumAlarm')(await monitoring.read({ cluster: 'other' }));
-    });
+    await eventually(
+      async () => {
+        await Promise.allSettled([other.client().put('k', 'v'.repeat(400_000))]);
+        return await monitoring.read({ cluster: 'other' });
+      },
+      shows('Alarm', 'KvorumAlarm'),
+    );
     await monitoring.waitFor(isHealthy);
   });
 
   test('a suspended or exited process is red, and its other tiles have no value', async t => {
     if (requirePeer(t, 'prometheus') === undefined) return;
-    const subject = await startSubject('kvorum', { members: 3 });
+    const subject = await startSubject('kvorum', { members: 3, flags: NO_ELECTIONS_FLAGS });
     t.after(subject.stop);
     const members = subject.endpoints.map((endpoint, at) => ({ name: `m${at + 1}`, endpoint }));
     const monitoring = await startMonitoring(t, { dev: members });
@@ -151,15 +149,15 @@ describe('with a real Prometheus', () => {
     await subject.stop();
     await monitoring.waitFor(isDown);
     const tiles = allPanels().filter(({ type }) => type === 'stat');
-    await eventually(async () => {
-      const shown = Object.values(await monitoring.readTiles(tiles, { instance: subject.endpoints[0] as string }));
-      return shown.every(({ color }) => color === 'red' || color === 'gray');
-    });
+    await eventually(
+      () => monitoring.readTiles(tiles, { instance: subject.endpoints[0] as string }),
+      shown => Object.values(shown).every(({ color }) => color === 'red' || color === 'gray'),
+    );
   });
 
   test("etcd's own dashboard and alerts work with --metrics extensive", async t => {
     if (requirePeer(t, 'prometheus') === undefined) return;
-    const cluster = await startTestCluster(t, { members: 3, metrics: 'extensive' });
+    const cluster = await startTestCluster(t, { ...STABLE_ELECTIONS, metrics: 'extensive' });
     const monitoring = await startMonitoring(t, { dev: cluster.members }, officialRules());
     const workload = await startWorkload(cluster.endpoints, 200);
     await allHaveData(monitoring.prometheus, [

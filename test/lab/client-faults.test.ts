@@ -60,7 +60,10 @@ test('a proxy is opened, listed, cut, delayed, reset, healed and closed over HTT
   await put;
 
   const socket = createConnection(Number(new URL(endpoints[0] as string).port), '127.0.0.1').on('error', () => {});
-  await eventually(() => cluster.proxies[0]?.connections === 2);
+  await eventually(
+    () => cluster.proxies[0]?.connections,
+    count => count === 2,
+  );
   await call('reset-proxy', name);
   socket.resume();
   await eventually(() => socket.destroyed);
@@ -162,7 +165,10 @@ test('the trace applies its filters, and stops when its reader disconnects', asy
   assert.doesNotMatch(JSON.stringify(records), /secret/);
   watch.cancel();
   reader.close();
-  await eventually(() => stop.mock.callCount() > 0);
+  await eventually(
+    () => stop.mock.callCount(),
+    count => count > 0,
+  );
 });
 
 test('the trace counts every record that its rate drops', async t => {
@@ -171,7 +177,8 @@ test('the trace counts every record that its rate drops', async t => {
   const counts = { request: 0, dropped: 0 };
   while (counts.request + counts.dropped < 500) {
     const event = await reader.next();
-    if (event?.[0] === 'dropped') counts.dropped += event[1].count;
+    assert.ok(event !== undefined, JSON.stringify(counts));
+    if (event[0] === 'dropped') counts.dropped += event[1].count;
     else counts.request += 1;
   }
   assert.ok(counts.dropped > 0 && counts.request + counts.dropped === 500, JSON.stringify(counts));

@@ -5,6 +5,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
+import type { Printer } from '../../src/cli/arguments.js';
+import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { labCommand } from '../../src/cli/lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { ChangeReporter } from '../../src/cli/terminal/events.js';
@@ -13,6 +15,8 @@ import { Cluster } from '../../src/host/cluster/cluster.js';
 import { Lab } from '../../src/lab/lab.js';
 import { openLab } from '../../src/lab/server.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { startTestLab } from './lab-fixture.js';
 
 const cluster = await Cluster.start({ members: 1, bcryptCost: 4 });
 const lab = await openLab(cluster);
@@ -34,7 +38,7 @@ async function run(url: string, ...args: readonly string[]): Promise<string> {
 test('lab accepts both the browser URL and the KVORUM_LAB URL', async () => {
   for (const url of [lab.url, lab.variable]) {
     assert.match(await run(url, 'heal'), /"verb":"heal"/);
-    assert.match(await run(url, 'leader', '--timeout', '5s'), /"leader": "m1"/);
+    assert.match(await run(url, 'leader', '--timeout', '60s'), /"leader": "m1"/);
   }
 });
 
@@ -78,7 +82,7 @@ test('lab manages proxies and rules, which status and the terminal of start repo
   await act('delay-proxy', 'worker-1', '2ms');
   assert.match(await act('inject', '--method', 'Put,Txn', '--prefix', 'a\x1b', '--hold', '--always'), /^added rule 1,/);
   const put = cluster.client().put('a\x1b', '');
-  assert.equal(await act('held', '1', '--timeout', '10m'), 'rule 1 holds request 1: Put a\\x1b\n');
+  assert.equal(await act('held', '1', '--timeout', `${HANG_TIMEOUT_MS}ms`), 'rule 1 holds request 1: Put a\\x1b\n');
   assert.match(await act('rules'), /^ +1 +1 time +1 +holds Put and Txn on a\\x1b\*$/m);
   const faults = ['proxy worker-1 is delayed by 2 ms', 'rule 1 holds Put and Txn on selected keys'];
   assert.deepEqual(reporter.report(observed.state()), ['proxy worker-1 was opened', ...faults]);
@@ -108,4 +112,46 @@ test('lab logs in with --user, and asks for it if the cluster requires a login',
   await assert.rejects(run(lab.url, 'keys'), /add --user NAME/);
   await assert.rejects(run(lab.url, 'keys', '--user', 'root:wrong'), /authentication failed/);
   assert.match(await run(lab.url, 'keys', '--user', 'root:secret'), /"items"/);
+});
+
+type Command = (args: readonly string[], print: Printer) => Promise<number>;
+
+const onTerminal =
+  (command: Command): Command =>
+  (args, print) =>
+    command(args, { ...print, isTerminal: true });
+
+test("lab and get print readable, escaped text on a terminal, and a pipe gets JSON or the user's bytes", async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  const key = 'key\x1b]0;title\x07\x9b';
+  const client = cluster.client();
+  await client.put(key, 'plain text');
+  await client.put(key, Uint8Array.of(0xff, 0x1b), { lease: await client.leaseGrant({ ttlSeconds: 600 }) });
+  await client.watch({ prefix: key }).created;
+  const run = async (command: Command, ...args: string[]) =>
+    (await runSubcommand(command, ...args, '--lab', lab.url)).out;
+  const show = async (...args: string[]) =>
+    (await run(onTerminal(labCommand), ...args)).replaceAll(/\p{Cc}\[\d+m/gu, '');
+
+  for (const query of ['keys', 'leases', 'watchers', 'log']) {
+    const text = await show(query);
+    assert.ok(text.includes('key\\x1b]0;title\\a\\u009b'), text);
+    assert.doesNotMatch(text, /[^\P{Cc}\n]/u);
+  }
+  assert.match(await show('history', key), /^REVISION +VERSION +VALUE\n +3 +2 +\\xff\\x1b\n +2 +1 +plain text\n$/);
+  assert.match(await show('state'), /^m1 .* leader .*^healthy: m1 leads/ms);
+  assert.match(await show('log', '--limit', '1'), /^next page: --before=\d+$/m);
+  assert.equal(JSON.parse(await show('leader', '--json')).leader, 'm1');
+  assert.equal(JSON.parse(await run(labCommand, 'history', key)).revisions[0].value, '/xs=');
+
+  const get = ['key', '--prefix', '--endpoints', cluster.endpoints[0] as string, ...ETCDCTL_TIMEOUT_FLAGS];
+  assert.equal(
+    (await runSubcommand(onTerminal(controlCommand('get')), ...get)).out,
+    'key\\x1b]0;title\\a\\u009b\n\\xff\\x1b\n',
+  );
+  const piped = Buffer.concat([Buffer.from(`${key}\n`), Uint8Array.of(0xff, 0x1b, 0x0a)]);
+  assert.deepEqual((await runSubcommand(controlCommand('get'), ...get)).bytes, piped);
+
+  assert.match(await show('kill', 'leader'), /^killed m1 /);
+  await assert.rejects(show('kill', 'leader'), { code: 'KVORUM_COMMAND_FAILED', message: /no leader/ });
 });

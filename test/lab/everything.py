@@ -34,7 +34,7 @@ def state_of(name):
 
 
 def leader(after=0):
-    return read('leader', after=after, timeoutMs=600000)
+    return read('leader', after=after, timeoutMs=60000)
 
 
 description = read('openapi')
@@ -114,7 +114,7 @@ with requests.get(f'{lab}/lab/trace', params={'proxy': 'worker'}, stream=True) a
     rule = act('inject', method='Put', proxy='worker', hold=True)['rule']
     writer = threading.Thread(target=requests.post, args=[f'{worker}/v3/kv/put'], kwargs={'json': {'key': 'YQ=='}})
     writer.start()
-    assert read('triggered', rule=rule, timeoutMs=600000)['count'] == 1
+    assert read('triggered', rule=rule, timeoutMs=60000)['count'] == 1
     held = read('held', rule=rule)
     assert [each['held'] for each in read('rules')['rules']] == [[held]]
     act('release-held', rule=rule, id=held['id'])

@@ -5,7 +5,14 @@ import type { ClusterOptions } from 'kvorum';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import type { ClusterState } from '../../src/lab/responses.js';
 import { type LabServer, openLab } from '../../src/lab/server.js';
+import { withTestDefaults } from '../support/cluster.js';
 import { requestLab } from './lab-request.js';
+
+/**
+ * Cluster options for a test that waits for an election, but assumes in its other steps that the leader stays. A thread
+ * that stalls for a second causes no election.
+ */
+export const STABLE_ELECTIONS = { heartbeatIntervalMs: 100, electionTimeoutMs: 2_000 } as const;
 
 export interface TestLab {
   readonly cluster: Cluster;
@@ -14,7 +21,7 @@ export interface TestLab {
 }
 
 export async function startTestLab(t: TestContext, options: ClusterOptions = {}): Promise<TestLab> {
-  const cluster = await Cluster.start({ logLevel: 'silent', ...options });
+  const cluster = await Cluster.start(withTestDefaults({ logLevel: 'silent', ...options }));
   const lab = await openLab(cluster);
   t.after(async () => {
     await lab.close();

@@ -1,5 +1,6 @@
 /** An HTTP client for lab tests. It uses node:http, because fetch does not send a custom Host or Origin header. */
 import { request } from 'node:http';
+import { withDeadline } from '../support/wait.js';
 
 export interface LabResponse {
   readonly status: number;
@@ -20,7 +21,7 @@ export function requestLab(
     Object.entries({ authorization, ...options.headers }).filter(([, value]) => value !== undefined),
   );
   const method = options.post === undefined ? 'GET' : 'POST';
-  return new Promise((resolve, reject) => {
+  const responded = new Promise<LabResponse>((resolve, reject) => {
     const sent = request({ hostname, port, path, method, headers, agent: false }, response => {
       let text = '';
       response.setEncoding('utf8').on('data', chunk => {
@@ -38,4 +39,5 @@ export function requestLab(
     sent.on('error', reject);
     sent.end(options.post === undefined ? undefined : JSON.stringify(options.post));
   });
+  return withDeadline(responded, `the response to ${method} ${path.slice(0, 200)}`);
 }

@@ -4,6 +4,7 @@ import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { buildOpenApi } from '../../src/lab/openapi.js';
 import { openLab } from '../../src/lab/server.js';
+import { withTestDefaults } from '../support/cluster.js';
 import { requestLab } from './lab-request.js';
 
 interface Operation {
@@ -14,7 +15,7 @@ interface Operation {
 const { paths } = buildOpenApi() as {
   readonly paths: Record<string, { readonly get?: Operation; readonly post?: Operation }>;
 };
-const cluster = await Cluster.start({ members: 2 });
+const cluster = await Cluster.start(withTestDefaults({ members: 2, strictReconfigCheck: false }));
 const lab = await openLab(cluster);
 const { origin, password } = new URL(lab.variable);
 after(async () => {

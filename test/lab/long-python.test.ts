@@ -1,29 +1,20 @@
 /** Runs everything.py, which calls every route in the OpenAPI description. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
-import { Cluster } from '../../src/host/cluster/cluster.js';
-import { openLab } from '../../src/lab/server.js';
+import { test } from 'node:test';
+import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
-
-const cluster = await Cluster.start();
-const lab = await openLab(cluster);
-after(async () => {
-  await lab.close();
-  await cluster.close();
-});
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
 
 test('every lab route can be used from Python', async t => {
   const python = requirePython(t);
   if (python === undefined) return;
+  const { lab } = await startTestLab(t, STABLE_ELECTIONS);
   const script = join(packageRoot, 'test', 'lab', 'everything.py');
-  const env = { ...process.env, KVORUM_LAB: lab.variable };
-  const output = await new Promise<string>(resolve => {
-    execFile(python, [script], { env }, (error, stdout, stderr) => {
-      resolve(error === null ? stdout : `${stdout}${stderr}exited with ${error.code}`);
-    });
-  });
-  assert.equal(output, '');
+  assert.equal(
+    await readOutput(python, [script], { env: { KVORUM_LAB: lab.variable }, timeoutMs: SLOW_STEP_TIMEOUT_MS }),
+    '',
+  );
 });

@@ -31,7 +31,10 @@ test('requests complete while the readers of the trace read nothing, and each lo
     },
   });
   stream.send(new Uint8Array());
-  await eventually(() => grpc.batches > 0);
+  await eventually(
+    () => grpc,
+    ({ batches }) => batches > 0,
+  );
   stream.pause();
 
   const client = cluster.client();
@@ -45,7 +48,10 @@ test('requests complete while the readers of the trace read nothing, and each lo
     else http.received += 1;
   }
   stream.resume();
-  await eventually(() => grpc.failure !== undefined || grpc.received + grpc.dropped >= REQUESTS);
+  await eventually(
+    () => grpc,
+    ({ failure, received, dropped }) => failure !== undefined || received + dropped >= REQUESTS,
+  );
   assert.ifError(grpc.failure);
   for (const { received, dropped } of [http, grpc]) {
     assert.ok(received > 0 && dropped > 0 && received + dropped === REQUESTS, `${received} and ${dropped}`);

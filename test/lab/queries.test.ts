@@ -5,10 +5,14 @@ import { connect } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import type { LogEntryInfo } from '../../src/lab/responses.js';
-import { openLab } from '../../src/lab/server.js';
+import { type LabServer, openLab } from '../../src/lab/server.js';
+import { followerOf, leaderOf, waitUntilSettled } from '../support/cluster.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
+import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
 
-const cluster = await Cluster.start({ bcryptCost: 4 });
+const cluster = await Cluster.start({ members: 1, bcryptCost: 4 });
 const lab = await openLab(cluster);
 after(async () => {
   await lab.close();
@@ -47,7 +51,7 @@ test('keys returns the same folders and keys as a model, for every page size', a
     Array.from({ length: 1 + prng.nextBelow(3) }, () => 'abz0'[prng.nextBelow(4)]).join(prng.nextBelow(2) ? '/' : ''),
   ).map(key => `tree/${key}`);
   const all = [...new Set(keys)].sort();
-  for (const key of all) await client.put(key, '');
+  await client.txn({ success: all.map(key => ({ put: key, value: '' })) });
   for (const prefix of ['', 'tree/', 'tree/a/', 'tree/a', 'tree/none']) {
     const expected: string[] = [];
     for (const key of all.filter(each => each.startsWith(prefix))) {
@@ -101,44 +105,56 @@ test('history includes deletions and stops at the last compaction', async () => 
   assert.deepEqual(await readHistory(), [three, removed, two]);
 });
 
-test('log reports each entry once with its members while a member is down', async () => {
-  const leader = cluster.leader();
-  const [down, other] = cluster.members.filter(member => member !== leader);
-  assert.ok(down && other && leader);
-  await client.put('everywhere', '1');
-  await request(`/lab/kill`, { member: down.name });
-  const { modRevision } = (await client.get('everywhere')) ?? {};
-  await client.put('elsewhere', 'x'.repeat(10_000));
-  assert.ok(modRevision);
-  const { entries } = await request<{ entries: LogEntryInfo[] }>('/lab/log?limit=20');
+test('history returns a value that is older than the last compaction', async () => {
+  const { revision } = await client.put('old', 'v');
+  await client.compact((await client.put('new', 'v')).revision, { physical: true });
+  const { revisions } = await request<{ revisions: object[] }>('/lab/history?key=old');
+  assert.deepEqual(revisions, [{ type: 'put', revision, version: 1, value: 'dg==' }]);
+});
+
+async function readLog({ variable }: LabServer): Promise<LogEntryInfo[]> {
+  const { status, body } = await requestLab(variable, '/lab/log?limit=30');
+  assert.equal(status, 200, JSON.stringify(body));
+  return (body as { entries: LogEntryInfo[] }).entries;
+}
+
+test('log reports each entry once with its members while a member is down', async t => {
+  const { cluster, lab } = await startTestLab(t);
+  const [leader, down] = [leaderOf(cluster), followerOf(cluster)];
+  await cluster.client().put('everywhere', '1');
+  await down.kill();
+  await cluster.client().put('elsewhere', 'x'.repeat(10_000));
+  const entries = await readLog(lab);
   const find = (key: string) => entries.find(({ text }) => text.startsWith(`${key} = `));
   const late = find('elsewhere');
   assert.equal(late?.text, 'elsewhere = 10000 bytes');
   assert.ok(!late.members.includes(down.name) && late.members.includes(leader.name));
   assert.deepEqual(new Set(entries.map(({ index }) => index)).size, entries.length, 'no divergence');
   assert.ok(find('everywhere')?.members.includes(leader.name));
-  await down.start();
 });
 
-test('log shows two entries at a diverged index until the old leader discards its entry', async () => {
-  const old = (await request<{ leader: string; term: number }>('/lab/leader')) as { leader: string; term: number };
-  cluster.partition(cluster.members.filter(({ name }) => name === old.leader));
-  // Write immediately, so that the isolated leader appends an entry that it cannot replicate.
-  const lost = assert.rejects(client.put('lost', '1', { timeoutMs: 500 }));
-  const next = await request<{ leader: string }>(`/lab/leader?after=${old.term}&timeoutMs=600000`);
+test('log shows two entries at a diverged index until the old leader discards its entry', async t => {
+  const { cluster, lab } = await startTestLab(t, STABLE_ELECTIONS);
+  await waitUntilSettled(cluster);
+  const old = leaderOf(cluster);
+  cluster.partition([old]);
+  // The isolated leader appends an entry that it cannot replicate.
+  const abandoned = new AbortController();
+  const lost = assert.rejects(cluster.client({ member: old }).put('lost', '1', { signal: abandoned.signal }));
+  const next = await cluster.waitForLeader({ not: old, timeoutMs: HANG_TIMEOUT_MS });
+  abandoned.abort();
   await lost;
-  await client.put('kept', '1');
-  const readEntries = async () => (await request<{ entries: LogEntryInfo[] }>('/lab/log?limit=30')).entries;
-  const mine = (await readEntries()).find(({ text }) => text === 'lost = 1');
-  assert.deepEqual([mine?.members, mine?.committed], [[old.leader], []]);
-  const theirs = (await readEntries()).find(({ index, term }) => index === mine?.index && term !== mine?.term);
-  assert.ok(theirs?.members.includes(next.leader) && !theirs.members.includes(old.leader));
-  await request('/lab/heal', {});
-  for (;;) {
-    const removed = (await readEntries()).find(({ index, term }) => index === mine?.index && term === mine?.term);
-    if (removed?.discarded.includes(old.leader) === true) break;
-    await new Promise(resolve => setTimeout(resolve, 20));
-  }
+  await cluster.client({ member: next }).put('kept', '1');
+  const entries = await readLog(lab);
+  const mine = entries.find(({ text }) => text === 'lost = 1');
+  assert.deepEqual([mine?.members, mine?.committed], [[old.name], []]);
+  const theirs = entries.find(({ index, term }) => index === mine?.index && term !== mine?.term);
+  assert.ok(theirs?.members.includes(next.name) && !theirs.members.includes(old.name));
+  cluster.heal();
+  await eventually(
+    async () => (await readLog(lab)).find(({ index, term }) => index === mine?.index && term === mine?.term),
+    entry => entry?.discarded.includes(old.name) === true,
+  );
 });
 
 test('watchers and leases list the open watches and the granted leases', async () => {

@@ -1,34 +1,51 @@
-/** The lab server against a real cluster: actions, state, events, access control and error messages. */
+/**
+ * The lab server against a real cluster: actions, state, events, access control, error messages, and the OpenAPI
+ * description, which docs/lab.openapi.json and all responses must match.
+ */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import { ACTIONS } from '../../src/lab/actions.js';
+import { buildOpenApi } from '../../src/lab/openapi.js';
+import { QUERIES } from '../../src/lab/queries.js';
 import type { ClusterState, Leader } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
+import { followersOf, waitUntilSettled, withTestDefaults } from '../support/cluster.js';
+import { packageRoot } from '../support/package-root.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { withDeadline } from '../support/wait.js';
+import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
+import { openTraceReader } from './trace-reader.js';
 
-const cluster = await Cluster.start();
+const cluster = await Cluster.start(withTestDefaults({ strictReconfigCheck: false }));
 const lab = await openLab(cluster);
 after(async () => {
   await lab.close();
   await cluster.close();
 });
 
-const request = async <Value>(path: string, post?: unknown): Promise<Value> => {
-  const { status, body } = await requestLab(lab.variable, path, post === undefined ? {} : { post });
+const request = async <Value>(path: string, post?: unknown, { variable } = lab): Promise<Value> => {
+  const { status, body } = await requestLab(variable, path, post === undefined ? {} : { post });
   assert.equal(status, 200, JSON.stringify(body));
   return body as Value;
 };
 
-test('after the leader is killed, state reports it as down and leader waits for its successor', async () => {
-  const before = await request<Leader>('/lab/leader');
-  assert.equal(before.leader, cluster.leader()?.name);
-  const done = await request<{ verb: string; body: object }>('/lab/kill', { member: before.leader });
+test('after the leader is killed, state reports it as down and leader waits for its successor', async t => {
+  const own = await startTestLab(t, STABLE_ELECTIONS);
+  const send = <Value>(path: string, post?: unknown) => request<Value>(path, post, own.lab);
+  await waitUntilSettled(own.cluster);
+  const before = await send<Leader>('/lab/leader');
+  assert.equal(before.leader, own.cluster.leader()?.name);
+  const done = await send<{ verb: string; body: object }>('/lab/kill', { member: before.leader });
   assert.deepEqual([done.verb, done.body], ['kill', { member: before.leader }]);
-  const next = await request<Leader>(`/lab/leader?after=${before.term}&timeoutMs=600000`);
+  const next = await send<Leader>(`/lab/leader?after=${before.term}&timeoutMs=${HANG_TIMEOUT_MS}`);
   assert.notEqual(next.leader, before.leader);
   assert.ok(next.term > before.term);
-  assert.deepEqual(await request(`/lab/leader?not=${before.leader}`), next);
-  const state = await request<ClusterState>('/lab/state');
+  assert.deepEqual(await send(`/lab/leader?not=${before.leader}`), next);
+  const state = await send<ClusterState>('/lab/state');
   assert.deepEqual([state.leader, state.quorum, state.links.length], [next.leader, 2, 6]);
   const killed = state.members.find(({ name }) => name === before.leader);
   assert.deepEqual([killed?.state, killed?.role], ['down', null]);
@@ -36,7 +53,7 @@ test('after the leader is killed, state reports it as down and leader waits for 
   assert.deepEqual([leader?.role, leader?.term, leader?.vote], ['leader', next.term, next.leader]);
   assert.equal(leader?.terms.at(-1)?.[1], next.term, 'the log ends in the term of its leader');
   // A member can be given by ID. The response uses its name.
-  const started = await request<{ body: object }>('/lab/start', { member: killed?.id });
+  const started = await send<{ body: object }>('/lab/start', { member: killed?.id });
   assert.deepEqual(started.body, { member: before.leader });
 });
 
@@ -86,13 +103,16 @@ test('the event stream starts with the state and reports actions', async () => {
   const response = await fetch(`${origin}/lab/events`, { headers, signal: controller.signal });
   const received: string[] = [];
   let text = '';
-  for await (const chunk of response.body as unknown as AsyncIterable<Uint8Array>) {
-    if (text === '') void request('/lab/heal', {});
-    text += Buffer.from(chunk).toString();
-    const blocks = text.split('\n\n').slice(0, -1);
-    received.splice(0, received.length, ...blocks.filter(block => !/^event: raft/.test(block)));
-    if (text.includes('"phase":"done"')) break;
-  }
+  const readUntilDone = async () => {
+    for await (const chunk of response.body as unknown as AsyncIterable<Uint8Array>) {
+      if (text === '') void request('/lab/heal', {});
+      text += Buffer.from(chunk).toString();
+      const blocks = text.split('\n\n').slice(0, -1);
+      received.splice(0, received.length, ...blocks.filter(block => !/^event: raft/.test(block)));
+      if (text.includes('"phase":"done"')) break;
+    }
+  };
+  await withDeadline(readUntilDone(), () => `the end of the action in ${text}`);
   controller.abort();
   assert.match(received[0] as string, /^event: state\ndata: \{"leader":/);
   const actionEvents = received.filter(block => block.startsWith('event: lab'));
@@ -165,4 +185,133 @@ test('an invalid request gets an error message that names the valid input', asyn
     assert.equal(response.status, status, `${path} ${JSON.stringify(response.body)}`);
     assert.match((response.body as { error: { message: string } }).error.message, message);
   }
+});
+
+interface Schema {
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly unknown[];
+  readonly required?: readonly string[];
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: boolean;
+  readonly items?: Schema;
+}
+interface LabResponse {
+  readonly content: Readonly<Record<string, { readonly schema: Schema }>>;
+}
+interface Operation {
+  readonly responses: { readonly 200: LabResponse; readonly default: { readonly $ref: string } };
+}
+type Paths = Readonly<Record<string, Partial<Record<'get' | 'post', Operation>>>>;
+
+const file = join(packageRoot, 'docs', 'lab.openapi.json');
+const { paths, components } = buildOpenApi() as {
+  readonly paths: Paths;
+  readonly components: {
+    readonly responses: { readonly refusal: LabResponse };
+    readonly schemas: { readonly traceRecord: Schema };
+  };
+};
+
+/** Returns the schema violations of a value. */
+function findViolations(value: unknown, schema: Schema, path = ''): string[] {
+  if (schema.enum !== undefined) return schema.enum.includes(value) ? [] : [`${path} is ${value}`];
+  const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
+  const types = [schema.type ?? type].flat().map(name => (name === 'integer' ? 'number' : name));
+  if (!types.includes(type)) return [`${path} is of type ${type}`];
+  if (Array.isArray(value))
+    return value.flatMap((item, at) => findViolations(item, schema.items ?? {}, `${path}[${at}]`));
+  if (type !== 'object') return [];
+  const { properties = {}, required = [], additionalProperties = true } = schema;
+  const entries = Object.entries(value as object);
+  return [
+    ...required.filter(name => !entries.some(([key]) => key === name)).map(name => `${path} lacks ${name}`),
+    ...entries.flatMap(([name, item]) => {
+      const inner = properties[name];
+      if (inner === undefined) return additionalProperties ? [] : [`${path} has ${name}`];
+      return findViolations(item, inner, `${path}.${name}`);
+    }),
+  ];
+}
+
+async function check(method: 'get' | 'post', path: string, post?: unknown): Promise<number> {
+  const { status, body } = await requestLab(lab.variable, path, post === undefined ? {} : { post });
+  const responses = paths[path.replace(/\?.*/, '')]?.[method]?.responses;
+  assert.ok(responses, `${path} is described`);
+  const { content } = status === 200 ? responses[200] : components.responses.refusal;
+  const { schema } = content['application/json'] ?? {};
+  assert.deepEqual(findViolations(body, schema ?? {}), [], path);
+  return status;
+}
+
+test('docs/lab.openapi.json equals the generated OpenAPI document', () => {
+  const hint = 'regenerate it: kvorum exec --lab -- kvorum lab openapi > docs/lab.openapi.json';
+  assert.deepEqual(JSON.parse(readFileSync(file, 'utf8')), JSON.parse(JSON.stringify(buildOpenApi())), hint);
+});
+
+test('the response of every query matches its schema', async t => {
+  const client = cluster.client();
+  const lease = await client.leaseGrant({ ttlSeconds: 60 });
+  for (const key of ['a', 'b/c', Uint8Array.of(255)]) await client.put(key, '1', { lease });
+  await client.delete('a');
+  const watch = client.watch({ prefix: 'a' });
+  await watch.created;
+  const rule = cluster.inject({ key: 'held', proxy: await cluster.proxy('listed'), hold: true });
+  const put = cluster.proxies[0]?.client().put('held', '', { lease });
+  await rule.triggered;
+  const queries: Readonly<Record<string, string>> = {
+    history: 'key=a',
+    triggered: `rule=${rule.id}`,
+    held: `rule=${rule.id}`,
+  };
+  for (const name of Object.keys(QUERIES)) {
+    assert.equal(await check('get', `/lab/${name}?${queries[name] ?? ''}`), 200);
+    assert.equal(await check('get', `/lab/${name}?color=red`), 400);
+  }
+  watch.cancel();
+  const reader = await openTraceReader(t, lab);
+  rule.remove();
+  await put;
+  assert.deepEqual(findViolations(await reader.request(), components.schemas.traceRecord), []);
+});
+
+test('success and error responses of actions match their schemas', async () => {
+  await waitUntilSettled(cluster);
+  const [follower, successor] = followersOf(cluster);
+  const one = { member: follower.name };
+  const link = { from: 'm1', to: 'm2' };
+  const bodies: Readonly<Partial<Record<keyof typeof ACTIONS, object>>> = {
+    pause: one,
+    resume: one,
+    stop: one,
+    start: one,
+    kill: one,
+    'move-leader': { member: successor.name },
+    cut: link,
+    delay: { ...link, ms: 1 },
+    drop: { ...link, permille: 1, oneWay: true },
+    reconnect: link,
+    mend: link,
+    partition: { groups: [[follower.name]] },
+    heal: {},
+    checkpoint: {},
+    restore: {},
+    release: {},
+    load: { rate: 1, seconds: 60 },
+    'stop-load': {},
+    proxy: { name: 'w' },
+    'cut-proxy': { name: 'w' },
+    'delay-proxy': { name: 'w', ms: 1 },
+    'reset-proxy': { name: 'w' },
+    'heal-proxy': { name: 'w' },
+    inject: { method: ['Put'], proxy: 'w', error: 'timeout', when: 'after', always: true },
+    'remove-rule': { rule: cluster.inject({ key: 'unused', hold: true }).id + 1 },
+    'clear-rules': {},
+    'close-proxy': { name: 'w' },
+  };
+  for (const [name, body] of Object.entries(bodies)) {
+    const status = await check('post', `/lab/${name}`, body);
+    assert.equal(status, 200, name);
+    if (name === 'kill') await check('post', '/lab/start', body);
+  }
+  for (const name of Object.keys(ACTIONS)) assert.equal(await check('post', `/lab/${name}`, { color: 'red' }), 400);
 });

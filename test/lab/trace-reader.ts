@@ -4,6 +4,7 @@ import type { TestContext } from 'node:test';
 import { readEvents } from '../../src/lab/event-stream.js';
 import type { StreamEvent, TraceEvents } from '../../src/lab/responses.js';
 import type { LabServer } from '../../src/lab/server.js';
+import { withDeadline } from '../support/wait.js';
 
 export interface TraceReader {
   /** Returns the next event, or undefined at the end of the stream. */
@@ -29,7 +30,7 @@ export async function openTraceReader(
   const events = (async function* () {
     for await (const chunk of readEvents<TraceEvents>(body)) yield* chunk;
   })();
-  const next = async () => (await events.next()).value ?? undefined;
+  const next = async () => (await withDeadline(events.next(), 'an event of the trace')).value ?? undefined;
   assert.deepEqual(await next(), ['started', {}]);
   return {
     next,

@@ -1,7 +1,8 @@
 /** A real browser for page tests: headless Chromium, from PATH or $CHROMIUM, with background networking disabled. */
+
 import { after, type TestContext } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
-import { requirePeer } from './peers.js';
+import { assertPeersAllowed, requirePeer } from './peers.js';
 import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 const FLAGS = [
@@ -21,6 +22,7 @@ after(async () => (await browser)?.close());
 
 /** Opens a browser context that is closed when the test ends. Returns undefined if the test was skipped. */
 export async function openBrowser(t: TestContext): Promise<BrowserContext | undefined> {
+  assertPeersAllowed();
   const executablePath = process.env.CHROMIUM ?? requirePeer(t, 'chromium');
   if (executablePath === undefined) return undefined;
   browser ??= launchBrowser(executablePath);

@@ -1,4 +1,5 @@
 /** Runs a `kvorum` subcommand in this process, which is about 100 times faster than spawning it. */
+import { Readable } from 'node:stream';
 import type { Printer } from '../../src/cli/arguments.js';
 
 export interface SubcommandResult {
@@ -26,4 +27,16 @@ export async function runSubcommand(
   const code = await subcommand(args, print);
   const bytes = Buffer.concat(printed);
   return { code, bytes, out: bytes.toString(), error };
+}
+
+/** Runs `run` with `input` as this process's standard input. */
+export async function withStandardInput<Result>(input: string, run: () => Promise<Result>): Promise<Result> {
+  const original = Object.getOwnPropertyDescriptor(process, 'stdin') as PropertyDescriptor;
+  const value = Readable.from([Buffer.from(input)], { objectMode: false });
+  Object.defineProperty(process, 'stdin', { value, configurable: true });
+  try {
+    return await run();
+  } finally {
+    Object.defineProperty(process, 'stdin', original);
+  }
 }

@@ -9,8 +9,9 @@ import { formatTimeline } from '../../../src/cli/chaos/timeline.js';
 import { execCommand } from '../../../src/cli/exec.js';
 import { connect } from '../../../src/client/connect.js';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
+import { followerOf, withTestDefaults } from '../../support/cluster.js';
 import { runSubcommand } from '../../support/subcommand.js';
-import { eventually } from '../../support/wait.js';
+import { eventuallyResolves } from '../../support/wait.js';
 
 async function contextOf(cluster: Cluster): Promise<ChaosContext & { readonly notes: string[] }> {
   const notes: string[] = [];
@@ -32,7 +33,10 @@ test('a failed command gets the seed and an escaped timeline of faults and reque
   const command = async (endpoints: readonly string[]): Promise<number> => {
     const client = connect({ endpoints });
     const timesOut = (error: Error): boolean => error.message === 'etcdserver: request timed out';
-    while (!(await client.put('\x1b[2J', 'secret').then(() => false, timesOut)));
+    let hasTimedOut = false;
+    for (let count = 0; count < 10_000 && !hasTimedOut; count++) {
+      hasTimedOut = await client.put('\x1b[2J', 'secret').then(() => false, timesOut);
+    }
     client.close();
     return 3;
   };
@@ -65,24 +69,13 @@ test('a stall lets a short lease expire and spares a long one', async () => {
 });
 
 test('a member is taken down only while the others form a majority, and it comes back', async () => {
-  await using cluster = await Cluster.start({ members: 3 });
+  await using cluster = await Cluster.start(withTestDefaults({ members: 3 }));
   const context = await contextOf(cluster);
   const outages = (['kill', 'pause', 'partition'] as const).map(kind => ({ kind, gapMs: 0, durationMs: 1, member: 0 }));
   for (const fault of outages) await injectClusterFault(context, fault);
   assert.equal(context.notes.splice(0).length, 6);
-  for (const member of cluster.members) {
-    await eventually(() =>
-      cluster
-        .client({ member })
-        .get('key')
-        .then(
-          () => true,
-          () => false,
-        ),
-    );
-  }
-
-  await cluster.member('m3').stop();
+  for (const member of cluster.members) await eventuallyResolves(() => cluster.client({ member }).get('key'));
+  await followerOf(cluster).stop();
   for (const fault of outages) await injectClusterFault(context, fault);
   assert.deepEqual(context.notes, []);
 });

@@ -1,62 +1,77 @@
-/** `kvorum dashboards --up` with changing clusters, with each way to run the servers, and when something fails. */
+/** `kvorum dashboards --up` with the real Prometheus and a fake Grafana: changing clusters, and failures. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
-import type { ClusterOptions } from 'kvorum';
-import { parse } from 'yaml';
+import { test } from 'node:test';
+import { listFiles } from '../../../src/cli/dashboards/templates.js';
 import { dashboardsCommand } from '../../../src/cli/dashboards.js';
 import { certificates } from '../../support/certificates.js';
-import { startTestCluster } from '../../support/cluster.js';
-import { packageRoot } from '../../support/package-root.js';
-import { requireFile, requirePeer } from '../../support/peers.js';
+import { followerOf, startTestCluster } from '../../support/cluster.js';
+import { readDashboards } from '../../support/dashboards.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { requirePeer } from '../../support/peers.js';
+import { needsLinux } from '../../support/platform.js';
+import { Prometheus } from '../../support/prometheus.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventually } from '../../support/wait.js';
-import { type ComposeFile, Machine, targetsOf } from './support.js';
+import { Machine, setUp, targetsOf, testWithCluster } from './support.js';
 
-const DOCKER_COMPOSE = join(packageRoot, 'node_modules', '.cache', 'compose', 'bin', 'docker-compose');
-
-/** What `docker info` says about each kind of engine. */
-const ENGINES = {
-  'Docker Engine': { OSType: 'linux', OperatingSystem: 'Debian GNU/Linux 13', SecurityOptions: ['name=cgroupns'] },
-  'Docker Desktop': { OSType: 'linux', OperatingSystem: 'Docker Desktop', SecurityOptions: ['name=cgroupns'] },
-  'rootless Docker': { OSType: 'linux', OperatingSystem: 'Debian GNU/Linux 13', SecurityOptions: ['name=rootless'] },
-};
-
-/** Runs `body` on a machine that has Prometheus, and a cluster in the default data directory. */
-function testWithCluster(
-  title: string,
-  options: ClusterOptions,
-  body: (context: Awaited<ReturnType<typeof setUp>>, t: TestContext) => Promise<void>,
-): void {
-  test(title, async t => {
+test(
+  'dashboards --up scrapes the cluster of its folder, prints the URLs, and leaves nothing after Ctrl-C',
+  needsLinux('reads /proc'),
+  async t => {
     const prometheus = requirePeer(t, 'prometheus');
-    if (prometheus !== undefined) await body(await setUp(t, prometheus, options), t);
-  });
-}
+    if (prometheus === undefined) return;
+    const machine = new Machine(t);
+    machine.installPrometheus(prometheus);
+    machine.installGrafana();
+    machine.env.GF_DATABASE_URL = 'postgres://the-users-own';
+    const cluster = await startTestCluster(t, { members: 3, dataDir: machine.at('kvorum.data') });
+    const before = readdirSync(machine.root);
 
-async function setUp(t: TestContext, prometheus: string, options: ClusterOptions) {
-  const machine = new Machine(t);
-  machine.installPrometheus(prometheus);
-  const cluster = await startTestCluster(t, { members: 1, dataDir: machine.at('kvorum.data'), ...options });
-  return { machine, cluster, prometheus };
-}
+    const run = await machine.up().ready();
+    assert.ok((await fetch(`${run.urlOf('Grafana')}/api/health`)).ok);
+    await run.untilTargets(targetsOf(cluster.members));
+    const [sample] = await run.query('etcd_server_has_leader{member="m2"}');
+    assert.match(sample?.metric.cluster ?? '', /^up-HOME-it-s-[\da-f]{6}$/);
+    const targets = await (await fetch(`${run.urlOf('Prometheus')}/api/v1/targets`)).text();
+    assert.equal(targets.match(/"scrapeInterval":"1s"/g)?.length, 3);
 
-/** Returns a Compose file as the real Docker Compose reads it. That needs no engine. */
-async function readWithCompose(machine: Machine, file: string): Promise<ComposeFile> {
-  const flags = ['--project-name', 'test', '--file', file, 'config', '--format', 'json'];
-  const env = { HOME: machine.root, DOCKER_HOST: 'unix:///nonexistent' };
-  const { stdout, stderr } = await promisify(execFile)(DOCKER_COMPOSE, flags, { env });
-  assert.equal(stderr, '');
-  // Compose escapes its output again.
-  return JSON.parse(stdout.replaceAll('$$', '$')) as ComposeFile;
-}
+    const { settings = {}, dashboards } = await machine.logged('grafana');
+    assert.deepEqual(dashboards, [...readDashboards().keys()]);
+    assert.deepEqual([settings.GF_SERVER_HTTP_ADDR, settings.GF_DATABASE_URL], ['127.0.0.1', undefined]);
+    for (const name of ['REPORTING_ENABLED', 'CHECK_FOR_UPDATES', 'CHECK_FOR_PLUGIN_UPDATES']) {
+      assert.equal(settings[`GF_ANALYTICS_${name}`], 'false', name);
+    }
+    assert.ok(run.out.includes(`admin, ${settings.GF_SECURITY_ADMIN_PASSWORD})`));
+    await machine.logged('data source check');
+
+    assert.equal(await run.stop('SIGINT'), 0);
+    assert.deepEqual(machine.leftovers(), []);
+    assert.deepEqual(readdirSync(machine.root), before);
+  },
+);
+test('dashboards --out lets Prometheus scrape a cluster that requires client certificates, and copies no key', async t => {
+  if (requirePeer(t, 'prometheus') === undefined) return;
+  const directory = temporaryDirectory(t);
+  const [dataDir, out] = [join(directory, 'the $HOME #1'), join(directory, 'out')];
+  await startTestCluster(t, { members: 1, dataDir, tls: { clientCertAuth: true } });
+  await runSubcommand(dashboardsCommand, '--out', out, '--data-dir', dataDir);
+  for (const name of listFiles(out, '.')) assert.doesNotMatch(readFileSync(join(out, name), 'utf8'), /PRIVATE KEY/);
+  const prometheus = await Prometheus.start(out);
+  try {
+    await eventually(
+      () => prometheus.query('up{member="m1", cluster=~"the-HOME-1-.+"} == 1'),
+      samples => samples.length === 1,
+    );
+  } finally {
+    await prometheus.end();
+  }
+});
 
 testWithCluster(
   'dashboards --up follows a cluster with TLS and users through membership changes and a restart on other ports',
-  { members: 3, tls: { clientCertAuth: true } },
+  { members: 3, strictReconfigCheck: false, tls: { clientCertAuth: true } },
   async ({ machine, cluster }, t) => {
     const { user, auth } = cluster.client();
     await user.add('root', 'secret');
@@ -86,19 +101,21 @@ testWithCluster(
 
 testWithCluster(
   'dashboards --up --endpoints finds an added member, and keeps a killed one as a target that is down',
-  { members: 3, tls: { clientCertAuth: true } },
+  { members: 3, strictReconfigCheck: false, tls: { clientCertAuth: true } },
   async ({ cluster, prometheus }, t) => {
     const elsewhere = new Machine(t);
     elsewhere.installPrometheus(prometheus);
-    const [first] = cluster.members;
-    assert.ok(first);
+    const first = followerOf(cluster);
     const files = Object.entries(cluster.tls?.files ?? {});
     const tls = files.map(([name, path]) => `--${name === 'ca' ? 'cacert' : name}=${path}`);
     const run = await elsewhere.up('--endpoints', first.endpoint, ...tls).ready();
     await run.untilTargets(targetsOf(cluster.members));
     await cluster.addMember();
     await first.kill();
-    await run.untilTargets([...targetsOf([first], 0), ...targetsOf(cluster.members.slice(1))]);
+    await run.untilTargets([
+      ...targetsOf([first], 0),
+      ...targetsOf(cluster.members.filter(member => member !== first)),
+    ]);
   },
 );
 
@@ -110,7 +127,7 @@ test("dashboards --up asks for a client certificate if a cluster with the user's
   const tls = { certFile, keyFile, trustedCaFile: ca.certFile, clientCertAuth: true };
   const { machine, cluster } = await setUp(t, prometheus, { tls });
   const rejected = machine.up();
-  assert.equal(await rejected.ended, 1);
+  assert.equal(await rejected.waitForExit(), 1);
   assert.match(rejected.error, /^kvorum: cannot scrape the cluster .*--cert and --key.*\n$/);
   const run = await machine.up('--cert', of.client.certFile, '--key', of.client.keyFile).ready();
   await run.untilTargets(targetsOf(cluster.members));
@@ -144,7 +161,7 @@ testWithCluster(
     machine.installGrafana();
     machine.write('out/compose.yml', 'mine');
     machine.write('out/grafana/dashboards/mine.json', '{}');
-    assert.equal(await machine.up('--out', 'out').ended, 1);
+    assert.equal(await machine.up('--out', 'out').waitForExit(), 1);
     assert.deepEqual([readFileSync(machine.at('out/compose.yml'), 'utf8'), machine.readLog()], ['mine', []]);
     const run = machine.up('--out', 'out', '--overwrite');
     assert.ok((await machine.logged('grafana')).dashboards?.includes('mine.json'));
@@ -176,7 +193,10 @@ testWithCluster(
     const run = await machine.up().ready();
     assert.equal(machine.leftovers().length, 4);
     await run.stop('SIGKILL');
-    await eventually(() => machine.leftovers().length === 0);
+    await eventually(
+      () => machine.leftovers(),
+      left => left.length === 0,
+    );
   },
 );
 
@@ -187,117 +207,8 @@ testWithCluster(
     machine.installGrafana();
     machine.env.FAKE_FAILURE = 'grafana';
     const run = machine.up();
-    assert.equal(await run.ended, 1);
+    assert.equal(await run.waitForExit(), 1);
     assert.match(run.error, /the database is locked[\s\S]*\nkvorum: Grafana has exited \(code 1\)/);
     assert.deepEqual([run.out, machine.leftovers()], ['', []]);
-  },
-);
-
-for (const [engine, info] of Object.entries(ENGINES)) {
-  const signal = engine === 'Docker Engine' ? 'SIGINT' : 'SIGKILL';
-  testWithCluster(
-    `dashboards --up scrapes a TLS cluster from ${engine}, and leaves no container after ${signal}`,
-    { tls: { clientCertAuth: true } },
-    async ({ machine, cluster, prometheus }, t) => {
-      if (!requireFile(t, DOCKER_COMPOSE)) return;
-      machine.installDocker(info, prometheus);
-      const run = await machine.up().ready();
-      await run.untilTargets(targetsOf(cluster.members));
-      await machine.logged('data source check');
-
-      const { text = '' } = await machine.logged('compose up');
-      assert.doesNotMatch(text, /PRIVATE KEY/);
-      const { prometheus: scraper, grafana } = (parse(text) as ComposeFile).services;
-      const listenHosts = [scraper.command.at(-1)?.split(/[=:]/)[1], grafana.environment.GF_SERVER_HTTP_ADDR];
-      if (engine === 'Docker Engine') {
-        assert.deepEqual([scraper.network_mode, grafana.network_mode], ['host', 'host']);
-        assert.deepEqual(listenHosts, ['127.0.0.1', '127.0.0.1']);
-      } else {
-        const published = (['Prometheus', 'Grafana'] as const).map(name => new URL(run.urlOf(name)));
-        assert.deepEqual(
-          [scraper.ports, grafana.ports],
-          published.map(({ host, port }) => [`${host}:${port}`]),
-        );
-        assert.deepEqual(listenHosts, ['0.0.0.0', '0.0.0.0']);
-        // In a container with its own network, loopback is the container itself.
-        assert.doesNotMatch(text, /http:\/\/127\.0\.0\.1/);
-      }
-      writeFileSync(machine.at('compose.yml'), text);
-      const contents = Object.values((await readWithCompose(machine, machine.at('compose.yml'))).configs);
-      for (const name of ['grafana/dashboards/cluster.json', 'prometheus/rules/alerts.yml']) {
-        const shipped = readFileSync(join(packageRoot, 'dashboards', name), 'utf8');
-        assert.ok(
-          contents.some(({ content }) => content === shipped),
-          name,
-        );
-      }
-
-      await run.stop(signal);
-      await eventually(() => machine.leftovers().length === 0);
-    },
-  );
-}
-
-testWithCluster(
-  'dashboards --up cleans up after a failed or interrupted download of the images',
-  {},
-  async ({ machine }) => {
-    machine.installDocker(ENGINES['Docker Engine']);
-    machine.env.FAKE_FAILURE = 'slow download';
-    const interrupted = machine.up();
-    await machine.logged('compose create');
-    assert.equal(await interrupted.stop('SIGINT'), 0);
-    machine.env.FAKE_FAILURE = 'create';
-    const failed = machine.up();
-    assert.equal(await failed.ended, 1);
-    assert.match(failed.error, /cannot create[\s\S]*\nkvorum: docker compose create has exited/);
-    const actions = machine.readLog().map(({ program }) => program);
-    assert.deepEqual(actions, ['compose create', 'compose down', 'compose create', 'compose down']);
-    assert.deepEqual(machine.leftovers(), []);
-    machine.env.FAKE_FAILURE = 'create and down';
-    const stuck = machine.up();
-    await stuck.ended;
-    assert.match(stuck.error, /^kvorum: cannot remove the containers; run .* down /m);
-  },
-);
-
-testWithCluster('dashboards --up uses the binaries if the Docker engine is not running', {}, async ({ machine }) => {
-  machine.installDocker({ ServerErrors: ['Cannot connect to the Docker daemon'] });
-  const forced = machine.up('--runtime', 'docker');
-  assert.equal(await forced.ended, 1);
-  assert.match(forced.error, /^kvorum: .*engine is not running.*\n$/);
-  machine.up();
-  await machine.logged('prometheus');
-});
-
-test('dashboards --up fails with one line without a usable program or a cluster', async t => {
-  const machine = new Machine(t);
-  const expectFailure = async (message: RegExp, ...flags: string[]): Promise<void> => {
-    const run = machine.up(...flags);
-    assert.deepEqual([await run.ended, run.error.split('\n').length], [1, 2], run.error);
-    assert.match(run.error, message);
-  };
-  await expectFailure(/docker is not on the PATH, and prometheus is not on the PATH/);
-  machine.installDocker(ENGINES['Docker Engine']);
-  await expectFailure(/no cluster is running/);
-  await expectFailure(/no server is listening/, '--endpoints', `unix://${machine.at('missing')}`);
-  machine.env.FAKE_COMPOSE_VERSION = '2.9.0';
-  await expectFailure(/Docker Compose 2\.23\.1 or later/);
-  assert.deepEqual([machine.readLog(), machine.leftovers()], [[], []]);
-});
-
-testWithCluster(
-  'dashboards --out writes a Compose file that mounts the certificates, whatever their path',
-  { tls: true },
-  async ({ machine, cluster }, t) => {
-    if (!requireFile(t, DOCKER_COMPOSE)) return;
-    await runSubcommand(dashboardsCommand, '--out', machine.at('out'), '--data-dir', machine.at('kvorum.data'));
-    const { volumes } = (await readWithCompose(machine, machine.at('out/compose.yml'))).services.prometheus;
-    const mounts = (volumes as unknown as { source: string; target: string }[]).slice(1);
-    const files = Object.values(cluster.tls?.files ?? {}).sort();
-    assert.deepEqual(
-      mounts.map(({ source, target }) => [source, target]).sort(),
-      files.map(path => [path, path]),
-    );
   },
 );

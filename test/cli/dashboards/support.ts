@@ -1,16 +1,16 @@
 /** Runs `kvorum dashboards --up` on a machine whose PATH has only the programs that a test installs. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { TestContext } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
+import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
+import type { ClusterOptions } from 'kvorum';
 import { shellQuote } from '../../../src/host/data/files.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { type RunningCommand, startKvorum } from '../../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
-import { packageRoot } from '../../support/package-root.js';
+import { requirePeer } from '../../support/peers.js';
 import { eventually } from '../../support/wait.js';
 
 /** A line that fake-programs.ts has logged. */
@@ -41,7 +41,6 @@ export interface ComposeFile {
   readonly configs: Readonly<Record<string, { content: string }>>;
 }
 
-const MAIN = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 const FAKE_PROGRAMS = fileURLToPath(new URL('fake-programs.js', import.meta.url));
 
 export class Machine {
@@ -88,8 +87,8 @@ export class Machine {
   }
 
   up(...flags: string[]): Run {
-    const options = { cwd: this.root, env: this.env, detached: true };
-    const run = new Run(spawn(process.execPath, [MAIN, 'dashboards', '--up', ...flags], options));
+    const options = { cwd: this.root, env: this.env, inheritsEnv: false, detached: true };
+    const run = new Run(startKvorum(undefined, ['dashboards', '--up', ...flags], options));
     this.#runs.push(run);
     return run;
   }
@@ -101,9 +100,13 @@ export class Machine {
 
   /** Waits for the first entry of a program. */
   async logged(program: string): Promise<LogEntry> {
-    const find = () => this.readLog().find(entry => entry.program === program);
-    await eventually(() => find() !== undefined);
-    return find() as LogEntry;
+    const find = (log: LogEntry[]) => log.find(entry => entry.program === program);
+    return find(
+      await eventually(
+        () => this.readLog(),
+        log => find(log) !== undefined,
+      ),
+    ) as LogEntry;
   }
 
   /** Returns the programs that still run, and the temporary files. */
@@ -118,27 +121,28 @@ export class Machine {
 }
 
 export class Run {
-  out = '';
-  error = '';
-  /** Resolves with the exit code. */
-  readonly ended: Promise<number | null>;
-  readonly #child: ChildProcess;
-  #hasEnded = false;
+  readonly #command: RunningCommand;
 
-  constructor(child: ChildProcess) {
-    this.#child = child;
-    child.stdout?.on('data', text => (this.out += text));
-    child.stderr?.on('data', text => (this.error += text));
-    this.ended = once(child, 'close').then(([code]) => {
-      this.#hasEnded = true;
-      return code as number | null;
-    });
+  constructor(command: RunningCommand) {
+    this.#command = command;
+  }
+
+  get out(): string {
+    return this.#command.stdout;
+  }
+
+  get error(): string {
+    return this.#command.stderr;
+  }
+
+  /** Resolves with the exit code. */
+  async waitForExit(): Promise<number | null> {
+    return (await this.#command.waitForExit()).code;
   }
 
   /** Waits until the URLs are printed. */
   async ready(): Promise<this> {
-    await eventually(() => this.out.includes('Ctrl-C') || this.#hasEnded);
-    assert.ok(!this.#hasEnded, this.error);
+    await this.#command.waitForLine('Ctrl-C', 'stdout');
     return this;
   }
 
@@ -147,10 +151,8 @@ export class Run {
   }
 
   /** Signals the command's process group, as a terminal does. */
-  stop(signal: NodeJS.Signals): Promise<number | null> {
-    if (this.#child.exitCode === null && this.#child.signalCode === null)
-      process.kill(-(this.#child.pid as number), signal);
-    return this.ended;
+  async stop(signal: NodeJS.Signals): Promise<number | null> {
+    return (await this.#command.stop(signal)).code;
   }
 
   async query(expression: string): Promise<{ metric: Record<string, string>; value: [number, string] }[]> {
@@ -160,12 +162,11 @@ export class Run {
 
   /** Waits until Prometheus has exactly these targets, each as `MEMBER INSTANCE UP`. */
   async untilTargets(expected: readonly string[]): Promise<void> {
-    for (;;) {
-      const samples = await this.query('up{job="etcd"}');
-      const found = samples.map(({ metric, value }) => `${metric.member} ${metric.instance} ${value[1]}`);
-      if (isDeepStrictEqual(found.sort(), [...expected].sort())) return;
-      await delay(250);
-    }
+    const readTargets = async () =>
+      (await this.query('up{job="etcd"}')).map(
+        ({ metric, value }) => `${metric.member} ${metric.instance} ${value[1]}`,
+      );
+    await eventually(readTargets, found => isDeepStrictEqual(found.sort(), expected.toSorted()));
   }
 }
 
@@ -181,4 +182,23 @@ function isRunning(pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+/** Runs `body` on a machine that has Prometheus, and a cluster in the default data directory. */
+export function testWithCluster(
+  title: string,
+  options: ClusterOptions,
+  body: (context: Awaited<ReturnType<typeof setUp>>, t: TestContext) => Promise<void>,
+): void {
+  test(title, async t => {
+    const prometheus = requirePeer(t, 'prometheus');
+    if (prometheus !== undefined) await body(await setUp(t, prometheus, options), t);
+  });
+}
+
+export async function setUp(t: TestContext, prometheus: string, options: ClusterOptions) {
+  const machine = new Machine(t);
+  machine.installPrometheus(prometheus);
+  const cluster = await startTestCluster(t, { members: 1, dataDir: machine.at('kvorum.data'), ...options });
+  return { machine, cluster, prometheus };
 }

@@ -7,13 +7,13 @@ import { once } from 'node:events';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { connect } from 'kvorum';
 import { ETCD_VERSION } from '../../../src/base/version.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { certificates } from '../../support/certificates.js';
+import { KVORUM_ETCD, type RunningCommand, readOutput, startCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { kvorumEtcd, runToEnd, type Started, startEtcdCommand } from '../../support/kvorum-etcd.js';
+import { eventuallyResolves } from '../../support/wait.js';
 
 interface Place {
   readonly port: number;
@@ -26,29 +26,19 @@ interface Harness {
   readonly args: (place: Place) => readonly string[];
   readonly variables?: (place: Place) => NodeJS.ProcessEnv;
   /** The harness's readiness check. */
-  readonly wait: (place: Place, server: Started) => Promise<unknown>;
+  readonly wait: (place: Place, server: RunningCommand) => Promise<unknown>;
   readonly use: (place: Place) => Promise<void>;
 }
 
-/** Polls until the server responds, like harnesses that do not read the log. */
-async function until<T>(ask: () => Promise<T | undefined>): Promise<T> {
-  for (;;) {
-    const response = await ask().catch(() => undefined);
-    if (response !== undefined) return response;
-    await delay(20);
-  }
-}
-
 const healthy = ({ url }: Place) =>
-  until(async () => ((await fetch(`${url}/health`)).status === 200 ? true : undefined));
+  eventuallyResolves(async () => assert.equal((await fetch(`${url}/health`)).status, 200));
 const portOpen = ({ port }: Place) =>
-  until(async () => {
+  eventuallyResolves(async () => {
     const socket = connectSocket(port, '127.0.0.1');
     await once(socket, 'connect');
     socket.destroy();
-    return true;
   });
-const readyLine = (_: Place, server: Started) => server.line('ready to serve client requests');
+const readyLine = (_: Place, server: RunningCommand) => server.waitForLine('ready to serve client requests');
 
 async function putAndGet(endpoint: string): Promise<void> {
   await using client = connect({ endpoints: [endpoint] });
@@ -105,11 +95,7 @@ const harnesses: readonly Harness[] = [
       '--quota-backend-bytes',
       '8589934592',
     ],
-    wait: ({ directory }) =>
-      until(async () => {
-        await putAndGet(`unix://${directory}/etcd.sock`);
-        return true;
-      }),
+    wait: ({ directory }) => eventuallyResolves(() => putAndGet(`unix://${directory}/etcd.sock`)),
     use: ({ directory }) => putAndGet(`unix://${directory}/etcd.sock`),
   },
   {
@@ -177,7 +163,7 @@ const harnesses: readonly Harness[] = [
       '--advertise-client-urls',
       url,
     ],
-    wait: (_, server) => server.line('listening for client requests on'),
+    wait: (_, server) => server.waitForLine('listening for client requests on'),
     use: ({ url }) => putAndGet(url),
   },
   {
@@ -216,11 +202,7 @@ const harnesses: readonly Harness[] = [
       'stderr',
       '--enable-v2',
     ],
-    wait: ({ url }) =>
-      until(async () => {
-        await putAndGet(url);
-        return true;
-      }),
+    wait: ({ url }) => eventuallyResolves(() => putAndGet(url)),
     use: ({ url }) => putAndGet(url),
   },
   {
@@ -254,11 +236,11 @@ const harnesses: readonly Harness[] = [
 for (const { name, args, variables, wait, use } of harnesses) {
   test(name, async t => {
     const place = await findPlace(t);
-    const server = startEtcdCommand(t, args(place), place.directory, variables?.(place));
-    await Promise.race([wait(place, server), server.end().then(how => assert.fail(`${how}: ${server.text()}`))]);
+    const server = startIn(t, place, args(place), variables?.(place));
+    await Promise.race([wait(place, server), server.closed.then(() => assert.fail(`${server}`))]);
     await use(place);
-    assert.equal(await server.end('SIGTERM'), 'SIGTERM');
-    for (const line of server.text().trimEnd().split('\n')) if (line !== '') JSON.parse(line);
+    assert.equal((await server.stop('SIGTERM')).signal, 'SIGTERM');
+    for (const line of server.stderr.trimEnd().split('\n')) if (line !== '') JSON.parse(line);
   });
 }
 
@@ -266,27 +248,36 @@ test('kvorum-etcd serves TLS that is configured only by variables, as apisix doe
   const place = await findPlace(t);
   const { ca, of } = await certificates();
   const url = place.url.replace('http:', 'https:');
-  const server = startEtcdCommand(t, [], place.directory, {
+  const server = startIn(t, place, [], {
     ETCD_LISTEN_CLIENT_URLS: url,
     ETCD_ADVERTISE_CLIENT_URLS: url,
     ETCD_CERT_FILE: of.server.certFile,
     ETCD_KEY_FILE: of.server.keyFile,
     ETCD_DATA_DIR: join(place.directory, 'etcd_data'),
   });
-  await server.line('serving client traffic securely');
+  await server.waitForLine('serving client traffic securely');
   await using client = connect({ endpoints: [url], tls: { ca: ca.cert } });
   await client.put('greeting', 'hello');
 });
 
 test('kvorum-etcd responds to the probes that scripts run before they start it', async t => {
   const { directory } = await findPlace(t);
-  const script = `etcd() { "${process.execPath}" "${kvorumEtcd}" "$@"; }
+  const script = `etcd() { "${process.execPath}" "${KVORUM_ETCD}" "$@"; }
     etcd --version | grep Version | head -n 1 | cut -d " " -f 3`;
-  assert.equal(runToEnd('/bin/sh', ['-c', script], directory).stdout.trim(), ETCD_VERSION);
+  assert.equal((await readOutput('/bin/sh', ['-c', script], { cwd: directory })).trim(), ETCD_VERSION);
 });
 
 async function findPlace(t: TestContext): Promise<Place> {
   const path = temporaryDirectory(t);
   const [port = 0] = await freePorts(1);
   return { port, url: `http://127.0.0.1:${port}`, directory: path };
+}
+
+function startIn(
+  t: TestContext,
+  { directory }: Place,
+  args: readonly string[],
+  env?: NodeJS.ProcessEnv,
+): RunningCommand {
+  return startCommand(t, process.execPath, [KVORUM_ETCD, ...args], { cwd: directory, env });
 }

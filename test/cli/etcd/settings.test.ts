@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { argumentsForEtcd } from '../../../src/cli/etcd/command.js';
 import { readArguments } from '../../../src/cli/etcd/command-line.js';
+import { CURRENT_FLAGS } from '../../../src/cli/etcd/flags.js';
 import { parseInitialCluster, resolveSettings } from '../../../src/cli/etcd/settings.js';
 import { resolveWithVariables } from '../../../src/cli/etcd/variables.js';
 
@@ -200,4 +201,9 @@ test('argumentsForEtcd detects the program names etcd and kvorum-etcd, and --nam
   for (const args of [[], ['start'], ['put', '--name'], ['--members', '3'], ['exec', '--', 'x', '--name', 'a']]) {
     assert.equal(argumentsForEtcd(kvorum, args), undefined, args.join(' '));
   }
+});
+
+test("kvorum-etcd has etcd's 113 flags, without duplicates", () => {
+  assert.equal(new Set(CURRENT_FLAGS.map(({ name }) => name)).size, 113);
+  assert.equal(CURRENT_FLAGS.length, 113);
 });

@@ -1,19 +1,15 @@
 /** The errors of `--kubernetes` that need no API server, and the kubeconfig in the data directory. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { readArguments, UsageError } from '../../../src/cli/etcd/command-line.js';
 import { KUBERNETES_FLAGS } from '../../../src/cli/flag-table.js';
 import { readFlags } from '../../../src/cli/flags.js';
 import { removeKubeconfig } from '../../../src/cli/kubernetes/kubeconfig-file.js';
 import { prepareKubernetes } from '../../../src/cli/kubernetes-flags.js';
+import { runKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
-
-const MAIN = fileURLToPath(new URL('../../../lib/src/cli/main.js', import.meta.url));
 
 test('the flags of Kubernetes are rejected without --kubernetes, and with an invalid value', async () => {
   const invalid = [
@@ -39,12 +35,10 @@ test('kvorum-etcd rejects the flags of Kubernetes', () => {
 
 test('start --kubernetes without an API server names the install command, and creates no data directory', async t => {
   const cwd = temporaryDirectory(t);
-  const env = { ...process.env, KUBEBUILDER_ASSETS: cwd, TEST_ASSET_KUBE_APISERVER: '' };
-  const started = promisify(execFile)(process.execPath, [MAIN, 'start', '--port=0', '--kubernetes'], { cwd, env });
-  await assert.rejects(started, {
-    code: 1,
-    stderr: /^kvorum: cannot find kube-apiserver .*kvorum kubernetes install\n$/,
-  });
+  const env = { KUBEBUILDER_ASSETS: cwd, TEST_ASSET_KUBE_APISERVER: '' };
+  const { code, stderr } = await runKvorum(['start', '--port=0', '--members=1', '--kubernetes'], { cwd, env });
+  assert.equal(code, 1);
+  assert.match(stderr, /^kvorum: cannot find kube-apiserver .*kvorum kubernetes install\n$/);
   assert.deepEqual(readdirSync(cwd), []);
 });
 

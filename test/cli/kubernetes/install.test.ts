@@ -1,13 +1,9 @@
 /** `kvorum kubernetes install` against a local server. No test may use the default index. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { basename, join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { kubernetesCommand } from '../../../src/cli/kubernetes/command.js';
 import { DownloadProgress } from '../../../src/cli/kubernetes/progress.js';
@@ -15,13 +11,14 @@ import { findBinary } from '../../../src/kubernetes/binaries/find.js';
 import { type InstallOptions, installRelease } from '../../../src/kubernetes/binaries/install.js';
 import { findStore, releaseDirectory } from '../../../src/kubernetes/binaries/store.js';
 import { platform } from '../../../src/runtime/platform.js';
+import { startKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { needsLinux } from '../../support/platform.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
+import { withDeadline } from '../../support/wait.js';
 import { API_SERVER, createArchive, type Entry, ReleaseServer } from './release-server.js';
 
-const MAIN = fileURLToPath(new URL('../../../lib/src/cli/main.js', import.meta.url));
 const API_SERVER_FILE = `kube-apiserver${platform.executableSuffix}`;
 const SETS_STORE = needsLinux('selects the directory with XDG_DATA_HOME');
 const archive = await createArchive();
@@ -37,12 +34,10 @@ async function setUp(t: TestContext) {
     const defaults = { indexUrl: new URL(server.indexUrl), signal: new AbortController().signal };
     return installRelease({ store, pattern, idleTimeoutMs: HANG_TIMEOUT_MS, ...defaults, ...options });
   };
-  const spawnInstall = () => {
-    const env = { ...process.env, XDG_DATA_HOME: home, KVORUM_KUBERNETES_INDEX: server.indexUrl };
-    const child = spawn(process.execPath, [MAIN, 'kubernetes', 'install'], { env });
-    t.after(() => child.kill('SIGKILL'));
-    return { child, ended: Promise.all([once(child, 'close'), text(child.stdout), text(child.stderr)]) };
-  };
+  const spawnInstall = () =>
+    startKvorum(t, ['kubernetes', 'install'], {
+      env: { XDG_DATA_HOME: home, KVORUM_KUBERNETES_INDEX: server.indexUrl },
+    });
   /** Makes the next archive request hang after its first bytes, and resolves when it arrives. */
   const stall = () =>
     new Promise<ServerResponse>(resolve => {
@@ -199,10 +194,9 @@ test(
     const { home, store, server, spawnInstall, stall } = await setUp(t);
     server.add('1.34.1', archive);
     const interrupt = async (signal: NodeJS.Signals): Promise<unknown> => {
-      const { child, ended } = spawnInstall();
-      await stall();
-      child.kill(signal);
-      return (await ended)[0][0];
+      const command = spawnInstall();
+      await withDeadline(stall(), () => `the download of ${command}`);
+      return (await command.stop(signal)).code;
     };
     assert.equal(await interrupt('SIGINT'), 130);
     assert.deepEqual(readdirSync(store), []);
@@ -214,9 +208,9 @@ test(
       /kvorum kubernetes install 1\.34$/,
     );
 
-    const [[code], out, error] = await spawnInstall().ended;
+    const { code, stdout, stderr } = await spawnInstall().waitForExit();
     const directory = releaseDirectory(findStore(environment), '1.34.1');
-    assert.deepEqual([code, out], [0, `${directory}\n`], error);
+    assert.deepEqual([code, stdout], [0, `${directory}\n`], stderr);
     assert.deepEqual(readdirSync(store), [basename(directory)]);
     assert.equal(findBinary('kube-apiserver', { environment }), join(directory, API_SERVER_FILE));
   },

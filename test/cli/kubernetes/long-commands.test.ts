@@ -1,24 +1,22 @@
 /** `kvorum exec --kubernetes` and `kvorum start --kubernetes` of the packed package, with a real API server and kubectl. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, type TestContext, test } from 'node:test';
+import { before, describe, type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
-import { listTemporaryFiles } from '../../support/directory.js';
+import { startCommand } from '../../support/command.js';
+import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { installPackage } from '../../support/installed-package.js';
 import { KUBERNETES_BINARIES, KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { requirePython } from '../../support/peers.js';
 import { needsLinux } from '../../support/platform.js';
-import { createTempDirectory } from '../../support/server-process.js';
+import { READY_MESSAGE } from '../../support/server.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
 
-const READY = /^.*"ready to serve client requests".*$/m;
 const KUBECTL = `${KUBERNETES_BINARIES}/kubectl --kubeconfig data/kubeconfig`;
 
 let project: string;
-let removeProject: () => Promise<void>;
 
 /** Starts a shell script in the project. Its PATH has kvorum, but not the kubectl next to the API server. */
 function startScript(t: TestContext, script: string) {
@@ -29,22 +27,16 @@ function startScript(t: TestContext, script: string) {
     KUBERNETES_SERVICE_HOST: '127.0.0.1',
     ...KUBERNETES_ENVIRONMENT,
   };
-  const child = spawn('/bin/sh', ['-ec', script], { cwd: project, env });
-  t.after(() => child.kill('SIGKILL'));
-  const output = { out: '', error: '' };
-  child.stdout.on('data', chunk => (output.out += chunk));
-  child.stderr.on('data', chunk => (output.error += chunk));
-  const ended = once(child, 'close').then(([code]) => ({ code, ...output }));
-  const printed = async (stream: keyof typeof output, pattern: RegExp): Promise<string> => {
-    const find = () => pattern.exec(output[stream])?.[0];
-    await eventually(async () => find() !== undefined || child.exitCode !== null);
-    return find() ?? assert.fail(output.out + output.error);
-  };
-  return { child, ended, printed };
+  return startCommand(t, '/bin/sh', ['-ec', script], {
+    cwd: project,
+    env,
+    inheritsEnv: false,
+    timeoutMs: SLOW_STEP_TIMEOUT_MS,
+  });
 }
 
 async function runScript(t: TestContext, script: string): Promise<string> {
-  const { code, out, error } = await startScript(t, script).ended;
+  const { code, stdout: out, stderr: error } = await startScript(t, script).waitForExit();
   assert.equal(code, 0, out + error);
   return out;
 }
@@ -78,14 +70,13 @@ async function assertNothingIsLeft(): Promise<void> {
 
 describe('--kubernetes', { skip: NEEDS_KUBERNETES.skip || needsLinux('reads /proc').skip }, () => {
   before(async () => {
-    ({ path: project, remove: removeProject } = await createTempDirectory('kvorum-kubernetes-cli-'));
+    project = temporaryDirectory();
     await installPackage(project, 'module');
     for (const name of ['bin', 'tmp']) mkdirSync(join(project, name));
     symlinkSync(process.execPath, join(project, 'bin', 'node'));
     symlinkSync(join(project, 'node_modules/kvorum/dist/lib/src/cli/main.js'), join(project, 'bin', 'kvorum'));
     for (const name of ['a', 'b', 'c', 'd']) writeManifest(name);
   });
-  after(() => removeProject());
 
   test('exec applies manifests, and the lab resets to the start or a checkpoint, also with TLS', async t => {
     const script = `
@@ -100,7 +91,7 @@ describe('--kubernetes', { skip: NEEDS_KUBERNETES.skip || needsLinux('reads /pro
     writeFileSync(join(project, 'script.sh'), script);
     const command =
       'kvorum exec --kubernetes --tls --members 1 --manifests a.json --manifests b.json -- sh -e script.sh';
-    const { code, out, error } = await startScript(t, command).ended;
+    const { code, stdout: out, stderr: error } = await startScript(t, command).waitForExit();
     assert.deepEqual([code, out], [3, 'true unset\na b\na b c d\na b c\n'], error);
     await assertNothingIsLeft();
   });
@@ -115,7 +106,10 @@ describe('--kubernetes', { skip: NEEDS_KUBERNETES.skip || needsLinux('reads /pro
       until left=$(kubectl get configmaps -l test -o name); do :; done
       [ -z "$left" ]`;
     writeFileSync(join(project, 'chaos.sh'), script);
-    const { code, error } = await startScript(t, 'kvorum exec --kubernetes --chaos --seed 1 -- sh -e chaos.sh').ended;
+    const { code, stderr: error } = await startScript(
+      t,
+      'kvorum exec --kubernetes --chaos --seed 1 -- sh -e chaos.sh',
+    ).waitForExit();
     assert.equal(code, 0, error);
     assert.match(error, /the command passed with [1-9]\d* faults?/);
     await assertNothingIsLeft();
@@ -125,24 +119,23 @@ describe('--kubernetes', { skip: NEEDS_KUBERNETES.skip || needsLinux('reads /pro
     const command = 'exec kvorum start --kubernetes --members 1 --port 0 --data-dir data';
     const kubeconfig = join(project, 'data', 'kubeconfig');
     const first = startScript(t, command);
-    const record = JSON.parse(await first.printed('error', READY));
+    const record = JSON.parse(await first.waitForLine(READY_MESSAGE));
     assert.equal(record.kubeconfig, kubeconfig);
     assert.match(record['kubernetes-url'], /^https:\/\/127\.0\.0\.1:\d+$/);
-    assert.equal(await first.printed('out', /^KUBECONFIG=.*\n/m), `KUBECONFIG=${kubeconfig}\n`);
+    assert.equal(await first.waitForLine(/^KUBECONFIG=/, 'stdout'), `KUBECONFIG=${kubeconfig}`);
     await runScript(t, `${KUBECTL} create -f a.json; ${KUBECTL} config set-context --current --namespace default`);
-    first.child.kill('SIGKILL');
-    await first.ended;
+    await first.stop();
     await assertNothingIsLeft();
 
     const second = startScript(t, command);
-    await second.printed('error', READY);
+    await second.waitForLine(READY_MESSAGE);
     const script = `
       ${KUBECTL} create -f b.json >&2
       kvorum lab reset --data-dir data >&2
       ${KUBECTL} get configmaps -l test -o name`;
     assert.equal(await runScript(t, script), 'configmap/a\n');
     process.kill(findApiServers()[0] ?? assert.fail('no API server'), 'SIGKILL');
-    const { code, error } = await second.ended;
+    const { code, stderr: error } = await second.waitForExit();
     assert.equal(code, 1);
     assert.match(error, /"level":"error".*kube-apiserver/);
     assert.equal(existsSync(kubeconfig), false);
@@ -154,19 +147,20 @@ describe('--kubernetes', { skip: NEEDS_KUBERNETES.skip || needsLinux('reads /pro
     if (python === undefined) return;
     const command = 'kvorum start --kubernetes --members 1 --port 0 --ephemeral';
     const terminal = startScript(t, `exec ${python} -c 'import pty, sys; pty.spawn(sys.argv[1:])' ${command}`);
-    const banner = stripVTControlCharacters(await terminal.printed('out', /.*benchmark/s)).replaceAll('\r', '');
+    await terminal.waitForLine('benchmark', 'stdout');
+    const banner = stripVTControlCharacters(terminal.stdout).replaceAll('\r', '');
     assert.match(banner, /^ +KUBECONFIG=\S+kubeconfig$/m);
     const kubectl = /^ {2}kubectl +((?:.*\\\n)*.*)/m.exec(banner)?.[1] ?? assert.fail(banner);
     assert.match(await runScript(t, kubectl), /^kube-system +Active/m);
     terminal.child.stdin.end('\x03');
-    assert.doesNotMatch((await terminal.ended).out, /error/i);
+    assert.doesNotMatch((await terminal.waitForExit()).stdout, /error/i);
     await assertNothingIsLeft();
   });
 
   test('a failed start of Kubernetes prints one line that names the flag, and leaves nothing', async t => {
     const flags = '--kubernetes --members 1 --port 0 --ephemeral --log-level silent --apiserver-flag secure-port=1';
     for (const command of [`kvorum start ${flags}`, `kvorum exec ${flags} -- true`]) {
-      const { code, error } = await startScript(t, command).ended;
+      const { code, stderr: error } = await startScript(t, command).waitForExit();
       assert.equal(code, 1);
       assert.match(error, /^kvorum: --apiserver-flag .*--kubernetes-port\n$/);
     }

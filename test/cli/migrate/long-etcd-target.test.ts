@@ -1,25 +1,22 @@
 /** `migrate` with a real etcd as the target: its request limits, a lagging source member, and the README's commands. */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
 import { type ClusterMember, connect, startCluster } from 'kvorum';
 import { migrateCommand } from '../../../src/cli/migrate/command.js';
 import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { STABLE_ELECTIONS } from '../../lab/lab-fixture.js';
 import { certificates } from '../../support/certificates.js';
+import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
+import { KVORUM, readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { type EtcdVersion, requireEtcd, startEtcd } from '../../support/etcd.js';
-import { packageRoot } from '../../support/package-root.js';
-import { environmentWithout, startServer } from '../../support/server-process.js';
+import { startServer } from '../../support/server.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { assertSameContent, connectFor, mirrorOnce, startMirror, startSingle } from './mirror-support.js';
 
-const run = promisify(execFile);
 const REQUEST_BYTES_DEFAULT = 1536 * 1024;
 
 async function startTarget(t: TestContext, version: EtcdVersion, ...flags: string[]) {
@@ -77,7 +74,9 @@ for (const version of ['3.4', '3.5'] as const) {
 }
 
 test('listLeases has a new lease although the first endpoint is a partitioned member that lacks it', async t => {
-  await using cluster = await startCluster({ logLevel: 'silent' });
+  // The partitioned member rejects reads once it has no leader.
+  const cluster = await startTestCluster(t, STABLE_ELECTIONS);
+  await waitUntilSettled(cluster);
   const leader = await cluster.waitForLeader();
   const lagging = cluster.members.find(member => member !== leader) as ClusterMember;
   cluster.partition([lagging]);
@@ -139,28 +138,19 @@ test("the README's --live command runs unchanged with TLS and users, after the s
   assert.ok(!readme.includes('top-secret'));
   await source.compact((await source.put('key', 'new')).revision);
 
-  const main = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
-  writeFileSync(join(path, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`, { mode: 0o755 });
+  writeFileSync(join(path, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${KVORUM}' "$@"\n`, { mode: 0o755 });
   const PATH = [path, dirname(binaries.server), process.env.PATH].join(delimiter);
-  const env = { ...environmentWithout('ETCDCTL_'), PATH };
-  await run('sh', [join(out, 'm1', 'restore.sh')], { env });
+  const env = { PATH };
+  await readOutput('sh', [join(out, 'm1', 'restore.sh')], { env });
   const unit = readFileSync(join(out, 'm1', 'etcd.service'), 'utf8').replaceAll('\\\n', '');
   const start = `exec ${/^ExecStart=(.*)$/m.exec(unit)?.[1]} --logger=zap`;
-  const isReady = (line: string) => line.includes('serving client traffic') || undefined;
-  const { server } = await startServer('etcd', 'sh', ['-c', start], isReady);
-  t.after(() => server.end());
+  await startServer(t, 'sh', ['-c', start], 'serving client traffic');
 
   const status = /^ *(ETCDCTL_API=3 etcdctl .*)$/m.exec(readme)?.[1] as string;
-  await run('sh', ['-c', status], { env: { ...env, ETCDCTL_PASSWORD: 'top-secret' } });
-  const live = spawn('sh', ['-c', `exec ${/^ *(kvorum migrate --live .*)$/m.exec(readme)?.[1]}`], { env });
-  t.after(() => live.kill('SIGKILL'));
-  live.stdin.end('top-secret\n');
-  const lines: string[] = [];
-  createInterface({ input: live.stderr }).on('line', line => {
-    lines.push(line);
-    if (line.startsWith('up to date')) live.kill('SIGINT');
-  });
-  assert.deepEqual(await once(live, 'close'), [0, null], lines.join('\n'));
+  await readOutput('sh', ['-c', status], { env: { ...env, ETCDCTL_PASSWORD: 'top-secret' } });
+  const line = /^ *(kvorum migrate --live .*)$/m.exec(readme)?.[1];
+  const live = await startServer(t, 'sh', ['-c', `exec ${line}`], /^up to date/, { env, input: 'top-secret\n' });
+  assert.equal((await live.stop('SIGINT')).code, 0, live.stderr);
   const tls = { ca: ca.cert, cert: of.client.cert, key: of.client.key };
   using target = connect({
     endpoints: `https://127.0.0.1:${clientPort}`,

@@ -3,19 +3,14 @@
  * and other clients' data is left alone.
  */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { certificates } from '../../support/certificates.js';
 import { startTestCluster } from '../../support/cluster.js';
+import { type RunningCommand, startKvorum } from '../../support/command.js';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
-import { packageRoot } from '../../support/package-root.js';
-import { environmentWithout } from '../../support/server-process.js';
+import { withDeadline } from '../../support/wait.js';
 
-const command = join(packageRoot, 'dist', 'lib', 'src', 'cli', 'main.js');
 const everything = { prefix: '' } as const;
 
 test('migrate --live loses no concurrent write when it is killed and when the target restarts', async t => {
@@ -26,19 +21,19 @@ test('migrate --live loses no concurrent write when it is killed and when the ta
   t.after(() => etcd.stop());
   const target = connect({ endpoints: etcd.endpoints });
   t.after(() => target.close());
-  const kept = await source.lease({ ttlSeconds: 60 });
+  const kept = await source.lease({ ttlSeconds: 120 });
   await source.put('kept', 'alive', { lease: kept });
   const ended = await source.leaseGrant({ ttlSeconds: 600 });
   await source.put('ended', 'gone soon', { lease: ended.id });
 
   const writers = new Writers(source);
-  let mirror = await Mirror.start(t, cluster.endpoints, etcd.endpoints);
+  let mirror = new Mirror(t, cluster.endpoints, etcd.endpoints);
   await mirror.logs(/^up to date|behind/);
   await writers.waitForWrites(200);
-  await mirror.kill();
+  await mirror.command.stop();
   await writers.waitForWrites(200);
   await source.delete({ prefix: 'range/' });
-  mirror = await Mirror.start(t, cluster.endpoints, etcd.endpoints);
+  mirror = new Mirror(t, cluster.endpoints, etcd.endpoints);
   await mirror.logs(/^up to date|behind/);
   await etcd.kill(0);
   await writers.waitForWrites(200);
@@ -47,13 +42,13 @@ test('migrate --live loses no concurrent write when it is killed and when the ta
   await etcd.restart(0);
   await writers.waitForWrites(200);
   await writers.end();
-  assert.equal(await mirror.end(), 0, mirror.lines.join('\n'));
+  assert.equal((await mirror.command.stop('SIGINT')).code, 0, mirror.command.stderr);
 
   assert.deepEqual(await contentOf(target), await contentOf(source));
   const { value, lease } = (await target.get('kept')) ?? {};
   assert.deepEqual([value, lease], ['alive', kept.id]);
   assert.deepEqual(await target.leases(), [kept.id]);
-  assert.equal((await target.leaseTimeToLive(kept))?.grantedTtlSeconds, 60);
+  assert.equal((await target.leaseTimeToLive(kept))?.grantedTtlSeconds, 120);
 });
 
 test('migrate --live works with TLS on both sides while both histories are compacted', async t => {
@@ -69,20 +64,20 @@ test('migrate --live works with TLS on both sides while both histories are compa
   await writers.waitForWrites(100);
   const { certFile, keyFile } = of.client;
   const flags = ['--cacert', ca.certFile, '--to-cacert', ca.certFile, '--to-cert', certFile, '--to-key', keyFile];
-  const mirror = await Mirror.start(t, old.endpoints, next.endpoints, flags);
+  const mirror = new Mirror(t, old.endpoints, next.endpoints, flags);
   await mirror.logs(/^up to date|behind/);
   for (let round = 0; round < 5; round += 1) {
     await writers.waitForWrites(200);
     for (const client of [source, target]) await client.compact((await client.getAll('a')).revision);
   }
   // The writes during the pause are compacted before the mirror resumes.
-  mirror.pause();
+  mirror.command.kill('SIGSTOP');
   await writers.waitForWrites(500);
   await source.compact((await source.getAll('a')).revision);
-  mirror.resume();
+  mirror.command.kill('SIGCONT');
   await writers.waitForWrites(200);
   await writers.end();
-  assert.equal(await mirror.end(), 0, mirror.lines.join('\n'));
+  assert.equal((await mirror.command.stop('SIGINT')).code, 0, mirror.command.stderr);
   assert.deepEqual(await contentOf(target), await contentOf(source));
 });
 
@@ -94,26 +89,26 @@ test("migrate --live leaves other clients' data at the target alone, unless --ov
   t.after(() => Promise.all([old.close(), next.close()]));
   await old.client().put('a', 'old');
   await next.client().put('b', 'its own');
-  const start = (...flags: string[]) => Mirror.start(t, old.endpoints, next.endpoints, flags);
+  const start = (...flags: string[]) => new Mirror(t, old.endpoints, next.endpoints, flags);
 
-  const rejected = await start();
+  const rejected = start();
   await rejected.logs(/--to has data that does not come from this cluster; use --overwrite/);
-  assert.equal(await rejected.exit, 1);
+  assert.equal((await rejected.command.waitForExit()).code, 1);
   assert.equal((await next.client().get('b'))?.value, 'its own');
 
-  const taken = await start('--overwrite');
+  const taken = start('--overwrite');
   await taken.logs(/^up to date/);
   assert.deepEqual([(await next.client().get('a'))?.value, await next.client().get('b')], ['old', undefined]);
   // Simulate a client that has already moved.
   await next.client().put('a', 'new');
   await old.client().put('a', 'late');
   await taken.logs(/another client has written to --to/);
-  assert.equal(await taken.exit, 1);
-  const again = await start();
+  assert.equal((await taken.command.waitForExit()).code, 1);
+  const again = start();
   await again.logs(/another client has written to --to/);
   assert.equal((await next.client().get('a'))?.value, 'new');
 
-  const itself = await Mirror.start(t, old.endpoints, old.endpoints);
+  const itself = new Mirror(t, old.endpoints, old.endpoints);
   await itself.logs(/--to and --endpoints are the same cluster/);
 });
 
@@ -132,7 +127,8 @@ class Writers {
 
   /** Resolves when `count` more writes have been acknowledged. */
   waitForWrites(count: number): Promise<void> {
-    return new Promise(resolve => this.#waiting.push({ count: this.#count + count, resolve }));
+    const written = new Promise<void>(resolve => this.#waiting.push({ count: this.#count + count, resolve }));
+    return withDeadline(written, () => `${count} more writes, with ${this.#count} in total`);
   }
 
   async end(): Promise<void> {
@@ -157,69 +153,18 @@ class Writers {
 
 /** Runs `migrate --live` in a child process. */
 class Mirror {
-  readonly lines: string[] = [];
-  readonly exit: Promise<number | null>;
-  readonly #process: ChildProcess;
+  readonly command: RunningCommand;
   #nextLine = 0;
-  #wake: () => void = () => {};
 
-  private constructor(child: ChildProcess) {
-    this.#process = child;
-    this.exit = once(child, 'close').then(([code]) => {
-      this.#wake();
-      return code as number | null;
-    });
-    createInterface({ input: child.stderr as NodeJS.ReadableStream }).on('line', line => {
-      this.lines.push(line);
-      this.#wake();
-    });
-  }
-
-  static async start(
-    t: TestContext,
-    from: readonly string[],
-    to: readonly string[],
-    flags: readonly string[] = [],
-  ): Promise<Mirror> {
-    const args = [command, 'migrate', '--live', '--endpoints', from.join(','), '--to', to.join(','), ...flags];
-    const env = environmentWithout('ETCDCTL_');
-    const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'], env });
-    t.after(() => child.kill('SIGKILL'));
-    return new Mirror(child);
+  constructor(t: TestContext, from: readonly string[], to: readonly string[], flags: readonly string[] = []) {
+    this.command = startKvorum(t, ['migrate', '--live', '--endpoints', from.join(), '--to', to.join(), ...flags]);
   }
 
   /** Resolves at the next log line that matches. */
   async logs(pattern: RegExp): Promise<void> {
-    for (;;) {
-      const at = this.lines.findIndex((line, index) => index >= this.#nextLine && pattern.test(line));
-      if (at !== -1) {
-        this.#nextLine = at + 1;
-        return;
-      }
-      assert.equal(this.#process.exitCode, null, `ended without ${pattern}:\n${this.lines.join('\n')}`);
-      await new Promise<void>(resolve => {
-        this.#wake = resolve;
-      });
-    }
-  }
-
-  pause(): void {
-    this.#process.kill('SIGSTOP');
-  }
-
-  resume(): void {
-    this.#process.kill('SIGCONT');
-  }
-
-  async kill(): Promise<void> {
-    this.#process.kill('SIGKILL');
-    await this.exit;
-  }
-
-  /** Sends SIGINT and returns the exit code. */
-  async end(): Promise<number | null> {
-    this.#process.kill('SIGINT');
-    return await this.exit;
+    const find = () =>
+      this.command.stderr.split('\n').findIndex((line, at) => at >= this.#nextLine && pattern.test(line)) + 1;
+    this.#nextLine = await this.command.waitFor(`a line with ${pattern}`, find);
   }
 }
 

@@ -1,13 +1,17 @@
-/** Runs the mirror of `migrate --live` in the test's process. */
+/** Runs the mirror of `migrate --live` in the test's process, and reads the files of `migrate --out`. */
 import assert from 'node:assert/strict';
 import { EventEmitter, once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import type { ClusterOptions } from 'kvorum';
+import { type ClusterOptions, connect, type EtcdClient } from 'kvorum';
+import { parse } from 'yaml';
 import { type MirrorOptions, mirror } from '../../../src/cli/migrate/live/mirror.js';
 import { type Channel, EtcdClient } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { Method } from '../../../src/wire/methods.js';
 import { startTestCluster } from '../../support/cluster.js';
+import { withDeadline } from '../../support/wait.js';
 
 type Options = Pick<MirrorOptions, 'source' | 'target'> & Partial<MirrorOptions>;
 
@@ -56,13 +60,16 @@ export function startMirror(options: Options) {
     result,
     /** Resolves when a line has matched; rejects if the mirror ends first. */
     async logged(pattern: RegExp): Promise<void> {
-      while (!lines.some(line => pattern.test(line))) {
-        await Promise.race([once(events, 'line'), result.then(() => assert.fail(lines.join('\n')))]);
-      }
+      const search = async () => {
+        while (!lines.some(line => pattern.test(line))) {
+          await Promise.race([once(events, 'line'), result.then(() => assert.fail(lines.join('\n')))]);
+        }
+      };
+      await withDeadline(search(), () => `${pattern} in:\n${lines.join('\n')}`);
     },
     stop() {
       stop.abort();
-      return result;
+      return withDeadline(result, () => `the end of the mirror:\n${lines.join('\n')}`);
     },
   };
 }
@@ -77,4 +84,18 @@ async function contentOf(client: EtcdClient): Promise<object> {
   const ids = (await client.leases()).sort();
   const leases = ids.map(async id => [id, (await client.leaseTimeToLive(id))?.grantedTtlSeconds]);
   return { keys: kvs.map(({ key, value, lease }) => [key, value, lease]), leases: await Promise.all(leases) };
+}
+
+/** Returns the command line of the systemd unit. */
+export function unitCommand(folder: string): string {
+  const unit = readFileSync(join(folder, 'etcd.service'), 'utf8').replaceAll('\\\n', '');
+  return /^ExecStart=(.*)$/m.exec(unit)?.[1] as string;
+}
+
+/** Returns the command line of the static pod. */
+export function podCommand(folder: string): string {
+  const { spec } = parse(readFileSync(join(folder, 'etcd.yaml'), 'utf8')) as {
+    spec: { containers: { command: string[] }[] };
+  };
+  return spec.containers[0]?.command.join(' ') as string;
 }

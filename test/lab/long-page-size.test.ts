@@ -7,6 +7,7 @@ import { Cluster } from '../../src/host/cluster/cluster.js';
 import { PAGE_BYTES_MAX } from '../../src/lab/page-budget.js';
 import type { Lease } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
+import { withDeadline } from '../support/wait.js';
 import { requestLab } from './lab-request.js';
 
 const cluster = await Cluster.start({ members: 1 });
@@ -53,13 +54,6 @@ test('history splits large values into pages', async () => {
       written.map(revision => [revision, 1e6]),
     );
   }
-});
-
-test('history returns a value that is older than the last compaction', async () => {
-  const { revision } = await client.put('old', 'v');
-  await client.compact((await client.put('new', 'v')).revision, { physical: true });
-  const { revisions } = await read<{ revisions: object[] }>('/lab/history?key=old');
-  assert.deepEqual(revisions, [{ type: 'put', revision, version: 1, value: 'dg==' }]);
 });
 
 test('keys splits long keys and folders into pages, also if the cursor is long', async () => {
@@ -123,11 +117,14 @@ test('the event stream drops events for a reader that has stopped, and then repo
   await watch.created;
   for (let count = 0; count < 100; count++) await client.put(`flood/${padding}`, '');
   let received = 0;
-  for await (const _event of watch) if (++received === 100) break;
   let tail = '';
-  for await (const chunk of response.setEncoding('utf8')) {
-    tail = tail.slice(-200) + chunk;
-    if (/event: dropped\ndata: \{"count":[1-9]\d*\}\n\nevent: state\n/.test(tail)) return;
-  }
-  assert.fail('the stream has ended');
+  const readUntilDropped = async () => {
+    for await (const _event of watch) if (++received === 100) break;
+    for await (const chunk of response.setEncoding('utf8')) {
+      tail = tail.slice(-200) + chunk;
+      if (/event: dropped\ndata: \{"count":[1-9]\d*\}\n\nevent: state\n/.test(tail)) return;
+    }
+    assert.fail('the stream has ended');
+  };
+  await withDeadline(readUntilDropped(), () => `dropped events, after ${received} changes and ${tail.slice(-200)}`);
 });

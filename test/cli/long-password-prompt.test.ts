@@ -1,21 +1,15 @@
 /**
- * The password prompt, with and without a terminal.
+ * The password prompt on a terminal.
  *
  * A Python script creates the terminal with the pty module. It waits for the prompt, records the echo mode, types the
  * input, and records the mode again after the program has exited.
  */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { startCluster } from 'kvorum';
+import { KVORUM, readOutput } from '../support/command.js';
 import { requirePeer } from '../support/peers.js';
 import { needsLinux } from '../support/platform.js';
-import { environmentWithout } from '../support/server-process.js';
-
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-const env = { ...environmentWithout('ETCDCTL_'), NO_COLOR: '1' };
 
 const terminal = `
 import json, os, pty, signal, sys, termios, time
@@ -48,7 +42,7 @@ except OSError:
 print(json.dumps({'asked': asked, 'after': shows(fd), 'seen': seen.decode(), 'status': os.waitstatus_to_exitcode(status)}))
 `;
 
-interface Seen {
+interface PromptResult {
   /** The terminal's ECHO and ICANON flags at the prompt; `after` has them after the exit. */
   readonly asked: readonly [boolean, boolean];
   readonly after: readonly [boolean, boolean];
@@ -67,7 +61,7 @@ test("the password prompt does not echo and restores the terminal's settings", n
   await user.grantRole('root', 'root');
   await auth.enable();
   const words = [
-    command,
+    KVORUM,
     'member',
     'list',
     '--user',
@@ -75,13 +69,10 @@ test("the password prompt does not echo and restores the terminal's settings", n
     '--endpoints',
     new URL(cluster.endpoints[0] as string).host,
   ];
-  const type = (typed: string): Promise<Seen> =>
-    new Promise((resolve, reject) => {
-      execFile(python, ['-c', terminal, typed, process.execPath, ...words], { env }, (error, stdout, stderr) => {
-        if (error === null) resolve(JSON.parse(stdout) as Seen);
-        else reject(new Error(stderr));
-      });
-    });
+  const type = async (typed: string): Promise<PromptResult> =>
+    JSON.parse(
+      await readOutput(python, ['-c', terminal, typed, process.execPath, ...words], { env: { NO_COLOR: '1' } }),
+    );
   const expected: Record<string, readonly [status: number, output: RegExp]> = {
     'sécrex\u007ft\r': [0, /^Password: \r\n[0-9a-f]+ {2}m1 [^\r]*\r\n$/],
     'wrong\u0015sécret\n': [0, /^Password: \r\n[0-9a-f]+ {2}m1 [^\r]*\r\n$/],
@@ -96,13 +87,4 @@ test("the password prompt does not echo and restores the terminal's settings", n
     assert.deepEqual(outcome.asked, [false, false], JSON.stringify(typed));
     assert.deepEqual([outcome.status, outcome.after], [status, [true, true]], JSON.stringify(typed));
   }
-  // Without a terminal, the first line of stdin is the password, as in etcdctl.
-  const pipe = async (input: string): Promise<[number | null, string]> => {
-    const child = spawn(process.execPath, words, { env, stdio: ['pipe', 'ignore', 'pipe'] });
-    child.stdin.end(input);
-    const [said] = await Promise.all([text(child.stderr), new Promise(resolve => child.once('close', resolve))]);
-    return [child.exitCode, said];
-  };
-  for (const input of ['sécret\n', 'sécret', 'sécret\r\nmore\n']) assert.deepEqual(await pipe(input), [0, '']);
-  assert.deepEqual(await pipe(''), [1, 'kvorum: no password was given\n']);
 });

@@ -1,11 +1,15 @@
-/** The Keys view: pagination, history, conflicting edits and HTML escaping. */
+/** The Keys view: pagination, history, conflicting edits and HTML escaping. Kubernetes objects in every view. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { openLab } from '../../src/lab/server.js';
+import { samplePod } from '../kubernetes/values/samples.js';
+import { startTestLab } from '../lab/lab-fixture.js';
 import { openBrowser, openPage } from '../support/browser.js';
+import { openConsole } from '../support/console.js';
+import { eventually } from '../support/wait.js';
 
-const cluster = await Cluster.start();
+const cluster = await Cluster.start({ members: 1, bcryptCost: 4 });
 const client = cluster.client();
 const lab = await openLab(cluster);
 after(async () => {
@@ -136,4 +140,54 @@ test('HTML in keys, values, user names and log lines is shown as text', async t 
   }
   assert.deepEqual(complaints, []);
   watch.cancel();
+});
+
+const KEY = '/registry/pods/default/web';
+
+test('the console loads the decoder for the first Kubernetes object, and decodes it in every view', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  const client = cluster.client();
+  await client.put('plain', '{"kind":"other"}');
+  await client.put(KEY, samplePod('nginx:1'));
+  await client.put(KEY, samplePod('nginx:2'));
+  await client.put('secret', 'k8s:enc:aescbc:v1:key1:\0\x01');
+  const opened = await openConsole(t, lab.url);
+  if (opened === undefined) return;
+  const { page, show, complaints } = opened;
+  const hasLoadedDecoder = () =>
+    page.evaluate(`performance.getEntries().some(({ name }) => name.includes('/decoder-'))`);
+
+  await show('keys?key=plain');
+  await page.getByText('"kind": "other"').waitFor();
+  assert.equal(await hasLoadedDecoder(), false);
+
+  await show(`keys?key=${KEY}`);
+  await page.getByText('+ - image: nginx:2').waitFor();
+  assert.deepEqual(await page.locator('pre .old').allTextContents(), [
+    '-   resourceVersion: "3"',
+    '-   - image: nginx:1',
+  ]);
+  assert.equal(await hasLoadedDecoder(), true);
+  assert.equal(await page.getByText('manager: kubectl-run').count(), 0);
+  await page.getByLabel('Managed fields').check();
+  await page.getByText('manager: kubectl-run').waitFor();
+
+  await show('keys?key=secret');
+  await page.getByText('provider: aescbc').waitFor();
+
+  await show('watches');
+  await eventually(
+    async () => {
+      await client.put(KEY, samplePod('nginx:3'));
+      return await page.getByRole('link', { name: 'Pod' }).count();
+    },
+    count => count > 0,
+  );
+
+  await show('requests?values=true');
+  await page.getByText('Waiting for requests').waitFor();
+  await client.put(KEY, samplePod('nginx:4'));
+  await page.getByText(`Value of ${KEY}`).click();
+  await page.getByText('- image: nginx:4').waitFor();
+  assert.deepEqual(complaints, []);
 });

@@ -164,9 +164,3 @@ for (const [title, setup] of Object.entries(SETUPS)) {
     assert.equal(code, 0, text);
   });
 }
-
-test('the Member dashboard has the same health tiles, and none depends on the selected member', () => {
-  assert.equal(readHealthTiles().length, 6);
-  assert.deepEqual(readHealthTiles('member.json'), readHealthTiles());
-  assert.doesNotMatch(JSON.stringify(readHealthTiles()), /\$instance/);
-});

@@ -1,6 +1,7 @@
-/** The lab's load generator, and the write statistics. */
+/** The lab's load generator, the write statistics, and `reset`. test/cli/kubernetes/ resets a real API server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Checkpoints } from '../../src/lab/checkpoints.js';
 import { listMembers } from '../../src/lab/state.js';
 import { WriteSampler } from '../../src/lab/writes.js';
 import { Histogram } from '../../src/transport/metric-cells.js';
@@ -27,7 +28,7 @@ test('load writes through every member, and stop-load deletes only its own keys 
     listMembers(cluster).map(({ handle }) =>
       handle.metrics.read(Histogram.writeLatency).counts.reduce((a, b) => a + b),
     );
-  await eventually(() => countWrites().every(count => count >= 10));
+  await eventually(countWrites, counts => counts.every(count => count >= 10));
   assert.equal(await act(fixture, 'load', { rate: 5, seconds: 300 }), '200');
   const { load } = await readState();
   assert.equal(load?.rate, 5);
@@ -52,27 +53,39 @@ test('load ends after its duration, when its lease is gone, and when the lab clo
     assert.equal(await act(fixture, 'load', body), '400 value');
 
   assert.equal(await act(fixture, 'load', { seconds: 0.1 }), '200');
-  await eventually(async () => (await readState()).load === null);
+  await eventually(
+    async () => (await readState()).load,
+    load => load === null,
+  );
   assert.deepEqual([await countKeys(), (await readState()).loadFailure], [0, null]);
 
   assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
   for (const lease of await client.leases()) await client.leaseRevoke(lease);
-  await eventually(async () => (await readState()).load === null);
+  await eventually(
+    async () => (await readState()).load,
+    load => load === null,
+  );
   assert.match((await readState()).loadFailure ?? '', /lease not found/);
 
   assert.equal(await act(fixture, 'load', { seconds: 300 }), '200');
   await lab.close();
-  await eventually(async () => (await countKeys()) === 0);
+  await eventually(countKeys, count => count === 0);
 });
 
 test('load stops before the store reaches its quota, and does not start in a store that is half full', async t => {
   const fixture = await startTestLab(t, { members: 1, quotaBackendBytes: 512 << 10 });
   const { cluster, readState } = fixture;
   assert.equal(await act(fixture, 'load', { rate: 1_000, seconds: 300 }), '200');
-  await eventually(async () => (await readState()).load === null);
+  await eventually(
+    async () => (await readState()).load,
+    load => load === null,
+  );
   assert.match((await readState()).loadFailure ?? '', /half of its quota/);
   await cluster.client().put('large', 'x'.repeat(260 << 10));
-  await eventually(async () => (await act(fixture, 'load', { rate: 1 })) === '409 state');
+  await eventually(
+    () => act(fixture, 'load', { rate: 1 }),
+    response => response === '409 state',
+  );
   assert.deepEqual((await readState()).alarms, []);
 });
 
@@ -92,7 +105,10 @@ test('with auth enabled, load needs a user who may write its keys', async t => {
   assert.equal(await act(fixture, 'load', {}, await logIn('ann')), '403 permission');
   assert.deepEqual(await client.leases(), []);
   assert.equal(await act(fixture, 'load', { seconds: 300 }, await logIn('root')), '200');
-  await eventually(async () => (await client.getAll({ prefix: 'kvorum-load/' })).count > 5);
+  await eventually(
+    () => client.getAll({ prefix: 'kvorum-load/' }),
+    ({ count }) => count > 5,
+  );
 });
 
 test('a write sample has the latency of writes through each member, and reports none while idle', async t => {
@@ -108,4 +124,30 @@ test('a write sample has the latency of writes through each member, and reports 
   for (const member of cluster.members) await member.kill();
   sampler.read(cluster);
   assert.equal(sampler.read(cluster).puts, 0, 'a cluster without a leader has a sample too');
+});
+
+test('reset without Kubernetes fails with the code kubernetes, and does not restore a checkpoint', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  await requestLab(lab.variable, '/lab/checkpoint', { post: {} });
+  await cluster.client().put('kept', '1');
+  const { status, body } = await requestLab(lab.variable, '/lab/reset', { post: {} });
+  assert.deepEqual([status, (body as { error: { code: string } }).error.code], [409, 'kubernetes']);
+  assert.equal((await cluster.client().get('kept'))?.value, '1');
+});
+
+test("with Kubernetes, reset returns to its latest remaining checkpoint, and never uses the cluster's", async () => {
+  const restored: number[] = [];
+  let taken = 0;
+  const create = (revision: number) => ({ revision, restore: async () => void restored.push(revision) });
+  const kubernetes = { initial: create(0), checkpoint: async () => create(++taken) };
+  const checkpoints = new Checkpoints({ checkpoint: () => assert.fail('a checkpoint of the cluster') }, kubernetes);
+  assert.deepEqual(await checkpoints.reset(), {});
+  await checkpoints.take();
+  await checkpoints.take();
+  assert.deepEqual(await checkpoints.reset(), { checkpoint: 'c2' });
+  await checkpoints.restore('c1');
+  assert.deepEqual(await checkpoints.reset(), { checkpoint: 'c1' });
+  await checkpoints.release();
+  assert.deepEqual(await checkpoints.reset(), {});
+  assert.deepEqual(restored, [0, 2, 1, 1, 0]);
 });

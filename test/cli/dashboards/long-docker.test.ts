@@ -1,0 +1,144 @@
+/** `kvorum dashboards` with a fake of Docker, and the real Docker Compose as a parser. */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { parse } from 'yaml';
+import { dashboardsCommand } from '../../../src/cli/dashboards.js';
+import { runCommand } from '../../support/command.js';
+import { packageRoot } from '../../support/package-root.js';
+import { requireFile } from '../../support/peers.js';
+import { runSubcommand } from '../../support/subcommand.js';
+import { eventually } from '../../support/wait.js';
+import { type ComposeFile, Machine, targetsOf, testWithCluster } from './support.js';
+
+const DOCKER_COMPOSE = join(packageRoot, 'node_modules', '.cache', 'compose', 'bin', 'docker-compose');
+
+/** What `docker info` says about each kind of engine. */
+const ENGINES = {
+  'Docker Engine': { OSType: 'linux', OperatingSystem: 'Debian GNU/Linux 13', SecurityOptions: ['name=cgroupns'] },
+  'Docker Desktop': { OSType: 'linux', OperatingSystem: 'Docker Desktop', SecurityOptions: ['name=cgroupns'] },
+  'rootless Docker': { OSType: 'linux', OperatingSystem: 'Debian GNU/Linux 13', SecurityOptions: ['name=rootless'] },
+};
+
+/** Returns a Compose file as the real Docker Compose reads it. That needs no engine. */
+async function readWithCompose(machine: Machine, file: string): Promise<ComposeFile> {
+  const flags = ['--project-name', 'test', '--file', file, 'config', '--format', 'json'];
+  const env = { HOME: machine.root, DOCKER_HOST: 'unix:///nonexistent' };
+  const { code, stdout, stderr } = await runCommand(DOCKER_COMPOSE, flags, { env, inheritsEnv: false });
+  assert.deepEqual([code, stderr], [0, '']);
+  // Compose escapes its output again.
+  return JSON.parse(stdout.replaceAll('$$', '$')) as ComposeFile;
+}
+
+for (const [engine, info] of Object.entries(ENGINES)) {
+  const signal = engine === 'Docker Engine' ? 'SIGINT' : 'SIGKILL';
+  testWithCluster(
+    `dashboards --up scrapes a TLS cluster from ${engine}, and leaves no container after ${signal}`,
+    { tls: { clientCertAuth: true } },
+    async ({ machine, cluster, prometheus }, t) => {
+      if (!requireFile(t, DOCKER_COMPOSE)) return;
+      machine.installDocker(info, prometheus);
+      const run = await machine.up().ready();
+      await run.untilTargets(targetsOf(cluster.members));
+      await machine.logged('data source check');
+
+      const { text = '' } = await machine.logged('compose up');
+      assert.doesNotMatch(text, /PRIVATE KEY/);
+      const { prometheus: scraper, grafana } = (parse(text) as ComposeFile).services;
+      const listenHosts = [scraper.command.at(-1)?.split(/[=:]/)[1], grafana.environment.GF_SERVER_HTTP_ADDR];
+      if (engine === 'Docker Engine') {
+        assert.deepEqual([scraper.network_mode, grafana.network_mode], ['host', 'host']);
+        assert.deepEqual(listenHosts, ['127.0.0.1', '127.0.0.1']);
+      } else {
+        const published = (['Prometheus', 'Grafana'] as const).map(name => new URL(run.urlOf(name)));
+        assert.deepEqual(
+          [scraper.ports, grafana.ports],
+          published.map(({ host, port }) => [`${host}:${port}`]),
+        );
+        assert.deepEqual(listenHosts, ['0.0.0.0', '0.0.0.0']);
+        // In a container with its own network, loopback is the container itself.
+        assert.doesNotMatch(text, /http:\/\/127\.0\.0\.1/);
+      }
+      writeFileSync(machine.at('compose.yml'), text);
+      const contents = Object.values((await readWithCompose(machine, machine.at('compose.yml'))).configs);
+      for (const name of ['grafana/dashboards/cluster.json', 'prometheus/rules/alerts.yml']) {
+        const shipped = readFileSync(join(packageRoot, 'dashboards', name), 'utf8');
+        assert.ok(
+          contents.some(({ content }) => content === shipped),
+          name,
+        );
+      }
+
+      await run.stop(signal);
+      await eventually(
+        () => machine.leftovers(),
+        left => left.length === 0,
+      );
+    },
+  );
+}
+
+testWithCluster(
+  'dashboards --up cleans up after a failed or interrupted download of the images',
+  {},
+  async ({ machine }) => {
+    machine.installDocker(ENGINES['Docker Engine']);
+    machine.env.FAKE_FAILURE = 'slow download';
+    const interrupted = machine.up();
+    await machine.logged('compose create');
+    assert.equal(await interrupted.stop('SIGINT'), 0);
+    machine.env.FAKE_FAILURE = 'create';
+    const failed = machine.up();
+    assert.equal(await failed.waitForExit(), 1);
+    assert.match(failed.error, /cannot create[\s\S]*\nkvorum: docker compose create has exited/);
+    const actions = machine.readLog().map(({ program }) => program);
+    assert.deepEqual(actions, ['compose create', 'compose down', 'compose create', 'compose down']);
+    assert.deepEqual(machine.leftovers(), []);
+    machine.env.FAKE_FAILURE = 'create and down';
+    const stuck = machine.up();
+    await stuck.waitForExit();
+    assert.match(stuck.error, /^kvorum: cannot remove the containers; run .* down /m);
+  },
+);
+
+testWithCluster('dashboards --up uses the binaries if the Docker engine is not running', {}, async ({ machine }) => {
+  machine.installDocker({ ServerErrors: ['Cannot connect to the Docker daemon'] });
+  const forced = machine.up('--runtime', 'docker');
+  assert.equal(await forced.waitForExit(), 1);
+  assert.match(forced.error, /^kvorum: .*engine is not running.*\n$/);
+  machine.up();
+  await machine.logged('prometheus');
+});
+
+test('dashboards --up fails with one line without a usable program or a cluster', async t => {
+  const machine = new Machine(t);
+  const expectFailure = async (message: RegExp, ...flags: string[]): Promise<void> => {
+    const run = machine.up(...flags);
+    assert.deepEqual([await run.waitForExit(), run.error.split('\n').length], [1, 2], run.error);
+    assert.match(run.error, message);
+  };
+  await expectFailure(/docker is not on the PATH, and prometheus is not on the PATH/);
+  machine.installDocker(ENGINES['Docker Engine']);
+  await expectFailure(/no cluster is running/);
+  await expectFailure(/no server is listening/, '--endpoints', `unix://${machine.at('missing')}`);
+  machine.env.FAKE_COMPOSE_VERSION = '2.9.0';
+  await expectFailure(/Docker Compose 2\.23\.1 or later/);
+  assert.deepEqual([machine.readLog(), machine.leftovers()], [[], []]);
+});
+
+testWithCluster(
+  'dashboards --out writes a Compose file that mounts the certificates, whatever their path',
+  { tls: true },
+  async ({ machine, cluster }, t) => {
+    if (!requireFile(t, DOCKER_COMPOSE)) return;
+    await runSubcommand(dashboardsCommand, '--out', machine.at('out'), '--data-dir', machine.at('kvorum.data'));
+    const { volumes } = (await readWithCompose(machine, machine.at('out/compose.yml'))).services.prometheus;
+    const mounts = (volumes as unknown as { source: string; target: string }[]).slice(1);
+    const files = Object.values(cluster.tls?.files ?? {}).sort();
+    assert.deepEqual(
+      mounts.map(({ source, target }) => [source, target]).sort(),
+      files.map(path => [path, path]),
+    );
+  },
+);

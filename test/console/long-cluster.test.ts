@@ -1,0 +1,142 @@
+/** The Cluster view in a real browser against a real cluster: status, actions and their recording, and the headline. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { Cluster } from '../../src/host/cluster/cluster.js';
+import { openLab } from '../../src/lab/server.js';
+import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
+import { openBrowser, openPage } from '../support/browser.js';
+import { leaderOf, waitUntilSettled, withTestDefaults } from '../support/cluster.js';
+import { openConsole } from '../support/console.js';
+
+const cluster = await Cluster.start(withTestDefaults(STABLE_ELECTIONS));
+const lab = await openLab(cluster);
+after(async () => {
+  await lab.close();
+  await cluster.close();
+});
+
+test('the Cluster view shows three members, and a new leader after the links of the old one are cut', async t => {
+  const browser = await openBrowser(t);
+  if (browser === undefined) return;
+  const { page, complaints } = await openPage(browser, lab.url);
+  await waitUntilSettled(cluster);
+  const old = leaderOf(cluster).name;
+  await page.getByRole('heading', { name: new RegExp(`^${old} leads term \\d+$`) }).waitFor();
+  assert.equal(await page.getByRole('button', { name: /^m\d, (leader|follower), term/ }).count(), 3);
+  assert.equal(await page.getByRole('img', { name: /^m\d: .* committed/ }).count(), 3, 'one log per member');
+
+  for (const other of ['m1', 'm2', 'm3'].filter(name => name !== old)) {
+    const [from, to] = [old, other].sort();
+    await page.getByRole('button', { name: new RegExp(`^Link between ${from} and ${to}, .*: cut it$`) }).click();
+    await page.getByRole('button', { name: `Link between ${from} and ${to}, cut: reconnect it` }).waitFor();
+  }
+  const heading = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: `${old} leads` });
+  const [, next] = /^(m\d) leads/.exec((await heading.textContent()) ?? '') ?? [];
+  assert.notEqual(next, undefined);
+  assert.notEqual(next, old);
+  await page.getByText(new RegExp(`^${next} leads term \\d+, [\\d.]+ s later$`)).waitFor();
+  assert.equal((await page.getByText(/^kvorum lab cut m\d m\d$/).count()) >= 2, true, 'the actions are recorded');
+
+  await page
+    .getByRole('button', { name: /^Heal all links/ })
+    .first()
+    .click();
+  await page.getByText('The cluster tolerates 1 member failure.').waitFor();
+  assert.deepEqual(complaints, []);
+});
+
+test('the console works by keyboard, fits a narrow window and follows the system color scheme', async t => {
+  const browser = await openBrowser(t);
+  if (browser === undefined) return;
+  const { page, complaints } = await openPage(browser, lab.url);
+  const link = page.getByRole('button', { name: /^Link between m1 and m2/ });
+  await link.focus();
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: 'Link between m1 and m2, cut: reconnect it' }).waitFor();
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: /^Link between m1 and m2, .*: cut it$/ }).waitFor();
+  await page.getByRole('radio', { name: 'Shell' }).focus();
+  await page.keyboard.press('ArrowRight');
+  await page.getByText('cluster.heal();').first().waitFor();
+
+  await page.setViewportSize({ width: 390, height: 800 });
+  for (const name of ['Log', 'Keys', 'Watches and leases', 'Requests', 'Writes', 'Cluster']) {
+    await page.getByRole('link', { name, exact: true }).click();
+    await page.locator('nav a[aria-current=page]', { hasText: name }).waitFor();
+    await page.getByRole('heading', { level: 1 }).waitFor();
+    assert.ok(Number(await page.evaluate('document.documentElement.scrollWidth')) <= 390, `${name} fits`);
+  }
+  const background = (): Promise<unknown> => page.evaluate('getComputedStyle(document.body).backgroundColor');
+  const light = await background();
+  await page.emulateMedia({ colorScheme: 'dark' });
+  assert.notEqual(await background(), light);
+  assert.deepEqual(complaints, []);
+});
+
+test('the headline reports a killed member, a paused majority, a partition and disk faults', async t => {
+  const { cluster, lab } = await startTestLab(t, STABLE_ELECTIONS);
+  const opened = await openConsole(t, lab.url);
+  if (opened === undefined) return;
+  const { page, complaints, waitForHeadline, show } = opened;
+  const [m1, m2, m3] = ['m1', 'm2', 'm3'].map(name => cluster.member(name));
+  assert.ok(m1 && m2 && m3);
+  await waitForHeadline('healthy', /^m\d leads term \d+ /);
+
+  await page.getByRole('button', { name: /^m3, / }).click();
+  const dialog = page.getByRole('dialog', { name: 'Kill m3?' });
+  await page.getByRole('button', { name: /^Kill / }).click();
+  await dialog.getByRole('button', { name: 'Cancel' }).click();
+  await page.getByRole('button', { name: /^Kill / }).click();
+  await dialog.waitFor();
+  await page.keyboard.press('Escape');
+  await page.getByRole('button', { name: /^Kill / }).click();
+  assert.equal(m3.running, true, 'the action waits for the confirmation');
+  await dialog.getByRole('button', { name: 'Kill' }).click();
+  await waitForHeadline('degraded', /but m3 is down/);
+  await m3.start();
+
+  await Promise.all([m2.pause(), m3.pause()]);
+  await waitForHeadline('unavailable', /^No quorum.* m2 and m3 are paused/);
+  await show('keys');
+  await page
+    .getByRole('status')
+    .getByText(/^No quorum/)
+    .waitFor();
+  await show('');
+  m2.resume();
+  m3.resume();
+
+  cluster.partition([m1]);
+  await waitForHeadline('degraded', /but m1 is disconnected/);
+  cluster.heal();
+  m2.disk({ delayMs: 1 });
+  await waitForHeadline('degraded', /the disk of m2 is slowed by 1 ms/i);
+  for (const member of cluster.members) member.disk({ full: true });
+  await waitForHeadline('unavailable', /^Writes are rejected: the disks of m1, m2 and m3 are full/);
+  for (const member of cluster.members) member.disk({});
+  await waitForHeadline('healthy');
+  assert.deepEqual(complaints, []);
+});
+
+test('the console counts leases and watches beyond one page, and its headline reports an alarm', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1, quotaBackendBytes: 1 << 20 });
+  const opened = await openConsole(t, lab.url);
+  if (opened === undefined) return;
+  const { page, waitForHeadline, show } = opened;
+  const client = cluster.client();
+  await Promise.all(Array.from({ length: 150 }, () => client.leaseGrant({ ttlSeconds: 3_600 })));
+  await Promise.all(Array.from({ length: 120 }, (_, at) => client.watch(`key${at}`).created));
+  await show('watches');
+  // The view's own feed of changes is a watch too.
+  await page.getByRole('heading', { name: '121 watches' }).waitFor();
+  await page.getByRole('heading', { name: '150 leases' }).waitFor();
+  const leases = page.getByRole('region', { name: 'Leases', exact: true });
+  await leases.getByRole('button', { name: 'Show more' }).click();
+  await leases.locator('tbody tr').nth(149).waitFor();
+
+  await show('');
+  await assert.rejects(async () => {
+    for (let count = 0; count < 100; count++) await client.put('large', 'x'.repeat(300_000));
+  }, /database space exceeded/);
+  await waitForHeadline('unavailable', /^Writes are rejected: the NOSPACE alarm is active/);
+});
