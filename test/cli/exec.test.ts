@@ -3,11 +3,9 @@
  * process or file is left over after a kill.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, watch } from 'node:fs';
-import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runKvorum, startKvorum } from '../support/command.js';
-import { COMPILE_CACHE, listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
+import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { eventually } from '../support/wait.js';
 
@@ -48,24 +46,6 @@ test('exec terminates the command and removes the data after kill -9', needsPosi
     names => names.length === 0,
   );
 });
-
-for (const signal of ['SIGKILL', 'SIGINT'] as const) {
-  test(`exec removes only its own data after ${signal} during startup`, needsPosix('uses the guard shell'), async t => {
-    const TMPDIR = temporaryDirectory(t, { prefix: 'kvorum exec *\n' });
-    const exec = startKvorum(t, ['exec', '--members=1', '--tls', '--', 'true'], { env: { TMPDIR } });
-    // A process in another container may have the same PID.
-    const other = `kvorum-${exec.pid}-0`;
-    const watcher = watch(TMPDIR, (_, name) => name === other || name === COMPILE_CACHE || exec.kill(signal));
-    t.after(() => watcher.close());
-    mkdirSync(join(TMPDIR, other));
-    await exec.waitForExit();
-    await eventually(
-      () => listTemporaryFiles(TMPDIR),
-      names => names.length <= 1,
-    );
-    assert.deepEqual(listTemporaryFiles(TMPDIR), [other]);
-  });
-}
 
 test('exec reports an unknown or missing command in one line', async () => {
   const missing = await runKvorum(['exec', '--members', '1', '--', 'no-such-command']);

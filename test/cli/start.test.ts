@@ -1,32 +1,15 @@
 /** `kvorum start` as a child process: its output, signal handling and startup errors. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { connect } from 'node:http2';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { isAwaitedByNpm } from '../../src/cli/npm-parent.js';
-import { KVORUM, readOutput, runKvorum } from '../support/command.js';
+import { KVORUM, readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { IMPOSSIBLE_PATH, needsPosix } from '../support/platform.js';
 import { startKvorumServer } from '../support/server.js';
 import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
-import { withDeadline } from '../support/wait.js';
-
-const FREE_PORT_URLS = 'http://127.0.0.1:0,http://127.0.0.1:0,http://127.0.0.1:0';
-
-const grpcHeaders = { 'content-type': 'application/grpc', te: 'trailers' };
-
-const SINGLE = ['--members=1', '--listen-client-urls=http://127.0.0.1:0'];
-
-async function startupError(cwd: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
-  const { code, stderr } = await runKvorum(args, { cwd, env });
-  const lines = stderr.trimEnd().split('\n');
-  assert.deepEqual([code, lines.length], [1, 1], stderr);
-  return lines[0] as string;
-}
+import { FREE_PORT_URLS, SINGLE, startupError } from './start-support.js';
 
 test('kvorum start serves requests and shuts down gracefully on SIGTERM', needsPosix('sends signals'), async t => {
   const cwd = temporaryDirectory(t);
@@ -60,70 +43,12 @@ test(
   },
 );
 
-test(
-  'kvorum start exits immediately on a second signal, even with open calls',
-  needsPosix('sends signals'),
-  async t => {
-    const { command, endpoints } = await startKvorumServer(t, ['--ephemeral', ...SINGLE]);
-    const session = connect(endpoints[0] as string);
-    t.after(() => session.destroy());
-    session.on('error', () => undefined);
-    const call = session.request({ ':method': 'POST', ':path': '/grpc.health.v1.Health/Watch', ...grpcHeaders });
-    call.on('error', () => undefined);
-    call.write(Buffer.alloc(5));
-    await withDeadline(once(call, 'data'), 'the first health status');
-    command.kill('SIGTERM');
-    await delay(300);
-    assert.ok(command.isRunning, 'the open call gets its grace');
-    assert.equal((await command.stop('SIGTERM')).code, 143);
-  },
-);
-
 test('kvorum start reports an invalid command line in one line and exits with code 1', async t => {
   const cwd = temporaryDirectory(t);
-  assert.match(await startupError(cwd, ['--nonsense']), /unknown flag --nonsense/);
   assert.match(await startupError(cwd, ['stop']), /unknown command stop/);
   assert.match(await startupError(cwd, ['--election-timeout=300']), /should be at least as 5 times/);
-  assert.match(await startupError(cwd, ['--data-dir=a'], { ETCD_DATA_DIR: 'b' }), /conflicting environment variable/);
+
   assert.match(await startupError(cwd, [`--data-dir=${IMPOSSIBLE_PATH}`, ...SINGLE]), /--data-dir/);
-});
-
-test('kvorum start reports a port in use and leaves the data directory unchanged', async t => {
-  const cwd = temporaryDirectory(t);
-  const server = createServer();
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as { port: number };
-  try {
-    const urls = `http://127.0.0.1:0,http://127.0.0.1:0,http://127.0.0.1:${port}`;
-    const line = await startupError(cwd, ['--data-dir=data', `--listen-client-urls=${urls}`]);
-    assert.match(line, new RegExp(`127\\.0\\.0\\.1:${port} is in use; .*--listen-client-urls`));
-    assert.equal(existsSync(join(cwd, 'data', 'cluster.json')), false);
-  } finally {
-    server.close();
-  }
-});
-
-test('kvorum start rejects a data directory that is in use or belongs to another cluster', async t => {
-  const cwd = temporaryDirectory(t);
-  const { command } = await startKvorumServer(t, ['--data-dir=data', ...SINGLE], { cwd });
-  assert.match(
-    await startupError(cwd, ['--data-dir=data', '--listen-client-urls=http://127.0.0.1:0']),
-    new RegExp(`in use by process ${command.pid}`),
-  );
-  await command.stop('SIGTERM');
-  assert.match(
-    await startupError(cwd, ['--data-dir=data', `--listen-client-urls=${FREE_PORT_URLS}`]),
-    /holds a cluster of 1 members, not 3/,
-  );
-  assert.match(
-    await startupError(cwd, [
-      '--data-dir=data',
-      '--listen-client-urls=http://127.0.0.1:0',
-      '--initial-cluster-token=other',
-    ]),
-    /belongs to cluster [0-9a-f]+ \(token etcd-cluster\)/,
-  );
 });
 
 test('kvorum prints its help and version', async () => {

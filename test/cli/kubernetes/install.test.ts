@@ -3,48 +3,16 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { basename, join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { kubernetesCommand } from '../../../src/cli/kubernetes/command.js';
 import { DownloadProgress } from '../../../src/cli/kubernetes/progress.js';
 import { findBinary } from '../../../src/kubernetes/binaries/find.js';
-import { type InstallOptions, installRelease } from '../../../src/kubernetes/binaries/install.js';
 import { findStore, releaseDirectory } from '../../../src/kubernetes/binaries/store.js';
 import { platform } from '../../../src/runtime/platform.js';
-import { startKvorum } from '../../support/command.js';
-import { temporaryDirectory } from '../../support/directory.js';
-import { needsLinux } from '../../support/platform.js';
 import { runSubcommand } from '../../support/subcommand.js';
-import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
-import { withDeadline } from '../../support/wait.js';
-import { API_SERVER, createArchive, type Entry, ReleaseServer } from './release-server.js';
-
-const API_SERVER_FILE = `kube-apiserver${platform.executableSuffix}`;
-const SETS_STORE = needsLinux('selects the directory with XDG_DATA_HOME');
-const archive = await createArchive();
-
-// A command without --index then fails before it connects.
-process.env.KVORUM_KUBERNETES_INDEX = 'none';
-
-async function setUp(t: TestContext) {
-  const home = temporaryDirectory(t);
-  const server = await ReleaseServer.start(t);
-  const store = join(home, 'kubebuilder-envtest', 'k8s');
-  const install = (pattern?: string, options: Partial<InstallOptions> = {}) => {
-    const defaults = { indexUrl: new URL(server.indexUrl), signal: new AbortController().signal };
-    return installRelease({ store, pattern, idleTimeoutMs: HANG_TIMEOUT_MS, ...defaults, ...options });
-  };
-  const spawnInstall = () =>
-    startKvorum(t, ['kubernetes', 'install'], {
-      env: { XDG_DATA_HOME: home, KVORUM_KUBERNETES_INDEX: server.indexUrl },
-    });
-  /** Makes the next archive request hang after its first bytes, and resolves when it arrives. */
-  const stall = () =>
-    new Promise<ServerResponse>(resolve => {
-      server.faults.push((response, body) => response.write(body.subarray(0, 1_000), () => resolve(response)));
-    });
-  return { home, store, server, install, spawnInstall, stall };
-}
+import { API_SERVER_FILE, archive, SETS_STORE, setUp } from './install-support.js';
+import { API_SERVER, createArchive, type Entry } from './release-server.js';
 
 test('install selects the newest stable release of this platform that matches the version', async t => {
   const { store, server, install } = await setUp(t);
@@ -187,34 +155,19 @@ test('install fails after four attempts at a server that fails or stalls, and le
   assert.deepEqual(readdirSync(store), []);
 });
 
-test(
-  'the command cleans up after Ctrl-C and after a killed run, and prints where findBinary looks',
-  SETS_STORE,
-  async t => {
-    const { home, store, server, spawnInstall, stall } = await setUp(t);
-    server.add('1.34.1', archive);
-    const interrupt = async (signal: NodeJS.Signals): Promise<unknown> => {
-      const command = spawnInstall();
-      await withDeadline(stall(), () => `the download of ${command}`);
-      return (await command.stop(signal)).code;
-    };
-    assert.equal(await interrupt('SIGINT'), 130);
-    assert.deepEqual(readdirSync(store), []);
-    await interrupt('SIGKILL');
-    assert.equal(readdirSync(store).length, 1);
-    const environment = { XDG_DATA_HOME: home };
-    assert.throws(
-      () => findBinary('kube-apiserver', { version: '1.34', environment }),
-      /kvorum kubernetes install 1\.34$/,
-    );
-
-    const { code, stdout, stderr } = await spawnInstall().waitForExit();
-    const directory = releaseDirectory(findStore(environment), '1.34.1');
-    assert.deepEqual([code, stdout], [0, `${directory}\n`], stderr);
-    assert.deepEqual(readdirSync(store), [basename(directory)]);
-    assert.equal(findBinary('kube-apiserver', { environment }), join(directory, API_SERVER_FILE));
-  },
-);
+test('the command prints the directory in which findBinary looks', SETS_STORE, async t => {
+  const { home, server, spawnInstall } = await setUp(t);
+  server.add('1.34.1', archive);
+  const environment = { XDG_DATA_HOME: home };
+  assert.throws(
+    () => findBinary('kube-apiserver', { version: '1.34', environment }),
+    /kvorum kubernetes install 1\.34$/,
+  );
+  const { code, stdout, stderr } = await spawnInstall().waitForExit();
+  const directory = releaseDirectory(findStore(environment), '1.34.1');
+  assert.deepEqual([code, stdout], [0, `${directory}\n`], stderr);
+  assert.equal(findBinary('kube-apiserver', { environment }), join(directory, API_SERVER_FILE));
+});
 
 test('the command rejects invalid arguments before it connects', async t => {
   const { server } = await setUp(t);

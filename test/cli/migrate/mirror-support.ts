@@ -4,7 +4,7 @@ import { EventEmitter, once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { type ClusterOptions, connect, type EtcdClient } from 'kvorum';
+import type { ClusterOptions } from 'kvorum';
 import { parse } from 'yaml';
 import { type MirrorOptions, mirror } from '../../../src/cli/migrate/live/mirror.js';
 import { type Channel, EtcdClient } from '../../../src/client/client.js';
