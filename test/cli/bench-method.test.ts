@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readArgs } from '../../src/cli/arguments.js';
 import { benchCommand } from '../../src/cli/bench/bench.js';
+import { createGroups } from '../../src/cli/bench/compare/groups.js';
 import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
 import { findShortfalls, isGeneratorLimited, isSteady } from '../../src/cli/bench/method.js';
 import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
@@ -208,4 +209,13 @@ test('bench rejects flags that contradict each other or have no cluster to apply
   }
   const empty = runSubcommand(benchCommand, '--data-dir', temporaryDirectory(t));
   await assert.rejects(empty, { code: 'KVORUM_CLUSTER_NOT_RUNNING' });
+});
+
+test('bench compare selects calls by default, and with all every group whose rows are not part of another', () => {
+  const listGroups = (...names: string[]) =>
+    createGroups(readArgs(['--vs', 'etcd'], benchOptions).values, names)
+      .map(({ name }) => name)
+      .join(' ');
+  assert.equal(listGroups(), 'calls');
+  assert.equal(listGroups('all'), 'tls tail idle kubernetes bulk cold watch lease memory processes sizes');
 });

@@ -5,20 +5,15 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { benchCommand } from '../../src/cli/bench/bench.js';
-import type { BenchReport, MatrixReport } from '../../src/cli/bench/report/report.js';
+import type { BenchReport } from '../../src/cli/bench/report/report.js';
 import { DirectoryLock } from '../../src/host/data/lock.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { startTestCluster } from '../support/cluster.js';
-import { KVORUM, readOutput, runKvorum, startKvorum } from '../support/command.js';
+import { runKvorum, startKvorum } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
-import { requireEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
-import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
-
-/** Runs `kvorum bench`, which must succeed, and resolves with its output. */
-const runBench = (...args: string[]) =>
-  readOutput(process.execPath, [KVORUM, 'bench', ...args], { timeoutMs: SLOW_STEP_TIMEOUT_MS });
+import { runBench } from './bench-support.js';
 
 test("bench runs every operation against a running cluster, and its counts match the cluster's state", async t => {
   const cluster = await startTestCluster(t);
@@ -74,6 +69,8 @@ test('bench --vs alternates two targets and writes ratios, JSON and a chart', as
     cluster.endpoints.join(','),
     '--clients',
     '1,4',
+    '--warmup',
+    '0',
     '--total',
     '50',
     '--json',
@@ -109,29 +106,6 @@ test('bench --vs alternates two targets and writes ratios, JSON and a chart', as
   assert.equal(chart.match(/<polyline /g)?.length, 6);
 });
 
-test('bench matrix compares every value size with a real etcd, warm and cold', async context => {
-  const etcd = await requireEtcd(context, '3.4');
-  if (etcd === undefined) return;
-  const directory = temporaryDirectory(context);
-  const json = join(directory, 'matrix.json');
-  const times = ['--pairs', '1', '--seconds', '0.1', '--warmup', '0'];
-  const stdout = await runBench('matrix', '--vs', etcd.server, ...times, '--json', json);
-  const { sides, cells, failed } = JSON.parse(readFileSync(json, 'utf8')) as MatrixReport;
-  assert.deepEqual([sides, failed], [['kvorum', `etcd ${etcd.version}`], 0]);
-  assert.deepEqual(
-    cells.map(({ row, clients, pairs }) => [row, clients, pairs.length, pairs[0]?.map(({ target }) => target)]),
-    [
-      ...[1, 8, 100, 1000].map(clients => ['256 B', clients]),
-      ...[1, 8, 100, 1000].map(clients => ['4 KB', clients]),
-      ...[1, 8, 100].map(clients => ['100 KB', clients]),
-      ...[1, 8].map(clients => ['1 MB', clients]),
-      ...[1, 8].map(clients => ['256 B, new cluster, first 0.1 seconds', clients]),
-    ].map(cell => [...cell, 1, sides]),
-  );
-  assert.match(stdout, /^\| puts, kvorum : etcd 3\.4\.\d+ +\| 1 in flight +\| 8 +\| 100 +\| 1,000 +\|$/m);
-  assert.equal(stdout.match(/^\| 1 MB +\| \S+ /gm)?.length, 3);
-});
-
 test('bench exits with code 1 if requests fail, and reports an unreachable cluster in one line', async t => {
   const cluster = await startTestCluster(t, { members: 1, quotaBackendBytes: 1 });
   const put = ['bench', 'put', '--target', cluster.endpoints.join(',')];
@@ -149,30 +123,8 @@ test('bench exits with code 1 if requests fail, and reports an unreachable clust
   assert.match(gone.stderr, /^kvorum: the run failed: .*ECONNREFUSED.*\n$/);
 });
 
-test('bench compare prints a Markdown table of kvorum and a real etcd over TLS', async context => {
-  const etcd = await requireEtcd(context, '3.5');
-  if (etcd === undefined) return;
-  const flags = [
-    '--tls',
-    '--pairs',
-    '1',
-    '--seconds',
-    '0.1',
-    '--warmup',
-    '0',
-    '--key-space-size',
-    '100',
-    '--leases',
-    '1000',
-  ];
-  const stdout = await runBench('compare', 'calls', 'lease', '--vs', etcd.server, ...flags);
-  assert.match(stdout, /^\| calls +\| kvorum +\| etcd 3\.5\.\d+ +\| ratio +\| ahead +\| p99, ms +\|$/m);
-  assert.equal(stdout.match(/^\| [^|]+(\| [\d,.]+\/s +){2}\| \d+\.\d+ +\|/gm)?.length, 8);
-  assert.equal(stdout.match(/3 members, started for the run, TLS, fsync/g)?.length, 2);
-});
-
 test('bench put measures the in-process client', async () => {
-  const flags = ['--target', 'in-process', '--total', '200', '--json', '-'];
+  const flags = ['--target', 'in-process', '--warmup', '0', '--total', '200', '--json', '-'];
   const stdout = await runBench('put', ...flags);
   const [outcome] = (JSON.parse(stdout) as BenchReport).outcomes;
   assert.deepEqual([outcome?.requests, outcome?.connections], [200, 0]);

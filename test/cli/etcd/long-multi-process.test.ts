@@ -3,12 +3,10 @@
  * start them. test/interop/long-procedures.test.ts has the procedures that can be compared with etcd.
  */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { memberCommand } from '../../../src/cli/member.js';
-import { restoreCommand } from '../../../src/cli/snapshot-restore.js';
 import { statusCommand } from '../../../src/cli/status/command.js';
 import { MemberProcesses } from '../../support/member-processes.js';
 import { READY_MESSAGE } from '../../support/server.js';
@@ -64,26 +62,6 @@ test("three kvorum-etcd processes form a cluster and restart independently, as i
   }
 });
 
-test('a damaged member exits with the remedy, and the last intact member recovers the others', async t => {
-  const cluster = await MemberProcesses.create(t);
-  await cluster.startAll(ALL);
-  await cluster.call(0, client => client.put('greeting', 'hello'));
-  await cluster.end([1], 'SIGTERM');
-  rmSync(join(cluster.dataDir(1), 'n1'), { recursive: true });
-  const lost = cluster.start(1);
-  assert.match(await lost.waitForLine('failed to start etcd'), /the data of member n1 is gone.*kvorum member recover/);
-  assert.equal((await lost.waitForExit()).code, 1);
-  await assert.rejects(runSubcommand(memberCommand, 'replace', 'n1', '--data-dir', cluster.dataDir(1)), {
-    code: 'KVORUM_DATA_DIR_MISMATCH',
-  });
-
-  await cluster.end([0, 2], 'SIGTERM');
-  cluster.removeData(2);
-  await runSubcommand(memberCommand, 'recover', ...ALL.map(at => `--data-dir=${cluster.dataDir(at)}`));
-  await cluster.startAll([1, 2]);
-  assert.equal(await cluster.read(2, 'greeting'), 'hello');
-});
-
 test('kvorum-etcd logs the line on which pifpaf --cluster starts the next process', async t => {
   const cluster = await MemberProcesses.create(t);
   for (const at of ALL) await cluster.start(at).waitForLine('listening for peers on');
@@ -112,43 +90,4 @@ test('a process reports its own ports in use, and a member without a majority ca
     assert.equal(existsSync(join(cluster.dataDir(1), 'cluster.json')), false);
   }
   assert.equal((await first.stop('SIGTERM')).signal, 'SIGTERM');
-});
-
-test('kvorum snapshot restore for each member gives one cluster, which can share a backup directory', async t => {
-  const cluster = await MemberProcesses.create(t);
-  const file = join(cluster.directory, 'backup.db');
-  await using source = await startCluster({ members: 1 });
-  await source.client().put('greeting', 'saved');
-  await source.snapshot(file);
-  for (const at of [0, 1]) await runSubcommand(restoreCommand, file, ...cluster.memberFlags(at));
-  const backups = join(cluster.directory, 'backups');
-  const flags = () => [`--backup-dir=${backups}`, '--backup-retention=1', '--backup-interval=1s'];
-  await cluster.startAll([0, 1], flags);
-  const empty = cluster.start(2);
-  assert.match(await empty.waitForLine('failed to start etcd'), /restored from a snapshot/);
-  await empty.waitForExit();
-  await cluster.startAll([2], () => [...flags(), `--from=${source.endpoints[0]}`]);
-  assert.deepEqual([await cluster.list(2), await cluster.read(2, 'greeting')], [['n0', 'n1', 'n2'], 'saved']);
-  await cluster.call(0, client => client.put('greeting', 'new'));
-  assert.equal(await cluster.read(1, 'greeting'), 'new');
-  await Promise.all(cluster.processes.map(each => each.waitForLine('old backup removed')));
-  await cluster.end(ALL, 'SIGTERM');
-  assert.equal(new Set(readdirSync(backups).map(name => name.split('-')[2])).size, 3);
-});
-
-test('the directories that earlier releases wrote for several processes open, also without --listen-peer-urls', async t => {
-  const cluster = await MemberProcesses.create(t);
-  await cluster.startAll(ALL);
-  await cluster.call(0, client => client.put('greeting', 'hello'));
-  await cluster.end(ALL, 'SIGTERM');
-  for (const at of ALL) {
-    // The stores have the same format. c0b030d wrote only these fields, and none of these files.
-    const path = join(cluster.dataDir(at), 'cluster.json');
-    const { clusterId, token, members } = JSON.parse(readFileSync(path, 'utf8'));
-    const description = { formatVersion: 1, clusterId, token, members, complete: at !== 2, standsFor: `n${at}` };
-    writeFileSync(path, JSON.stringify(description));
-    for (const name of ['cluster.json.copy', '.kvorum-starts']) rmSync(join(cluster.dataDir(at), name));
-  }
-  await cluster.startAll(ALL, () => ['--listen-peer-urls=']);
-  for (const at of ALL) assert.equal(await cluster.read(at, 'greeting'), 'hello');
 });

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
 import { certificates } from '../../support/certificates.js';
 import { startTestCluster } from '../../support/cluster.js';
@@ -145,6 +146,8 @@ class Writers {
         await this.#client.txn({ success });
       } else await this.#client.put(key, `${at}`);
       this.#count += 1;
+      // Full speed is needed only while the test counts writes.
+      if (this.#waiting.length === 0) await delay(20);
       for (const { resolve } of this.#waiting.filter(({ count }) => count <= this.#count)) resolve();
       this.#waiting = this.#waiting.filter(({ count }) => count > this.#count);
     }

@@ -1,0 +1,12 @@
+/** The groups of `kvorum bench compare` for memory, processes and value sizes, beside a real etcd. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { requireEtcd } from '../support/etcd.js';
+import { compareGroups } from './bench-support.js';
+
+test('bench compare measures the groups memory, processes and sizes', async t => {
+  const etcd = await requireEtcd(t, '3.5');
+  if (etcd === undefined) return;
+  const { report } = await compareGroups(t, etcd.server, { memory: 2, processes: 2, sizes: 4 });
+  assert.deepEqual(report.groups?.find(({ name }) => name === 'processes')?.sides, ['processes', report.sides[1]]);
+});
