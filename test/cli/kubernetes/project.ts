@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import type { TestContext } from 'node:test';
 import { startCommand } from '../../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { installPackage } from '../../support/installed-package.js';
