@@ -16,8 +16,11 @@ export function nearest(word: string, names: Iterable<string>): string | undefin
     const other = normalize(name);
     const [short, long] = wanted.length < other.length ? [wanted, other] : [other, wanted];
     const isPrefix = short.length >= PREFIX_LENGTH_MIN && long.startsWith(short);
+    const distanceMax = Math.max(1, Math.floor(long.length / 3));
+    // The distance is at least the difference in length, and computing it for a huge word takes seconds.
+    if (!isPrefix && long.length - short.length > distanceMax) continue;
     const distance = isPrefix ? 1 : editDistance(wanted, other);
-    if (distance >= bestDistance || distance > Math.max(1, Math.floor(long.length / 3))) continue;
+    if (distance >= bestDistance || distance > distanceMax) continue;
     best = name;
     bestDistance = distance;
   }

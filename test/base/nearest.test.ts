@@ -25,3 +25,8 @@ test('didYouMean returns a hint, or an empty string if no name is close', () => 
   assert.equal(didYouMean('member', ['members']), '; did you mean members?');
   assert.equal(didYouMean('colour', ['members']), '');
 });
+
+test('nearest returns for a huge word, for which computing every edit distance would take hours', () => {
+  const names = Array.from({ length: 10_000 }, (_, at) => `name${at}`);
+  assert.equal(nearest('x'.repeat(2_000_000), names), undefined);
+});
