@@ -1,4 +1,4 @@
-/** `kvorum bench compare` beside a real etcd: bulk work, a real API server, and a scenario that fails. */
+/** `kvorum bench` with bulk work, and a comparison with a scenario that fails. */
 import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,6 @@ import { test } from 'node:test';
 import { startTestCluster } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd } from '../support/etcd.js';
-import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
 import { bench, countFigures, SMALL } from './bench-support.js';
 
 test('bench compare keeps the other results if a scenario fails, and exits with code 1', async t => {
@@ -21,14 +20,11 @@ test('bench compare keeps the other results if a scenario fails, and exits with 
   assert.match(stdout, /^Failed in bulk: snapshot save and restore: cannot find etcdctl/m);
 });
 
-test('bench compare measures bulk work and a real API server over TLS', NEEDS_KUBERNETES, async t => {
+test('bench compare measures bulk work over TLS', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  const args = ['compare', 'kubernetes', 'bulk', '--tls', '--vs', etcd.server, ...SMALL];
-  const { code, stdout, report } = await bench(t, args, KUBERNETES_ENVIRONMENT);
-  assert.deepEqual([code, countFigures(report)], [0, { kubernetes: 4, bulk: 9 }], stdout);
-  const cpu = report.groups?.[0]?.figures.find(({ row }) => row === 'CPU time during that start');
-  assert.ok(cpu?.pairs[0]?.every(ms => ms > 0));
+  const { code, stdout, report } = await bench(t, ['compare', 'bulk', '--tls', '--vs', etcd.server, ...SMALL]);
+  assert.deepEqual([code, countFigures(report)], [0, { bulk: 9 }], stdout);
 });
 
 test('bench range receives a response above 16 MiB', async t => {

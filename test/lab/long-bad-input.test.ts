@@ -28,9 +28,9 @@ const long = 'x'.repeat(20_000);
 const INVALID = ['null', '-1', '1e300', '1e999', '""', '"m9"', '"ffffffffffffffff"', `"${long}"`, '{}', '[1]'].concat([
   '[["m9"]]',
   '[["m1"],["m1"]]',
+  `[${'[],'.repeat(200_000)}[]]`,
+  '['.repeat(100_000) + ']'.repeat(100_000),
 ]);
-/** Invalid texts that take long to parse. Fields with the same name share their parser, so each name gets them once. */
-const HUGE = [`[${'[],'.repeat(200_000)}[]]`, '['.repeat(100_000) + ']'.repeat(100_000)];
 /** Valid values for the required fields. */
 const VALID: Readonly<Record<string, unknown>> = { member: 'm1', from: 'm1', to: 'm2', ms: 0, permille: 0 };
 
@@ -45,15 +45,12 @@ async function checkStatus(expected: readonly number[], path: string, body?: str
 }
 
 test('every action rejects an invalid value of each field with 400 or 404', async () => {
-  const tried = new Set<string>();
   for (const [path, { post }] of Object.entries(paths)) {
     const fields = Object.keys(post?.requestBody?.content['application/json']?.schema.properties ?? {});
     for (const field of post === undefined ? [] : [...fields, long]) {
       const others = fields.filter(name => name !== field && name in VALID);
       const prefix = others.map(name => `"${name}":${JSON.stringify(VALID[name])},`).join('');
-      const values = tried.has(field) ? INVALID : [...INVALID, ...HUGE];
-      tried.add(field);
-      for (const value of field === long ? ['1'] : values) {
+      for (const value of field === long ? ['1'] : INVALID) {
         // These are valid names for a new proxy.
         if (path === '/lab/proxy' && ['"m9"', '"ffffffffffffffff"'].includes(value)) continue;
         await checkStatus([400, 404], path, `{${prefix}"${field}":${value}}`);
@@ -64,15 +61,12 @@ test('every action rejects an invalid value of each field with 400 or 404', asyn
 
 test('every query responds to an unusual value of each parameter with 200, 400 or 404', async () => {
   await cluster.client().put('k', 'v');
-  const tried = new Set<string>();
   const values = ['', '-1', '1.5', '9'.repeat(15), '9'.repeat(30), 'f'.repeat(16), '=', 'A', '%00', '%ff', 'AA=='];
   for (const [path, { get }] of Object.entries(paths)) {
     const names = get?.parameters?.map(({ name }) => name) ?? [];
     for (const name of names) {
       const key = names.includes('key') && !name.startsWith('key') ? '&key=k' : '';
-      const huge = tried.has(name) ? [] : ['x'.repeat(2_200_000)];
-      tried.add(name);
-      for (const value of [...values, long, ...huge]) {
+      for (const value of [...values, long, 'x'.repeat(2_200_000)]) {
         // A term in the future is valid, and the wait for it ends with 504.
         if (name === 'after' && value === '9'.repeat(15)) continue;
         await checkStatus([200, 400, 404], `${path}?${name}=${value}${key}`);
