@@ -126,7 +126,7 @@ export class ScenarioRunner {
 }
 
 /**
- * Runs the scenarios with etcdctl 3.5 against etcd 3.5 and kvorum. `npm run test:all` adds etcdctl 3.4 and etcd 3.4.
+ * Runs the scenarios with etcdctl 3.5 against etcd 3.5 and kvorum. `SEEDS=many` adds etcdctl 3.4 and etcd 3.4.
  * The releases run concurrently, because most of the time is spent waiting for leases to expire.
  */
 export async function compareReleases(

@@ -22,7 +22,7 @@ export interface AuthSettings {
   readonly authToken?: string;
 }
 
-/** Starts three members and resolves when they serve clients. */
+/** Starts three members with etcd's default election timeout, and resolves when they serve clients. */
 export async function startRestartableCluster(family: Family, auth: AuthSettings = {}): Promise<RestartableCluster> {
   if (family !== 'kvorum') {
     const { bcryptCost, authToken } = auth;

@@ -33,6 +33,12 @@ export interface SubjectOptions {
   readonly tls?: readonly string[] | undefined;
 }
 
+/**
+ * Flags with which a busy machine causes no election in a comparison of several members. The timeout of
+ * `NO_ELECTIONS_FLAGS` does not suit etcd, whose first election takes up to one timeout. The minimum lease TTL is 8 s.
+ */
+export const RARE_ELECTIONS_FLAGS = ['--election-timeout=5000'];
+
 /** Starts a cluster and resolves when it serves clients. */
 export async function startSubject(family: Family, options: SubjectOptions): Promise<Subject> {
   if (family === 'kvorum') return startKvorumSubject(options);

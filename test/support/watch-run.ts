@@ -61,7 +61,6 @@ export interface WatchObservation {
 
 const RECORDER_ID = 1_000_000n;
 const PROBE_ID = 1_000_001n;
-/** Shorter than the usual timeout, because shrinking a difference waits for events that never arrive. */
 const everything = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 const probeKey = Buffer.from('probe');
 const NO_PUT = 0;
