@@ -2,15 +2,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { type EtcdClient, GrpcCode } from 'kvorum';
-import { freePorts } from '../../src/host/endpoint/ports.js';
 import { followerOf, leaderOf, startTestCluster } from '../support/cluster.js';
-import type { EtcdVersion } from '../support/etcd.js';
 import { startRelay } from '../support/relay.js';
-import { createTempDirectory, startServer } from '../support/server-process.js';
-import { eventually } from '../support/wait.js';
-import { connectTestClient, nextEvent, startTestEtcd } from './servers.js';
+import { runLearnerCases } from './learner-cases.js';
+import { connectTestClient } from './servers.js';
 
 const TIMED_OUT = { code: GrpcCode.DeadlineExceeded };
 const BRIEFLY = { timeoutMs: 200 };
@@ -88,20 +85,6 @@ test('a client at a member that does not respond', async t => {
   });
 });
 
-for (const version of ['3.4', '3.5'] as const) {
-  test(`etcd ${version}: a call that times out moves later calls to the next endpoint`, async t => {
-    const etcd = await startTestEtcd(t, { version, members: 1 });
-    if (etcd === undefined) return;
-    const relay = await startRelay(t, etcd.endpoints[0]!);
-    const client = connectTestClient(t, [relay.endpoint, ...etcd.endpoints]);
-    await client.put('k', '1');
-    relay.dropResponses();
-    await assert.rejects(client.get('k', BRIEFLY), TIMED_OUT);
-    await client.put('k', '2');
-    assert.equal(relay.connections, 1);
-  });
-}
-
 test('a call that times out during the handshake moves later calls to the next endpoint', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const silent = createServer(socket => socket.on('error', () => {}).resume());
@@ -130,100 +113,8 @@ test('a handshake that completes after a timeout does not move calls back to its
   assert.equal(relay.connections, 1);
 });
 
-interface ServerWithLearner {
-  readonly voter: string;
-  readonly learner: string;
-}
-
-async function startEtcdWithLearner(t: TestContext, version: EtcdVersion): Promise<ServerWithLearner | undefined> {
-  const etcd = await startTestEtcd(t, { version, members: 1 });
-  if (etcd === undefined) return undefined;
-  const voter = etcd.endpoints[0]!;
-  const client = connectTestClient(t, voter);
-  const [first] = await client.memberList();
-  const [clientUrl, peerUrl] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`) as [string, string];
-  await client.memberAdd([peerUrl], { learner: true });
-  const directory = await createTempDirectory('kvorum-learner-');
-  const flags = Object.entries({
-    name: 'learner',
-    'data-dir': directory.path,
-    logger: 'zap',
-    'listen-client-urls': clientUrl,
-    'advertise-client-urls': clientUrl,
-    'listen-peer-urls': peerUrl,
-    'initial-advertise-peer-urls': peerUrl,
-    'initial-cluster': `${first?.name}=${first?.peerUrls[0]},learner=${peerUrl}`,
-    'initial-cluster-state': 'existing',
-  }).map(([name, value]) => `--${name}=${value}`);
-  const isReady = (line: string) => line.includes('serving client traffic') || undefined;
-  const { server } = await startServer('etcd learner', etcd.binaries.server, flags, isReady);
-  t.after(() => server.end().then(directory.remove));
-  return { voter, learner: clientUrl };
-}
-
-const SERVERS: Readonly<Record<string, (t: TestContext) => Promise<ServerWithLearner | undefined>>> = {
-  kvorum: async t => {
-    const cluster = await startTestCluster(t, { members: 1 });
-    const voter = cluster.endpoints[0]!;
-    return { voter, learner: (await cluster.addMember({ learner: true })).endpoint };
-  },
-  'etcd 3.5': t => startEtcdWithLearner(t, '3.5'),
-};
-
-for (const [name, start] of Object.entries(SERVERS)) {
-  test(`${name} with a learner`, async t => {
-    const servers = await start(t);
-    if (servers === undefined) return;
-    const { voter, learner } = servers;
-    const direct = connectTestClient(t, voter);
-
-    await t.test('a write, a read, a watch, a lock and a login that it rejects are retried at the voter', async t => {
-      const fresh = (options = {}) => connectTestClient(t, [learner, voter], options);
-      assert.equal((await fresh().status()).isLearner, true);
-      await fresh().put('a', '1');
-      assert.equal((await fresh().get('a'))?.version, 1);
-      assert.equal((await nextEvent(fresh().watch('a', { startRevision: 1 })))?.kv.value, '1');
-      assert.equal((await fresh().stream('a').next()).value?.value, '1');
-      await (await fresh().lock('job')).unlock();
-      assert.equal((await fresh({ username: 'root', password: 'secret' }).get('a'))?.value, '1');
-    });
-
-    await t.test('a call fails with its rejection if no endpoint is a voter', async t => {
-      const rejection = { message: 'etcdserver: rpc not supported for learner' };
-      await assert.rejects(connectTestClient(t, learner).put('a', '2'), rejection);
-      const client = connectTestClient(t, [learner, learner], { connectTimeoutMs: 0 });
-      const isRejected = (error: Error): boolean => error.message === rejection.message;
-      // The first attempts may find no connection yet.
-      await eventually(() => client.put('a', '2').then(() => assert.fail('the write succeeded'), isRejected));
-    });
-
-    await t.test('a watch waits for its voter while only the learner is reachable', async t => {
-      const relay = await startRelay(t, voter);
-      const watch = connectTestClient(t, relay.endpoint).watch('b');
-      await watch.created;
-      relay.switchTo(learner);
-      await eventually(async () => relay.connections === 2);
-      await direct.put('b', '1');
-      await connectTestClient(t, learner).status();
-      relay.switchTo(voter);
-      assert.equal((await nextEvent(watch))?.kv.value, '1');
-    });
-
-    await t.test('a write whose response is lost fails, and is not sent to another endpoint', async t => {
-      for (const end of ['disconnect', 'timeout']) {
-        const relay = await startRelay(t, voter);
-        const client = connectTestClient(t, [relay.endpoint, voter]);
-        await client.status();
-        relay.dropResponses();
-        const timeout = new AbortController();
-        const expected = end === 'timeout' ? { name: 'TimeoutError' } : { code: GrpcCode.Unavailable };
-        const put = assert.rejects(client.put(end, '', { signal: timeout.signal }), expected);
-        await eventually(async () => (await direct.get(end)) !== undefined);
-        if (end === 'timeout') timeout.abort(new DOMException('too late', 'TimeoutError'));
-        else relay.switchTo(voter);
-        await put;
-        assert.equal((await client.get(end))?.version, 1);
-      }
-    });
-  });
-}
+test('a client with the endpoints of a learner and a voter', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const voter = cluster.endpoints[0]!;
+  await runLearnerCases(t, { voter, learner: (await cluster.addMember({ learner: true })).endpoint });
+});

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { EtcdError, LeaseLostError } from 'kvorum';
 import { GrpcCode } from '../../src/wire/errors.js';
+import { eventually } from '../support/wait.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
 
 againstEveryTarget({
@@ -56,8 +57,10 @@ againstEveryTarget({
     await watch.created;
     // A second lease with the same TTL, which is not renewed, shows when the TTL has elapsed.
     const clock = await client.leaseGrant({ ttlSeconds: 2 });
-    await client.put('clock', 'x', { lease: clock });
-    for await (const { type } of client.watch('clock')) if (type === 'delete') break;
+    await eventually(
+      () => client.leases(),
+      leases => !leases.includes(clock.id),
+    );
     assert.equal((await client.get('k'))?.value, 'x');
     assert.equal(lease.lost.aborted, false);
     lease.release();

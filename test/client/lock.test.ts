@@ -3,23 +3,15 @@ import { type EtcdClient, LeaseLostError, OwnershipLostError } from 'kvorum';
 import { createClient } from '../../src/client/client.js';
 import { realClock } from '../../src/runtime/real-clock.js';
 import { GrpcCode } from '../../src/wire/errors.js';
+import { eventually } from '../support/wait.js';
 import { createDisconnectableClient } from './disconnectable-client.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
 
 /** Waits until the queue `name` has exactly `count` participants, and returns their keys. */
 async function waitForParticipants(client: EtcdClient, name: string, count: number): Promise<string[]> {
-  const range = { prefix: `${name}/` };
-  const watch = client.watch(range);
-  await watch.created;
-  const events = watch[Symbol.asyncIterator]();
-  for (;;) {
-    const { kvs } = await client.getAll(range, { sortBy: 'createRevision' });
-    if (kvs.length === count) {
-      watch.cancel();
-      return kvs.map(kv => kv.key);
-    }
-    await events.next();
-  }
+  const readKeys = async () =>
+    (await client.getAll({ prefix: `${name}/` }, { sortBy: 'createRevision' })).kvs.map(kv => kv.key);
+  return await eventually(readKeys, keys => keys.length === count);
 }
 
 againstEveryTarget({
@@ -82,7 +74,10 @@ againstEveryTarget({
       assert.deepEqual(await waitForParticipants(client, 'given-up', 1), [holder.key]);
     }
     // Cleanup that takes longer than a second continues in the background.
-    while ((await client.leases()).length > 2);
+    await eventually(
+      () => client.leases(),
+      leases => leases.length <= 2,
+    );
   },
 
   'a lock passes to the next waiter when its lease is revoked': async target => {

@@ -5,11 +5,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type EtcdClient, GrpcCode } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { followerOf, leaderOf, startTestCluster } from '../support/cluster.js';
+import { KVORUM_ETCD } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { startEtcdCommand } from '../support/kvorum-etcd.js';
 import { startRelay } from '../support/relay.js';
+import { startServer } from '../support/server.js';
 import { suspendProcess } from '../support/suspend.js';
-import { eventually } from '../support/wait.js';
+import { eventually, eventuallyResolves } from '../support/wait.js';
 import { connectTestClient, nextEvent, startTestEtcd } from './servers.js';
 
 /** A server closes the connection at the third ping that is too early, and never counts the first one. */
@@ -25,21 +26,23 @@ const SERVERS: Readonly<Record<string, (t: TestContext) => Promise<ServerProcess
     const endpoint = `http://127.0.0.1:${(await freePorts(1))[0]}`;
     const urls = [`--listen-client-urls=${endpoint}`, `--advertise-client-urls=${endpoint}`];
     urls.push('--listen-peer-urls=http://127.0.0.1:0');
-    const { child, line } = startEtcdCommand(t, urls, temporaryDirectory(t));
-    await line('serving client traffic');
-    return { endpoint, pid: child.pid! };
+    const { pid } = await startServer(t, process.execPath, [KVORUM_ETCD, ...urls], 'serving client traffic', {
+      cwd: temporaryDirectory(t),
+    });
+    return { endpoint, pid };
   },
   'etcd 3.5': async t => (await startTestEtcd(t, { version: '3.5', members: 1 }))?.members[0],
 };
-
-const succeeds = (call: Promise<unknown>): Promise<boolean> => call.then(Boolean, () => false);
 
 /**
  * Waits until the waiter's own member has its key, next to the owner's. Other members may have the key earlier, while
  * the write is still in flight, and a write whose outcome is unknown is not retried.
  */
-function untilQueued(waiter: EtcdClient): Promise<void> {
-  return eventually(async () => (await waiter.getAll({ prefix: 'job/' })).count === 2);
+async function waitUntilQueued(waiter: EtcdClient): Promise<void> {
+  await eventually(
+    () => waiter.getAll({ prefix: 'job/' }),
+    ({ count }) => count === 2,
+  );
 }
 
 describe('failover with default timeouts', { concurrency: true }, () => {
@@ -55,7 +58,7 @@ describe('failover with default timeouts', { concurrency: true }, () => {
       using client = connect({ endpoints: [server.endpoint, relay.endpoint] });
       const watch = alone.watch('k');
       await watch.created;
-      await eventually(() => succeeds(client.status()));
+      await eventuallyResolves(() => client.status());
       relay.switchTo(other.endpoints[0]);
       await suspendProcess(server.pid);
       const lost = { code: GrpcCode.Unavailable };
@@ -94,11 +97,11 @@ describe('failover with default timeouts', { concurrency: true }, () => {
     const waiting = client.lock('job', { ttlSeconds: 600 });
     const watch = client.watch('k');
     await watch.created;
-    await untilQueued(client);
+    await waitUntilQueued(client);
     await suspendProcess(etcd.members[0]!.pid);
     await assert.rejects(client.get('k', { timeoutMs: 200 }), { code: GrpcCode.DeadlineExceeded });
     // The frozen member may have been the leader.
-    await eventually(() => succeeds(others.put('k', '1')));
+    await eventuallyResolves(() => others.put('k', '1'));
     await held.unlock();
     assert.equal((await client.get('k'))?.value, '1');
     assert.equal((await nextEvent(watch))?.kv.value, '1');
@@ -106,7 +109,8 @@ describe('failover with default timeouts', { concurrency: true }, () => {
   });
 
   test('kvorum: a read, a watch, a lease, a lock waiter and an observer leave a partitioned member', async t => {
-    const cluster = await startTestCluster(t);
+    // A member ends its streams after some election timeouts without a leader.
+    const cluster = await startTestCluster(t, { electionTimeoutMs: 2_000 });
     const cut = followerOf(cluster);
     const endpoints = [cut.endpoint, leaderOf(cluster).endpoint];
     const [client, reader] = [connectTestClient(t, endpoints), connectTestClient(t, endpoints)];
@@ -117,7 +121,7 @@ describe('failover with default timeouts', { concurrency: true }, () => {
     const observed = client.election('election').observe().next();
     const watch = client.watch('k');
     await Promise.all([watch.created, reader.status()]);
-    await untilQueued(client);
+    await waitUntilQueued(client);
     cluster.partition([cut]);
     await others.put('k', '1');
     const read = reader.get('k');

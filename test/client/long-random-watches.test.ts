@@ -6,6 +6,7 @@ import { Prng } from '../../src/base/prng.js';
 import { startTestCluster } from '../support/cluster.js';
 import { startRelay } from '../support/relay.js';
 import { seeds } from '../support/seeds.js';
+import { withDeadline } from '../support/wait.js';
 import { connectTestClient, startTestEtcd } from './servers.js';
 
 const STEPS = 150;
@@ -36,7 +37,9 @@ for (const name of ['kvorum', 'etcd 3.5']) {
       reader.watch.requestProgress();
       const seen: number[] = [];
       for (const batches = reader.watch.batches(); ; ) {
-        const batch = (await batches.next()).value ?? assert.fail('the watch has ended');
+        const batch =
+          (await withDeadline(batches.next(), () => `progress at ${revision}, after ${seen}`)).value ??
+          assert.fail('the watch has ended');
         seen.push(...batch.events.map(event => event.revision));
         if (!batch.isProgress) continue;
         assert.equal(batch.revision, revision);

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { promises as dns } from 'node:dns';
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
 import { ClosedError, connect, EtcdError } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { encode } from '../../src/wire/schema.js';
+import { readOutput } from '../support/command.js';
 import { needsLinux } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 
 const identity = (bytes: Buffer): Buffer => bytes;
 type Handler = (respond: grpc.sendUnaryData<Buffer>) => void;
@@ -59,17 +59,16 @@ const failWith =
 
 test('node:http2 is loaded by the first call, not by importing the library', async () => {
   const index = new URL('../../lib/src/index.js', import.meta.url).href;
+  const [port] = await freePorts(1);
   const script = `
     const { connect } = await import('${index}');
     const loaded = () => process.moduleLoadList.includes('NativeModule http2');
-    const client = connect({ endpoints: '127.0.0.1:1', connectTimeoutMs: 1 });
+    const client = connect({ endpoints: '127.0.0.1:${port}', connectTimeoutMs: 1 });
     const before = loaded();
     await client.get('a').catch(() => {});
     console.log(before, loaded());
     client.close();`;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script], {
-    cwd: fileURLToPath(new URL('.', import.meta.url)),
-  });
+  const stdout = await readOutput(process.execPath, ['--input-type=module', '--eval', script]);
   assert.equal(stdout.trim(), 'false true');
 });
 
@@ -220,14 +219,18 @@ test('http_proxy is used for remote hosts but not for loopback', async context =
   try {
     using server = await startFake({ Range: respondWith(range) });
     for (const host of ['127.0.0.1', 'localhost', '127.1.2.3']) {
-      using client = connect({ endpoints: `${host}:${server.port}`, connectTimeoutMs: 500 });
       // No server listens on the last address.
+      const connectTimeoutMs = host === '127.1.2.3' ? 200 : HANG_TIMEOUT_MS;
+      using client = connect({ endpoints: `${host}:${server.port}`, connectTimeoutMs });
       await client.get('a').catch(() => assert.equal(host, '127.1.2.3'));
     }
     assert.equal(tunneled.length, 0);
     using client = connect({ endpoints: `elsewhere.test:${server.port}`, connectTimeoutMs: 500 });
     await assert.rejects(client.get('a'), { code: GrpcCode.Unavailable });
-    assert.ok(tunneled.includes(`elsewhere.test:${server.port}`));
+    await eventually(
+      () => tunneled,
+      urls => urls.includes(`elsewhere.test:${server.port}`),
+    );
   } finally {
     process.env = originalEnv;
     proxy.close();
@@ -259,7 +262,7 @@ test('a host name is resolved again after its server has moved', needsLinux('lis
   context.mock.method(dns, 'lookup', (async () => [{ address, family: 4 }]) as never);
   using server = await startFake({ Range: respondWith(range) });
   const first = await forward(address, 0, server.port);
-  using client = connect({ endpoints: `moving.test:${first.port}`, connectTimeoutMs: 20_000 });
+  using client = connect({ endpoints: `moving.test:${first.port}`, connectTimeoutMs: HANG_TIMEOUT_MS });
   await client.get('a');
   await first[Symbol.asyncDispose]();
   address = '127.0.0.2';

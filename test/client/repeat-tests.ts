@@ -5,10 +5,9 @@ import { setTargets, type TargetSettings } from './targets.js';
 export async function repeatClientTests(targets: Readonly<Record<string, TargetSettings>>): Promise<void> {
   setTargets(targets);
   await Promise.all([
-    import('./display.test.js'),
     import('./lease.test.js'),
     import('./lock.test.js'),
-    import('./stack.test.js'),
+    import('./results.test.js'),
     import('./watch.test.js'),
   ]);
 }

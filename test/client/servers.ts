@@ -3,6 +3,7 @@ import type { TestContext } from 'node:test';
 import { type ConnectOptions, connect, type EtcdClient, type Watch, type WatchEvent } from 'kvorum';
 import { type EtcdCluster, requireEtcd, type StartEtcdOptions, startEtcd } from '../support/etcd.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { withDeadline } from '../support/wait.js';
 
 /** Starts etcd until the test ends. Resolves with undefined if it has marked the test as skipped. */
 export async function startTestEtcd(t: TestContext, options: StartEtcdOptions): Promise<EtcdCluster | undefined> {
@@ -25,5 +26,5 @@ export function connectTestClient(
 
 /** Returns the next event of a watch and leaves the watch open. The rest of the event's batch is discarded. */
 export async function nextEvent(watch: Watch): Promise<WatchEvent | undefined> {
-  return (await watch[Symbol.asyncIterator]().next()).value ?? undefined;
+  return (await withDeadline(watch[Symbol.asyncIterator]().next(), 'a watch event')).value ?? undefined;
 }

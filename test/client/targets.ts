@@ -1,14 +1,17 @@
 /**
- * The targets of the client tests: etcd over the network, kvorum over the network, and kvorum in this process.
+ * The targets of the client tests: kvorum over the network, and kvorum in this process.
  *
  * Each target is a dedicated server that can be killed and restarted with its data. The long tests replace the targets,
- * to run the same cases with TLS and through nginx.
+ * to run the same cases against etcd, with TLS and through nginx.
  */
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster, type TlsOptions } from 'kvorum';
 import { certificates } from '../support/certificates.js';
+import { withTestDefaults } from '../support/cluster.js';
 import { type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
 import { requireNginx, startNginx } from '../support/nginx.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { withDeadline } from '../support/wait.js';
 
 export interface Target {
   readonly server: TargetSettings['server'];
@@ -39,14 +42,13 @@ export interface TargetSettings {
 type Server = Omit<Target, 'client'> & Partial<Pick<Target, 'client'>>;
 
 let targets: Readonly<Record<string, TargetSettings>> = {
-  'etcd 3.4': { server: 'etcd 3.4' },
   'kvorum, remote': { server: 'kvorum' },
   'kvorum, in process': { server: 'kvorum', isInProcess: true },
 };
 
 export type Case = (target: Target) => Promise<void>;
 
-/** Runs the cases sequentially against every target, with one server per target. */
+/** Runs the cases sequentially against every target. Each target has its own server, so the targets run concurrently. */
 export function againstEveryTarget(cases: Readonly<Record<string, Case>>): void {
   runAgainst(Object.entries(targets), cases);
 }
@@ -65,38 +67,44 @@ export function setTargets(others: Readonly<Record<string, TargetSettings>>): vo
 }
 
 function runAgainst(named: readonly [string, TargetSettings][], cases: Readonly<Record<string, Case>>): void {
-  for (const [name, settings] of named) {
-    test(name, async context => {
-      const target = await startTarget(context, settings);
-      if (target === undefined) return;
-      try {
-        for (const [title, run] of Object.entries(cases)) {
-          await context.test(title, () => run(target));
+  describe('targets', { concurrency: true }, () => {
+    for (const [name, settings] of named) {
+      test(name, async context => {
+        const target = await startTarget(context, settings);
+        if (target === undefined) return;
+        try {
+          for (const [title, run] of Object.entries(cases)) {
+            await context.test(title, () => run(target));
+          }
+        } finally {
+          await target.close();
         }
-      } finally {
-        await target.close();
-      }
-    });
-  }
+      });
+    }
+  });
 }
 
 /** Returns the next `count` elements, or fewer if the iterator ends. */
 export async function take<Element>(iterator: AsyncIterator<Element>, count: number): Promise<Element[]> {
   const elements: Element[] = [];
-  while (elements.length < count) {
-    const { value, done } = await iterator.next();
-    if (done === true) break;
-    elements.push(value);
-  }
+  const read = async (): Promise<void> => {
+    while (elements.length < count) {
+      const { value, done } = await iterator.next();
+      if (done === true) break;
+      elements.push(value);
+    }
+  };
+  await withDeadline(read(), () => `${count} elements, of which ${elements.length} have arrived`);
   return elements;
 }
 
 /** Resolves with the signal's reason once it is aborted. */
 export function aborted(signal: AbortSignal): Promise<unknown> {
-  return new Promise(resolve => {
+  const reason = new Promise(resolve => {
     if (signal.aborted) resolve(signal.reason);
     signal.addEventListener('abort', () => resolve(signal.reason), { once: true });
   });
+  return withDeadline(reason, 'the abort of a signal');
 }
 
 /** Starts a target. Resolves with undefined if it has marked the test as skipped. */
@@ -104,7 +112,7 @@ export async function startTarget(t: TestContext, settings: TargetSettings): Pro
   const { tls = false, nginx: directives } = settings;
   const program = directives && requireNginx(t);
   if (directives !== undefined && program === undefined) return undefined;
-  const server = await (settings.server === 'kvorum' ? startKvorumServer(settings) : startEtcdServer(t, settings));
+  const server = await (settings.server === 'kvorum' ? startKvorumMember(settings) : startEtcdServer(t, settings));
   if (server === undefined) return undefined;
   const nginx =
     program === undefined || directives === undefined
@@ -114,7 +122,11 @@ export async function startTarget(t: TestContext, settings: TargetSettings): Pro
           throw error;
         });
   const { endpoint } = nginx ?? server;
-  const options = { endpoints: endpoint, ...(tls ? { tls: await clientTls() } : {}) };
+  const options = {
+    endpoints: endpoint,
+    connectTimeoutMs: HANG_TIMEOUT_MS,
+    ...(tls ? { tls: await clientTls() } : {}),
+  };
   const clients: EtcdClient[] = [];
   const connectClient = (): EtcdClient => {
     const client = connect(options);
@@ -155,15 +167,17 @@ async function startEtcdServer(t: TestContext, { server, tls }: TargetSettings):
   return { server, endpoint, down: () => etcd.kill(0), up: () => etcd.restart(0), close: etcd.stop };
 }
 
-async function startKvorumServer({ isInProcess, isIntercepted, tls }: TargetSettings): Promise<Server> {
-  const cluster = await startCluster({
-    members: 1,
-    logLevel: 'silent',
-    keepProcessAlive: true,
-    ...(tls
-      ? { listenClientUrls: ['https://127.0.0.1:0'], tls: { ...(await serverTls()), clientCertAuth: true } }
-      : {}),
-  });
+async function startKvorumMember({ isInProcess, isIntercepted, tls }: TargetSettings): Promise<Server> {
+  const cluster = await startCluster(
+    withTestDefaults({
+      members: 1,
+      logLevel: 'silent',
+      keepProcessAlive: true,
+      ...(tls
+        ? { listenClientUrls: ['https://127.0.0.1:0'], tls: { ...(await serverTls()), clientCertAuth: true } }
+        : {}),
+    }),
+  );
   if (isIntercepted) {
     cluster.trace({ watchEvents: true, keepAlives: true });
     cluster.inject({ delayMs: 1, times: Number.POSITIVE_INFINITY });

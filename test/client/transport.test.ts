@@ -1,4 +1,4 @@
-/** The gRPC transport, against a scripted HTTP/2 server. */
+/** The gRPC transport, against a scripted HTTP/2 server, and with TLS against a cluster. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
@@ -16,6 +16,10 @@ import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type Handler, serve, succeed } from './scripted-server.js';
+
+// Node emits each warning only once per process.
+const warnings: string[] = [];
+process.on('warning', ({ message }) => warnings.push(message));
 
 const FAILURES: Readonly<Record<string, readonly [number, Handler]>> = {
   'HTTP status 403': [GrpcCode.PermissionDenied, stream => stream.respond({ ':status': 403 })],
@@ -159,6 +163,26 @@ test(
     assert.ok(requests[0]!.includes(`proxy-authorization: Basic ${btoa('ann:secret')}`));
   },
 );
+
+test('an IP address is verified against the server certificate and is not sent as SNI', async t => {
+  const { ca, of } = await certificates();
+  for (const name of ['server', 'elsewhere'] as const) {
+    const { certFile, keyFile } = of[name];
+    const settings = {
+      listenClientUrls: ['https://127.0.0.1:0'],
+      tls: { certFile, keyFile },
+    } as const;
+    const cluster = await startTestCluster(t, { members: 1, ...settings });
+    using client = connect({
+      endpoints: cluster.endpoints,
+      tls: { ca: ca.cert },
+      connectTimeoutMs: name === 'server' ? HANG_TIMEOUT_MS : 2_000,
+    });
+    if (name === 'server') await client.put('a', 'b');
+    else await assert.rejects(client.put('a', 'b'), /127\.0\.0\.1/);
+  }
+  assert.deepEqual(warnings, []);
+});
 
 test('no_proxy excludes name suffixes and subnets', () => {
   const env = { http_proxy: 'http://a:b%40@proxy.test', no_proxy: '.inside.test, 10.0.0.0/8' };

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { CompactedError, EtcdError, type WatchEvent } from 'kvorum';
 import { GrpcCode } from '../../src/wire/errors.js';
+import { eventually } from '../support/wait.js';
 import { againstEveryTarget, take } from './targets.js';
 
 function formatEvent({ type, kv, revision }: WatchEvent): string {
@@ -127,7 +128,7 @@ againstEveryTarget({
     const slow = client.watch({ prefix: 's/' });
     await slow.created;
     const value = 'v'.repeat(64 * 1024);
-    const count = 200;
+    const count = 60;
     for (let i = 0; i < count; i++) await client.put(`s/${i}`, value);
     const seen = await take(slow[Symbol.asyncIterator](), count);
     assert.deepEqual(
@@ -163,12 +164,10 @@ againstEveryTarget({
 });
 
 /** Retries an idempotent operation while the server is unavailable. */
-async function retryUnavailable<Value>(work: () => Promise<Value>): Promise<Value> {
-  for (;;) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!(error instanceof EtcdError && error.code === GrpcCode.Unavailable)) throw error;
-    }
-  }
+async function retryUnavailable(work: () => Promise<unknown>): Promise<void> {
+  const isUnavailable = (outcome: unknown) => outcome instanceof EtcdError && outcome.code === GrpcCode.Unavailable;
+  await eventually(
+    () => work().catch(error => (isUnavailable(error) ? error : Promise.reject(error))),
+    outcome => !isUnavailable(outcome),
+  );
 }

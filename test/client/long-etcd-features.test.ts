@@ -1,0 +1,120 @@
+/** The client against etcd, in the cases that need a server of their own. `npm test` runs most of them against kvorum. */
+import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
+import { type TestContext, test } from 'node:test';
+import { connect, GrpcCode, type TlsOptions } from 'kvorum';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { certificates } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { startRelay } from '../support/relay.js';
+import { startServer } from '../support/server.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { runAuthCases } from './auth-cases.js';
+import { runDownloadCases } from './download-cases.js';
+import { runLearnerCases, type ServerWithLearner } from './learner-cases.js';
+import { connectTestClient, startTestEtcd } from './servers.js';
+import { type RestorableServer, runContinuityCases } from './watch-continuity-cases.js';
+import { runSharingCases, STREAMS_MAX } from './watch-sharing-cases.js';
+
+async function startEtcdWithLearner(t: TestContext): Promise<ServerWithLearner | undefined> {
+  const etcd = await startTestEtcd(t, { version: '3.5', members: 1 });
+  if (etcd === undefined) return undefined;
+  const voter = etcd.endpoints[0]!;
+  const client = connectTestClient(t, voter);
+  const [first] = await client.memberList();
+  const [clientUrl, peerUrl] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`) as [string, string];
+  await client.memberAdd([peerUrl], { learner: true });
+  const flags = Object.entries({
+    name: 'learner',
+    'data-dir': temporaryDirectory(t),
+    logger: 'zap',
+    'listen-client-urls': clientUrl,
+    'advertise-client-urls': clientUrl,
+    'listen-peer-urls': peerUrl,
+    'initial-advertise-peer-urls': peerUrl,
+    'initial-cluster': `${first?.name}=${first?.peerUrls[0]},learner=${peerUrl}`,
+    'initial-cluster-state': 'existing',
+  }).map(([name, value]) => `--${name}=${value}`);
+  await startServer(t, etcd.binaries.server, flags, 'serving client traffic');
+  return { voter, learner: clientUrl };
+}
+
+async function startRestorableEtcd(t: TestContext): Promise<RestorableServer | undefined> {
+  const etcd = await startTestEtcd(t, { version: '3.5', members: 1 });
+  if (etcd === undefined) return undefined;
+  const rollBack = async (): Promise<void> => {
+    await etcd.kill(0);
+    await rm(etcd.members[0]!.dataDirectory, { recursive: true });
+    await etcd.restart(0);
+  };
+  return { endpoint: etcd.endpoints[0]!, rollBack };
+}
+
+test('etcd 3.5: client authentication', async t => {
+  const etcd = await startTestEtcd(t, { version: '3.5', members: 1, flags: ['--bcrypt-cost=4'] });
+  if (etcd !== undefined) await runAuthCases(t, etcd.endpoints);
+});
+
+test('etcd 3.5: a client with the endpoints of a learner and a voter', async t => {
+  const servers = await startEtcdWithLearner(t);
+  if (servers !== undefined) await runLearnerCases(t, servers);
+});
+
+test('etcd 3.5: a watch that reconnects', async t => {
+  const [server, other] = await Promise.all([startRestorableEtcd(t), startRestorableEtcd(t)]);
+  if (server !== undefined && other !== undefined) await runContinuityCases(t, server, other);
+});
+
+test('etcd 3.4: downloads', async t => {
+  const etcd = await startTestEtcd(t, { version: '3.4', members: 1 });
+  if (etcd !== undefined) await runDownloadCases(t, `http://${etcd.endpoints[0]}`);
+});
+
+for (const version of ['3.4', '3.5'] as const) {
+  test(`etcd ${version}: a call that times out moves later calls to the next endpoint`, async t => {
+    const etcd = await startTestEtcd(t, { version, members: 1 });
+    if (etcd === undefined) return;
+    const relay = await startRelay(t, etcd.endpoints[0]!);
+    const client = connectTestClient(t, [relay.endpoint, ...etcd.endpoints]);
+    await client.put('k', '1');
+    relay.dropResponses();
+    await assert.rejects(client.get('k', { timeoutMs: 200 }), { code: GrpcCode.DeadlineExceeded });
+    await client.put('k', '2');
+    assert.equal(relay.connections, 1);
+  });
+
+  test(`etcd ${version}: shared watch streams`, async t => {
+    const flags = [`--max-concurrent-streams=${STREAMS_MAX}`, '--bcrypt-cost=4'];
+    const etcd = await startTestEtcd(t, { version, members: 1, flags });
+    if (etcd !== undefined) await runSharingCases(t, etcd.endpoints[0]!);
+  });
+}
+
+test('etcd 3.4: mutual TLS requires a trusted CA, a matching server name and a client certificate', async t => {
+  const { ca, of } = await certificates();
+  const { certFile, keyFile } = of.elsewhere;
+  const flags = [
+    `--cert-file=${certFile}`,
+    `--key-file=${keyFile}`,
+    `--trusted-ca-file=${ca.certFile}`,
+    '--client-cert-auth',
+  ];
+  const etcd = await startTestEtcd(t, { version: '3.4', members: 1, tls: flags });
+  if (etcd === undefined) return;
+  const attempt = async (tls: TlsOptions | undefined, connectTimeoutMs = 3_000) => {
+    using client = connect({ endpoints: `https://${etcd.endpoints[0]}`, ...(tls && { tls }), connectTimeoutMs });
+    return (await client.put('a', 'b')).revision;
+  };
+  const { cert, key } = of.client;
+  const serverName = 'elsewhere.test';
+  const full = { ca: ca.cert, cert: Buffer.from(cert), key, serverName };
+  assert.equal(await attempt(full, HANG_TIMEOUT_MS), 2);
+  const unavailable = (message: RegExp) => ({ code: GrpcCode.Unavailable, message });
+  const untrusted = unavailable(/unable to verify the first certificate/);
+  await Promise.all([
+    assert.rejects(attempt({ ...full, serverName: 'other.test' }), unavailable(/other\.test/)),
+    assert.rejects(attempt({ ca: ca.cert, serverName }), unavailable(/./)),
+    assert.rejects(attempt({ cert, key, serverName }), untrusted),
+    assert.rejects(attempt(undefined), untrusted),
+  ]);
+});
