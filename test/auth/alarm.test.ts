@@ -5,9 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CallName } from '../support/calls.js';
+import { ask, type CallName } from '../support/calls.js';
+import { startTestCluster } from '../support/cluster.js';
+import { GrpcClient } from '../support/grpc-client.js';
 import type { Message } from '../support/messages.js';
-import { ServerGroup } from './server-group.js';
 
 const DENIED = '7 etcdserver: permission denied';
 const NO_SPACE = '8 etcdserver: mvcc: database space exceeded';
@@ -29,11 +30,14 @@ const CASES: readonly (readonly [CallName, Message, string, string, string])[] =
   ['Compact', { revision: 2n }, DENIED, DENIED, DENIED],
 ];
 
-test('permission checks stay in force while a NOSPACE or CORRUPT alarm is active', async () => {
-  await using servers = await ServerGroup.start(['kvorum']);
-  const send = async (identity: string, call: CallName, request: Message) => {
-    const [outcome] = await servers.send(identity, call, request);
-    return `${outcome!.status} ${outcome!.text}`.trimEnd();
+test('permission checks stay in force while a NOSPACE or CORRUPT alarm is active', async t => {
+  const cluster = await startTestCluster(t, { members: 1, bcryptCost: 4 });
+  const client = await GrpcClient.connect(cluster.endpoints[0]!);
+  t.after(() => client.close());
+  const tokens = new Map<string, string>();
+  const send = async (user: string, call: CallName, request: Message) => {
+    const outcome = await ask(client, call, request, tokens.get(user));
+    return `${outcome.status} ${outcome.text}`.trimEnd();
   };
   const setupCalls: readonly (readonly [CallName, Message])[] = [
     ...['root', 'ann'].map(name => ['UserAdd', { name, password: name }] as const),
@@ -45,7 +49,9 @@ test('permission checks stay in force while a NOSPACE or CORRUPT alarm is active
     ['AuthEnable', {}],
   ];
   for (const [call, request] of setupCalls) assert.equal(await send('', call, request), '0', call);
-  for (const name of ['root', 'ann']) await servers.login(name);
+  for (const name of ['root', 'ann']) {
+    tokens.set(name, (await ask(client, 'Authenticate', { name, password: name })).response?.token as string);
+  }
   for (const alarm of [0, 1, 2]) {
     if (alarm > 0) assert.equal(await send('root', 'Alarm', { action: 1, alarm }), '0');
     for (const [call, request, ...expected] of CASES) {

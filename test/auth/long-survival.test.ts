@@ -7,13 +7,14 @@ import { type TestContext, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { restoreAndServe, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { ask, type CallName } from '../support/calls.js';
+import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { comparable } from '../support/comparable.js';
 import type { Family, Outcome } from '../support/differential.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import type { Message } from '../support/messages.js';
 import { startRestartableCluster } from '../support/restartable-cluster.js';
-import { createTempDirectory } from '../support/server-process.js';
 import { signingKeys } from './signing-keys.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
@@ -77,37 +78,34 @@ for (const release of ['3.4', '3.5'] as const) {
   test(`users and roles survive a snapshot round trip from etcd ${release} to kvorum and back`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
-    const directory = await createTempDirectory('kvorum-auth-');
-    t.after(directory.remove);
+    const directory = temporaryDirectory(t);
     const etcd = await startEtcd({ members: 1, version: release, flags: ['--bcrypt-cost=4'] });
     t.after(etcd.stop);
     const [origin] = etcd.endpoints as [string];
     await prepare(origin);
     const expected = await readAuthState(origin);
-    const etcdSnapshot = join(directory.path, 'there.db');
+    const etcdSnapshot = join(directory, 'there.db');
     await runEtcdctl(binaries, ['--endpoints', origin, ...AS_ROOT, 'snapshot', 'save', etcdSnapshot]);
 
-    await using cluster = await startCluster({
-      dataDir: join(directory.path, 'data'),
+    const cluster = await startTestCluster(t, {
+      dataDir: join(directory, 'data'),
       fromSnapshot: etcdSnapshot,
       members: 3,
-      logLevel: 'silent',
       bcryptCost: 4,
     });
     const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
     for (const endpoint of endpoints) assert.deepEqual(await readAuthState(endpoint), expected);
 
-    const kvorumSnapshot = join(directory.path, 'back.db');
+    const kvorumSnapshot = join(directory, 'back.db');
     await runEtcdctl(binaries, ['--endpoints', endpoints[1]!, ...AS_ROOT, 'snapshot', 'save', kvorumSnapshot]);
-    const server = await restoreAndServe(t, { binaries, directory: directory.path }, kvorumSnapshot);
+    const server = await restoreAndServe(t, { binaries, directory }, kvorumSnapshot);
     assert.deepEqual(await readAuthState(server.endpoint), expected);
   });
 }
 
 test('users, roles and passwords survive a cluster restart, and simple tokens do not', async t => {
-  const directory = await createTempDirectory('kvorum-auth-');
-  t.after(directory.remove);
-  const options = { dataDir: join(directory.path, 'data'), members: 3, logLevel: 'silent', bcryptCost: 4 } as const;
+  const directory = temporaryDirectory(t);
+  const options = withTestDefaults({ dataDir: join(directory, 'data'), logLevel: 'silent', bcryptCost: 4 } as const);
   let expected: unknown[];
   let token: string;
   {

@@ -8,6 +8,7 @@ import { ask, calls } from '../support/calls.js';
 import type { Outcome } from '../support/differential.js';
 import { GrpcClient, type GrpcStream } from '../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
+import { eventuallyResolves, withDeadline } from '../support/wait.js';
 import type { PermissionOracle, Span } from './permission-oracle.js';
 
 export const passwordOf = (user: string, version: number) => `${user} ${version}`;
@@ -48,9 +49,9 @@ export class Workload {
 
   /** Resolves when `count` more calls have completed. */
   waitForCalls(count: number): Promise<void> {
-    return new Promise(resolve => {
-      this.#waiting.push({ at: this.#completed + count, resolve });
-    });
+    const at = this.#completed + count;
+    const completed = new Promise<void>(resolve => this.#waiting.push({ at, resolve }));
+    return withDeadline(completed, () => `${at} calls, of which ${this.#completed} have completed`);
   }
 
   recordOutcome({ status }: Outcome): void {
@@ -81,27 +82,23 @@ export class Principal {
   }
 
   async connection(): Promise<GrpcClient> {
-    while (this.#client === undefined) {
-      const endpoint = this.workload.endpoints[this.workload.prng.nextBelow(this.workload.endpoints.length)]!;
-      try {
-        this.#client = await GrpcClient.connect(endpoint);
-      } catch {
-        // That member is down.
-      }
-    }
+    const { endpoints, prng } = this.workload;
+    // The chosen member may be down.
+    this.#client ??= await eventuallyResolves(() => GrpcClient.connect(endpoints[prng.nextBelow(endpoints.length)]!));
     return this.#client;
   }
 
   /** Opens a streaming call. */
   async open(path: string, metadata: Record<string, string>): Promise<GrpcStream> {
-    for (;;) {
+    return await eventuallyResolves(async () => {
       try {
         return (await this.connection()).stream(path, { metadata });
-      } catch {
+      } catch (error) {
         // The member went down after the connection was made.
         this.close();
+        throw error;
       }
-    }
+    });
   }
 
   /** Makes a call. If the connection fails, the outcome is unknown. */

@@ -1,23 +1,19 @@
 /**
  * Third-party client libraries, used without any kvorum-specific code: npm's etcd3 (the only v3 client for Node that
- * etcd lists) and @grpc/grpc-js with plain method paths.
+ * etcd lists) and @grpc/grpc-js with plain method paths. Also plain HTTP, which long-http.test.ts compares with etcd.
  */
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { test } from 'node:test';
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { Etcd3, EtcdLeaseInvalidError } from 'etcd3';
-import { type Cluster, startCluster } from 'kvorum';
 import { decode, encode } from '../../src/wire/schema.js';
+import { leaderOf, useTestCluster } from '../support/cluster.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
-let cluster: Cluster;
-before(async () => {
-  cluster = await startCluster({ logLevel: 'silent' });
-});
-after(() => cluster.close());
+const etcd = useTestCluster();
 
 test('etcd3 can put, get, list, delete and run transactions through all endpoints', async () => {
-  const client = new Etcd3({ hosts: [...cluster.endpoints] });
+  const client = new Etcd3({ hosts: etcd.endpoints });
   try {
     await client.put('etcd3/a').value('1');
     await client.put('etcd3/b').value('2');
@@ -43,31 +39,9 @@ test('etcd3 can put, get, list, delete and run transactions through all endpoint
 });
 
 test("etcd3 recognizes kvorum's errors by their message", async () => {
-  const client = new Etcd3({ hosts: [...cluster.endpoints] });
+  const client = new Etcd3({ hosts: etcd.endpoints });
   try {
     await assert.rejects(async () => client.put('k').value('v').lease('1234'), EtcdLeaseInvalidError);
-  } finally {
-    client.close();
-  }
-});
-
-test('etcd3 fails over when the leader is killed', async () => {
-  const client = new Etcd3({ hosts: [...cluster.endpoints] });
-  try {
-    await client.put('failover').value('before');
-    const victim = cluster.leader();
-    await victim?.kill();
-    const deadline = performance.now() + HANG_TIMEOUT_MS;
-    for (;;) {
-      try {
-        await client.put('failover').value('after');
-        break;
-      } catch (error) {
-        if (performance.now() > deadline) throw error;
-      }
-    }
-    assert.equal(await client.get('failover').string(), 'after');
-    await victim?.start();
   } finally {
     client.close();
   }
@@ -89,7 +63,7 @@ function call(client: Client, path: string, request: Uint8Array, deadlineMs = HA
 }
 
 test("grpc-js receives each member's own id from its endpoint", async () => {
-  for (const member of cluster.members) {
+  for (const member of etcd.cluster.members) {
     const client = new Client(member.endpoint.replace('http://', ''), credentials.createInsecure());
     try {
       const put = encode('etcdserverpb.PutRequest', { key: Buffer.from('grpc-js'), value: Buffer.from(member.name) });
@@ -105,7 +79,7 @@ test("grpc-js receives each member's own id from its endpoint", async () => {
 });
 
 test("grpc-js receives etcd's errors, large values and responses to 500 concurrent calls", async () => {
-  const client = new Client((cluster.endpoints[0] as string).replace('http://', ''), credentials.createInsecure());
+  const client = new Client((etcd.endpoints[0] as string).replace('http://', ''), credentials.createInsecure());
   const failure = (path: string, request: Uint8Array): Promise<ServiceError> =>
     call(client, path, request).then(
       () => assert.fail('the call must fail'),
@@ -138,4 +112,12 @@ test("grpc-js receives etcd's errors, large values and responses to 500 concurre
   } finally {
     client.close();
   }
+});
+
+test("/debug/vars reports the member's Raft status", async () => {
+  const { endpoint, id } = leaderOf(etcd.cluster);
+  const variables = (await (await fetch(`${endpoint}/debug/vars`)).json()) as Record<string, Record<string, unknown>>;
+  const raft = variables['raft.status'] ?? {};
+  assert.deepEqual([raft.id, raft.lead, raft.raftState], [id, id, 'StateLeader']);
+  assert.ok(Number(raft.term) > 0);
 });

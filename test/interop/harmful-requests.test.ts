@@ -4,15 +4,16 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { useTestCluster } from '../support/cluster.js';
 import { type Outcome, type Side, sideOf } from '../support/differential.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { type MethodName, operation } from '../support/programs.js';
-import { startSubject } from '../support/subject.js';
 
 const members = 3;
 const key = Buffer.from('m');
 const fromKey = Buffer.from([0]);
+const etcd = useTestCluster({ members });
 
 test('a range with an undefined sort target is rejected (etcd before 3.6 panics)', async () => {
   await withKvorum(async send => {
@@ -80,9 +81,8 @@ type Send = (member: number, method: MethodName, request: Message) => Promise<Ou
 async function withKvorum(
   check: (send: Send, hashes: () => Promise<unknown[]>, client: GrpcClient) => Promise<void>,
 ): Promise<void> {
-  const subject = await startSubject('kvorum', { members });
-  const clients = await Promise.all(subject.endpoints.map(endpoint => GrpcClient.connect(endpoint)));
-  const side: Side = sideOf(subject.name, subject.family, clients);
+  const clients = await Promise.all(etcd.endpoints.map(endpoint => GrpcClient.connect(endpoint)));
+  const side: Side = sideOf('kvorum', 'kvorum', clients);
   const send: Send = (member, method, request) => side.call(operation(method, request), member);
   const hashes = async () => {
     const found: unknown[] = [];
@@ -97,6 +97,5 @@ async function withKvorum(
     await check(send, hashes, clients[0]!);
   } finally {
     for (const client of clients) client.close();
-    await subject.stop();
   }
 }

@@ -1,32 +1,28 @@
 /** etcd's restore procedure with etcd's own tools: save, delete the data, restore, start with the same command line. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { promisify } from 'node:util';
 import { connect, GrpcCode } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
-import { kvorumCommand } from '../crash/server-run.js';
+import { KVORUM_ETCD, readOutput, runKvorum, startCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { type EtcdVersion, requireEtcd } from '../support/etcd.js';
 import { treeOf } from '../support/etcd-restore.js';
-import { kvorumEtcd, runToEnd, startEtcdCommand } from '../support/kvorum-etcd.js';
-import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
-import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
+import { READY_MESSAGE, startKvorumServer, startServer } from '../support/server.js';
+import { RARE_ELECTIONS_FLAGS } from '../support/subject.js';
+import { ETCDCTL_TIMEOUT_FLAGS, NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 
-const READY = 'ready to serve client requests';
 const ROOT = { username: 'root', password: 'secret' };
-const isReady = (line: string) => (line.includes(READY) ? true : undefined);
 
 /** Returns the programs and command lines of a test; undefined if the release is not available. */
 async function setUp(t: TestContext, release: EtcdVersion, count = 1) {
   const binaries = await requireEtcd(t, release);
   if (binaries === undefined) return undefined;
-  const { path: directory } = await createTempDirectory('kvorum-test-');
+  const directory = temporaryDirectory(t);
   const urls = (await freePorts(2 * count)).map(port => `http://127.0.0.1:${port}`);
   const peers = urls.splice(count);
-  const run = async (program: string, args: readonly string[]) =>
-    (await promisify(execFile)(program, args, { cwd: directory, env: environmentWithout('ETCDCTL_') })).stdout;
+  const run = (program: string, args: readonly string[]) => readOutput(program, args, { cwd: directory });
   const etcdutl = join(dirname(binaries.control), 'etcdutl');
   const restorer = existsSync(etcdutl) ? etcdutl : binaries.control;
   const membership = (at: number) => [
@@ -49,7 +45,10 @@ async function setUp(t: TestContext, release: EtcdVersion, count = 1) {
     control: (...args: string[]) =>
       run(binaries.control, [`--endpoints=${urls[0]}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args]),
     start: (at: number, ...more: string[]) =>
-      startEtcdCommand(t, [...flags(at), ...more], directory, { TMPDIR: directory }),
+      startCommand(t, process.execPath, [KVORUM_ETCD, ...flags(at), ...more], {
+        cwd: directory,
+        env: { TMPDIR: directory },
+      }),
     /** Restores with a token that the command line does not have, as etcd's documentation does. */
     async restore(at: number, file: string, ...more: string[]) {
       rmSync(join(directory, `d${at}`), { recursive: true, force: true });
@@ -67,14 +66,14 @@ for (const release of ['3.4', '3.5'] as const) {
     const { binaries, directory, urls, flags, control, start, restore } = setup;
     const dataDir = join(directory, 'd0');
     const first = start(0);
-    await first.line(READY);
+    await first.waitForLine(READY_MESSAGE);
     const [, lease] = (await control('lease', 'grant', '600')).split(' ');
     await control('put', 'key', 'saved', `--lease=${lease}`);
     await control('user', 'add', 'root:secret');
     await control('auth', 'enable');
     const asRoot = (...args: string[]) => control('--user=root:secret', ...args);
     await asRoot('snapshot', 'save', 'backup.db');
-    await first.end('SIGTERM');
+    await first.stop('SIGTERM');
     const observe = async () => ({
       members: await asRoot('member', 'list'),
       key: (await asRoot('get', 'key', '-w', 'fields')).replace(/"RaftTerm".*\n/, ''),
@@ -83,33 +82,33 @@ for (const release of ['3.4', '3.5'] as const) {
     });
 
     await restore(0, 'backup.db');
-    const { server } = await startServer('etcd', binaries.server, flags(0), isReady);
+    const server = await startServer(t, binaries.server, flags(0), READY_MESSAGE);
     const expected = await observe();
-    await server.end();
+    await server.stop();
     // An etcd has run on this restore.
     const files = treeOf(dataDir);
-    const refused = runToEnd(process.execPath, [kvorumEtcd, ...flags(0)], directory);
-    assert.equal(refused.status, 1);
+    const refused = await start(0).waitForExit();
+    assert.equal(refused.code, 1);
     assert.match(refused.stderr, /belongs to an etcd; .*kvorum snapshot restore .* --skip-hash-check/);
     assert.deepEqual(treeOf(dataDir), files);
 
     await restore(0, 'backup.db');
     const etcdFiles = treeOf(join(dataDir, 'member'));
     const second = start(0);
-    await second.line(READY);
+    await second.waitForLine(READY_MESSAGE);
     assert.deepEqual(await observe(), expected);
     await assert.rejects(control('get', 'key'));
     await asRoot('put', 'key', 'written');
-    await second.end('SIGKILL');
+    await second.stop('SIGKILL');
     const third = start(0);
-    await third.line(READY);
+    await third.waitForLine(READY_MESSAGE);
     await using client = connect({ endpoints: urls, ...ROOT });
     assert.equal((await client.get('key'))?.value, 'written');
     assert.deepEqual(treeOf(join(dataDir, 'member')), etcdFiles);
-    await third.end('SIGTERM');
+    await third.stop('SIGTERM');
 
-    await (await startServer('etcd', binaries.server, flags(0), isReady)).server.end();
-    await assert.rejects(start(0).line(READY), /has since been used by an etcd/);
+    await (await startServer(t, binaries.server, flags(0), READY_MESSAGE)).stop();
+    await assert.rejects(start(0).waitForLine(READY_MESSAGE), /has since been used by an etcd/);
   });
 }
 
@@ -118,19 +117,19 @@ test('an import keeps the revision and the compaction of etcdutl --bump-revision
   if (setup === undefined) return;
   const { urls, control, start, restore } = setup;
   const first = start(0);
-  await first.line(READY);
+  await first.waitForLine(READY_MESSAGE);
   await control('put', 'key', 'saved');
   await control('snapshot', 'save', 'backup.db');
-  await first.end('SIGTERM');
+  await first.stop('SIGTERM');
   await restore(0, 'backup.db', '--bump-revision=1000', '--mark-compacted');
   for (const next of [1_003, 1_004]) {
     const server = start(0);
-    await server.line(READY);
+    await server.waitForLine(READY_MESSAGE);
     await using client = connect({ endpoints: urls });
     assert.equal((await client.get('key'))?.value, 'saved');
     await assert.rejects(client.get('key', { revision: 1_001 }), { code: GrpcCode.OutOfRange });
     assert.equal((await client.put('next', '')).revision, next);
-    await server.end('SIGTERM');
+    await server.stop('SIGTERM');
   }
 });
 
@@ -139,9 +138,9 @@ test('three processes import their own directories, and reject one from another 
   if (setup === undefined) return;
   const { directory, urls, control, start, restore } = setup;
   const startAll = async (...members: number[]) => {
-    const processes = members.map(at => start(at));
-    await Promise.all(processes.map(each => each.line(READY)));
-    return () => Promise.all(processes.map(each => each.end('SIGTERM')));
+    const processes = members.map(at => start(at, ...RARE_ELECTIONS_FLAGS));
+    await Promise.all(processes.map(each => each.waitForLine(READY_MESSAGE)));
+    return () => Promise.all(processes.map(each => each.stop('SIGTERM')));
   };
   const check = async (value: string) => {
     for (const url of urls) {
@@ -159,11 +158,11 @@ test('three processes import their own directories, and reject one from another 
 
   for (const at of [0, 1, 2]) await restore(at, at === 2 ? 'old.db' : 'saved.db');
   const odd = start(2);
-  await odd.line('listening for peers');
+  await odd.waitForLine('listening for peers');
   const description = readFileSync(join(directory, 'd2', 'cluster.json'), 'utf8');
   stop = await startAll(0, 1);
-  await odd.line('does not come from the same snapshot');
-  assert.equal(await odd.end(), 1);
+  await odd.waitForLine('does not come from the same snapshot');
+  assert.equal((await odd.waitForExit()).code, 1);
   assert.equal(readFileSync(join(directory, 'd2', 'cluster.json'), 'utf8'), description);
 
   await restore(2, 'saved.db');
@@ -181,10 +180,10 @@ test('a restore without member flags, or with --wal-dir, starts with the previou
   if (setup === undefined) return;
   const { directory, urls, control, start, restore, restoreWithDefaults } = setup;
   const first = start(0);
-  await first.line(READY);
+  await first.waitForLine(READY_MESSAGE);
   await control('put', 'key', 'saved');
   await control('snapshot', 'save', 'backup.db');
-  await first.end('SIGTERM');
+  await first.stop('SIGTERM');
   const namesWithData = async (endpoints = urls) => {
     await using client = connect({ endpoints });
     assert.equal((await client.get('key'))?.value, 'saved');
@@ -194,30 +193,29 @@ test('a restore without member flags, or with --wal-dir, starts with the previou
   rmSync(join(directory, 'd0'), { recursive: true });
   await restoreWithDefaults('backup.db', 'd0');
   const second = start(0);
-  await second.line(READY);
+  await second.waitForLine(READY_MESSAGE);
   assert.deepEqual(await namesWithData(), ['n0']);
-  await second.end('SIGTERM');
+  await second.stop('SIGTERM');
 
   await restore(0, 'backup.db', '--wal-dir=wal');
   const third = start(0, '--wal-dir=wal');
-  await third.line(READY);
+  await third.waitForLine(READY_MESSAGE);
   assert.deepEqual(await namesWithData(), ['n0']);
-  await third.end('SIGTERM');
+  await third.stop('SIGTERM');
 
   await restoreWithDefaults('backup.db', 'unnamed');
   await restore(0, 'backup.db');
   const connection = [`--endpoints=${urls[0]}`, '--cacert', 'missing.pem'];
-  const args = [kvorumCommand, ...connection, 'snapshot', 'restore', 'backup.db', '--data-dir', 'own', '--name', 'm1'];
-  assert.equal(runToEnd(process.execPath, args, directory).status, 0);
+  const args = [...connection, 'snapshot', 'restore', 'backup.db', '--data-dir', 'own', '--name', 'm1'];
+  assert.equal((await runKvorum(args, { cwd: directory })).code, 0);
   for (const [dataDir, names] of [
     ['unnamed', ['default', 'm2', 'm3']],
     ['d0', ['n0']],
     ['own', ['m1', 'm2', 'm3']],
   ] as const) {
-    const flags = [kvorumCommand, 'start', '--data-dir', join(directory, dataDir), '--port', '0'];
-    const membersOf = (line: string) => isReady(line) && (JSON.parse(line).members as { endpoint: string }[]);
-    const { server, ready } = await startServer('kvorum', process.execPath, flags, membersOf);
-    assert.deepEqual(await namesWithData(ready.map(({ endpoint }) => endpoint)), names);
-    await server.end();
+    const flags = ['start', '--data-dir', join(directory, dataDir), '--port', '0', ...NO_ELECTIONS_FLAGS];
+    const { command, endpoints } = await startKvorumServer(t, flags);
+    assert.deepEqual(await namesWithData([...endpoints]), names);
+    await command.stop();
   }
 });

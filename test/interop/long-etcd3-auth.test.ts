@@ -8,8 +8,7 @@ import { Etcd3, Range } from 'etcd3';
 import { type Credentials, certificates } from '../support/certificates.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
-import { startRestartableCluster } from '../support/restartable-cluster.js';
-import { startSubjects } from '../support/subject.js';
+import { RARE_ELECTIONS_FLAGS, startSubject, startSubjects } from '../support/subject.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 
@@ -49,7 +48,7 @@ test("npm's etcd3 behaves the same with etcd and kvorum when a client certificat
 });
 
 async function transcript(family: Family): Promise<string[]> {
-  const cluster = await startRestartableCluster(family, { bcryptCost: 4 });
+  const cluster = await startSubject(family, { members: 3, flags: ['--bcrypt-cost=4', ...RARE_ELECTIONS_FLAGS] });
   const script = new Script(cluster.endpoints);
   try {
     await runPasswordScenario(script);

@@ -3,13 +3,15 @@
  * that are renewed and lost, locks, elections, and software transactions. The same code runs against etcd and kvorum.
  */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { type EventEmitter, once } from 'node:events';
 import { after, type TestContext, test } from 'node:test';
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, type Watcher } from 'etcd3';
+import { startTestCluster } from '../support/cluster.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { type RestartableCluster, startRestartableCluster } from '../support/restartable-cluster.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { FAST_ELECTIONS } from '../support/timeouts.js';
+import { eventually, eventuallyResolves, withDeadline } from '../support/wait.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.4', 'kvorum'];
 /** The client's default backoff grows to half a minute. */
@@ -23,6 +25,19 @@ test("npm's etcd3 runs the streaming scenarios of its manual against etcd and kv
 }, async t => {
   if ((await requireEtcd(t, '3.4')) === undefined) return;
   await Promise.all(FAMILIES.map(family => t.test(`on ${family}`, one => scenarios(one, family))));
+});
+
+test('etcd3 fails over when the leader is killed', async t => {
+  const cluster = await startTestCluster(t, FAST_ELECTIONS);
+  const client = new Etcd3({ hosts: cluster.endpoints });
+  try {
+    await eventuallyResolves(() => client.put('failover').value('before').exec());
+    await (await eventually(() => cluster.leader())).kill();
+    await eventuallyResolves(() => client.put('failover').value('after').exec());
+    assert.equal(await eventuallyResolves(() => client.get('failover').string()), 'after');
+  } finally {
+    client.close();
+  }
 });
 
 async function scenarios(t: TestContext, family: Family): Promise<void> {
@@ -52,7 +67,6 @@ class EventRecorder {
   /** The watchers that have not ended. They would reconnect forever. */
   static readonly active = new Set<Watcher>();
   readonly events: string[] = [];
-  #arrived: () => void = () => {};
 
   constructor(watcher: Watcher) {
     EventRecorder.active.add(watcher);
@@ -63,22 +77,16 @@ class EventRecorder {
 
   /** Waits for `count` events, and removes and returns them. */
   async take(count: number): Promise<string[]> {
-    const timer = setTimeout(() => this.#arrived(), HANG_TIMEOUT_MS);
-    const deadline = performance.now() + HANG_TIMEOUT_MS;
-    while (this.events.length < count && performance.now() < deadline) {
-      await new Promise<void>(resolve => {
-        this.#arrived = resolve;
-      });
-    }
-    clearTimeout(timer);
-    assert.ok(this.events.length >= count, `${this.events.length} instead of ${count} events: ${this.events}`);
+    await eventually(
+      () => this.events,
+      events => events.length >= count,
+    );
     return this.events.splice(0, count);
   }
 
   #add(type: string, { key, value, mod_revision }: IKeyValue, previous?: IKeyValue): void {
     const before = previous === undefined || previous === null ? '' : ` was ${previous.value}`;
     this.events.push(`${type} ${key}=${value} at ${mod_revision}${before}`);
-    this.#arrived();
   }
 }
 
@@ -89,7 +97,7 @@ async function watches(client: Etcd3): Promise<void> {
   const past = client.watch().prefix('w/').startRevision(at(0n)).withPreviousKV().watcher();
   const one = client.watch().key('w/b').watcher();
   const [all, single] = [new EventRecorder(past), new EventRecorder(one)];
-  await Promise.all([past, one].map(watcher => once(watcher, 'connected')));
+  await Promise.all([past, one].map(watcher => waitForEvent(watcher, 'connected')));
   await client.put('w/a').value('2');
   await client.put('w/b').value('3');
   await client.delete().prefix('w/');
@@ -108,7 +116,7 @@ async function watches(client: Etcd3): Promise<void> {
   await client.put('w/b').value('newest');
   await client.kv.compact({ revision: at(5n) });
   const compacted = client.watch().key('w/b').startRevision('1').watcher();
-  const [error] = (await once(compacted, 'error')) as [Error];
+  const [error] = (await waitForEvent(compacted, 'error')) as [Error];
   assert.match(error.message, /Watcher canceled/);
   await past.cancel();
 }
@@ -116,7 +124,7 @@ async function watches(client: Etcd3): Promise<void> {
 async function leases(client: Etcd3, other: Etcd3): Promise<void> {
   const lease = client.lease(2);
   await lease.put('l/kept').value('alive');
-  for (let kept = 0; kept < 4; kept++) await once(lease, 'keepaliveSucceeded');
+  for (let kept = 0; kept < 4; kept++) await waitForEvent(lease, 'keepaliveSucceeded');
   assert.equal(await other.get('l/kept').string(), 'alive', 'kept beyond its two seconds');
   const id = await lease.grant();
   const { TTL, grantedTTL, keys } = await other.leaseClient.leaseTimeToLive({ ID: id, keys: true });
@@ -126,7 +134,7 @@ async function leases(client: Etcd3, other: Etcd3): Promise<void> {
   assert.equal((await lease.keepaliveOnce()).TTL, '2');
   const watcher = await other.watch().prefix('l/').create();
   const seen = new EventRecorder(watcher);
-  const lost = once(lease, 'lost');
+  const lost = waitForEvent(lease, 'lost');
   await other.leaseClient.leaseRevoke({ ID: id });
   assert.match((await seen.take(1))[0]!, /^delete l\/kept=/);
   assert.ok((await lost)[0] instanceof EtcdLeaseInvalidError);
@@ -159,20 +167,14 @@ async function locks(client: Etcd3, other: Etcd3): Promise<void> {
 async function elections(client: Etcd3, other: Etcd3, third: Etcd3): Promise<void> {
   const observer = await third.election('office').observe();
   const changes: (string | undefined)[] = [];
-  let changed = () => {};
-  observer.on('change', value => {
-    changes.push(value);
-    changed();
-  });
-  const leaderIs = async (value: string) => {
-    while (observer.leader() !== value) {
-      await new Promise<void>(resolve => {
-        changed = resolve;
-      });
-    }
-  };
+  observer.on('change', value => changes.push(value));
+  const leaderIs = (value: string) =>
+    eventually(
+      () => observer.leader(),
+      leader => leader === value,
+    );
   const first = client.election('office', 3).campaign('alice');
-  await once(first, 'elected');
+  await waitForEvent(first, 'elected');
   await leaderIs('alice');
   const second = other.election('office', 3).campaign('bob');
   await second.getCampaignKey();
@@ -181,7 +183,7 @@ async function elections(client: Etcd3, other: Etcd3, third: Etcd3): Promise<voi
   await leaderIs('alice again');
   const won = second.wait();
   await first.resign();
-  await won;
+  await withDeadline(won, 'the second campaign');
   await leaderIs('bob');
   assert.deepEqual(
     changes.filter(value => value !== undefined),
@@ -215,12 +217,12 @@ async function reconnecting(cluster: RestartableCluster, connect: (...members: n
     connect().watch().prefix('r/').create(),
   ]);
   const seen = watchers.map(watcher => new EventRecorder(watcher));
-  const interrupted = [0, 1].map(victim => once(watchers[victim]!, 'disconnected'));
+  const interrupted = [0, 1].map(victim => waitForEvent(watchers[victim]!, 'disconnected'));
   let made = 0;
   for (const victim of [0, 1]) {
     const writer = writers[(victim + 1) % writers.length]!;
     const put = () =>
-      retry(() =>
+      eventuallyResolves(() =>
         writer
           .put(`r/${made % 3}`)
           .value(`${made++}`)
@@ -232,7 +234,7 @@ async function reconnecting(cluster: RestartableCluster, connect: (...members: n
     await cluster.restart(victim);
     for (let i = 0; i < 5; i++) await put();
   }
-  await retry(() => writers[0]!.put('r/end').value('').exec());
+  await eventuallyResolves(() => writers[0]!.put('r/end').value('').exec());
   const start = `${BigInt(header.revision) + 1n}`;
   const whole = connect(1).watch().prefix('r/').startRevision(start).watcher();
   const history = new EventRecorder(whole);
@@ -243,15 +245,6 @@ async function reconnecting(cluster: RestartableCluster, connect: (...members: n
   await Promise.all([whole, ...watchers].map(watcher => watcher.cancel()));
 }
 
-/** Retries a call until the cluster has a leader again. */
-async function retry(call: () => Promise<unknown>): Promise<void> {
-  const deadline = performance.now() + HANG_TIMEOUT_MS;
-  for (;;) {
-    try {
-      await call();
-      return;
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-    }
-  }
+function waitForEvent(emitter: EventEmitter, name: string): Promise<unknown[]> {
+  return withDeadline(once(emitter, name), `the event ${name}`);
 }

@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Family } from '../support/differential.js';
 import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
+import { RARE_ELECTIONS_FLAGS } from '../support/subject.js';
 
 // 3.4 is excluded: its alarm responses have no header, and it does not support downgrades.
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
@@ -14,7 +15,7 @@ const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 const scenarios = { noSpace, corrupt, defragment, compactAndDefragment, moveLeader, downgrade };
 
 test(`etcdctl alarm, defrag, move-leader print the same with ${FAMILIES[1]} as with ${FAMILIES[0]}`, t =>
-  compareReleases(t, FAMILIES, scenarios));
+  compareReleases(t, FAMILIES, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
 
 interface MemberInfo {
   readonly endpoint: string;

@@ -7,13 +7,17 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { ControlSession } from '../support/control-session.js';
 import { requireEtcd } from '../support/etcd.js';
 import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
-import { startSubject } from '../support/subject.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { RARE_ELECTIONS_FLAGS, startSubject } from '../support/subject.js';
+import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 
 const ADDED = /Member\s+([0-9a-f]+) added/;
+/** Reserved ports for the peer URLs of unstarted members, which etcd dials. Sorted, as the servers sort URLs. */
+const PORTS = (await freePorts(3)).sort();
 
 /** The first addition is retried until the cluster has been up long enough to count as healthy. */
 async function voters(runner: ScenarioRunner): Promise<void> {
@@ -23,26 +27,26 @@ async function voters(runner: ScenarioRunner): Promise<void> {
     'member',
     'add',
     'newcomer',
-    '--peer-urls=http://127.0.0.1:11',
+    `--peer-urls=http://127.0.0.1:${PORTS[0]}`,
   );
   for (const format of ['simple', 'json', 'table', 'fields']) await runner.run('member', 'list', '-w', format);
-  await runner.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12,http://127.0.0.1:13');
+  await runner.run('member', 'update', first, `--peer-urls=http://127.0.0.1:${PORTS[1]},http://127.0.0.1:${PORTS[2]}`);
   await runner.run('member', 'list');
-  await runner.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12', '-w', 'json');
+  await runner.run('member', 'update', first, `--peer-urls=http://127.0.0.1:${PORTS[1]}`, '-w', 'json');
   await runner.run('member', 'promote', first);
   await runner.run('member', 'remove', first);
   await runner.run('member', 'remove', first);
-  await runner.run('member', 'update', first, '--peer-urls=http://127.0.0.1:12');
+  await runner.run('member', 'update', first, `--peer-urls=http://127.0.0.1:${PORTS[1]}`);
   await runner.run('member', 'promote', first);
   await runner.run('member', 'list', '-w', 'json');
 }
 
 async function learners(runner: ScenarioRunner): Promise<void> {
-  const add = ['member', 'add', 'pupil', '--learner', '--peer-urls=http://127.0.0.1:21'];
+  const add = ['member', 'add', 'pupil', '--learner', `--peer-urls=http://127.0.0.1:${PORTS[0]}`];
   const learner = await runner.runUntilDone(ADDED, 'ADDED2', ...add);
   await runner.run('member', 'list', '-w', 'fields');
-  await runner.run('member', 'add', 'another', '--learner', '--peer-urls=http://127.0.0.1:22');
-  await runner.run('member', 'add', 'another', '--peer-urls=http://127.0.0.1:22,http://127.0.0.1:21');
+  await runner.run('member', 'add', 'another', '--learner', `--peer-urls=http://127.0.0.1:${PORTS[1]}`);
+  await runner.run('member', 'add', 'another', `--peer-urls=http://127.0.0.1:${PORTS[1]},http://127.0.0.1:${PORTS[0]}`);
   await runner.run('member', 'promote', learner);
   await runner.run('member', 'remove', learner, '-w', 'json');
   await runner.run('member', 'promote', learner);
@@ -66,29 +70,27 @@ test('etcdctl member prints the same with kvorum as with etcd', t =>
     t,
     ['etcd-3.5', 'kvorum'],
     { voters, learners, invalidCommands },
-    { kvorumFlags: ['--start-added-members=false'] },
+    { flags: RARE_ELECTIONS_FLAGS, kvorumFlags: ['--start-added-members=false'] },
   ));
 
 test('kvorum starts a member that etcdctl adds, and lists it as healthy with its endpoint', async t => {
   const binaries = await requireEtcd(t, '3.5');
   if (binaries === undefined) return;
-  const subject = await startSubject('kvorum', { members: 1 });
+  const subject = await startSubject('kvorum', { members: 1, flags: NO_ELECTIONS_FLAGS });
   const control = (...flags: string[]) =>
     new ControlSession(binaries.control, subject.endpoints[0] ?? '', flags, null).ended();
   try {
-    const { stdout, stderr } = await control('member', 'add', 'any', '--peer-urls=http://127.0.0.1:11');
+    const { stdout, stderr } = await control('member', 'add', 'any', `--peer-urls=http://127.0.0.1:${PORTS[0]}`);
     const id = ADDED.exec(stdout)?.[1] ?? '';
     assert.notEqual(id, '', stderr);
     const started = new RegExp(
-      `^${id}, started, m2, http://127\\.0\\.0\\.1:11, http://127\\.0\\.0\\.1:\\d+, false$`,
+      `^${id}, started, m2, http://127\\.0\\.0\\.1:${PORTS[0]}, http://127\\.0\\.0\\.1:\\d+, false$`,
       'm',
     );
-    const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
-    for (;;) {
-      const list = await control('member', 'list');
-      if (started.test(list.stdout)) break;
-      assert.ok(performance.now() < deadlineMs, list.stdout);
-    }
+    await eventually(
+      () => control('member', 'list'),
+      ({ stdout }) => started.test(stdout),
+    );
     const health = await control('endpoint', 'health', '--cluster');
     assert.equal(`${health.stdout}${health.stderr}`.match(/is healthy/g)?.length, 2, health.stderr);
   } finally {

@@ -1,17 +1,16 @@
 /**
  * `etcdctl watch` survives killed leaders and server restarts, with and without a login, on kvorum as on a real etcd.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { KVORUM, startCommand } from '../support/command.js';
 import { ControlSession } from '../support/control-session.js';
 import type { Family } from '../support/differential.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { findEtcd, requireEtcd } from '../support/etcd.js';
 import { startRestartableCluster } from '../support/restartable-cluster.js';
-import { createTempDirectory, environmentWithout } from '../support/server-process.js';
+import { eventually } from '../support/wait.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 
@@ -20,7 +19,7 @@ class Etcdctl {
   readonly #program: string;
   readonly #endpoints: readonly string[];
   /** The flags of every command. A command that times out on a dead member is retried. */
-  flags: readonly string[] = ['--dial-timeout=60s', '--command-timeout=60s'];
+  flags: readonly string[] = ['--command-timeout=10s'];
 
   constructor(program: string, endpoints: readonly string[]) {
     this.#program = program;
@@ -29,10 +28,8 @@ class Etcdctl {
 
   /** Retries a command until it succeeds, and returns its output. */
   async run(...flags: string[]): Promise<string> {
-    for (;;) {
-      const { code, stdout } = await this.#session(this.#endpoints, flags).ended();
-      if (code === 0) return stdout;
-    }
+    const attempt = () => this.#session(this.#endpoints, flags).ended();
+    return (await eventually(attempt, ({ code }) => code === 0)).stdout;
   }
 
   /** Watches a key from revision 1, starting at the endpoint with index `first`. */
@@ -42,13 +39,16 @@ class Etcdctl {
   }
 
   async leader(): Promise<number> {
+    return this.#endpoints.indexOf(await eventually(() => this.#findLeaderEndpoint()));
+  }
+
+  async #findLeaderEndpoint(): Promise<string | undefined> {
     const status = (await this.run('endpoint', 'status', '-w', 'json')).replaceAll(/:(\d{13,})\b/g, ':"$1"');
     const members = JSON.parse(status) as {
       Endpoint: string;
       Status: { header: { member_id: string }; leader: string };
     }[];
-    const leader = members.find(({ Status }) => Status.leader === Status.header.member_id);
-    return leader === undefined ? this.leader() : this.#endpoints.indexOf(leader.Endpoint);
+    return members.find(({ Status }) => Status.leader === Status.header.member_id)?.Endpoint;
   }
 
   #session(endpoints: readonly string[], flags: readonly string[]): ControlSession {
@@ -102,12 +102,11 @@ for (const family of FAMILIES) {
 
 /** Starts a single-member server that can be restarted with its data and port. Does not wait until it is ready. */
 async function startRestartableServer(t: TestContext, family: Family) {
-  const directory = await createTempDirectory('kvorum-restarted-');
   const [clients, peers] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`) as [string, string];
-  const data = ['--data-dir', join(directory.path, 'data'), '--bcrypt-cost=4', '--listen-client-urls', clients];
+  const data = ['--data-dir', join(temporaryDirectory(t), 'data'), '--bcrypt-cost=4', '--listen-client-urls', clients];
   const [program, flags] =
     family === 'kvorum'
-      ? [process.execPath, [fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url)), ...data]]
+      ? [process.execPath, [KVORUM, ...data]]
       : [
           (await findEtcd('3.5'))!.server,
           [
@@ -122,22 +121,12 @@ async function startRestartableServer(t: TestContext, family: Family) {
             `default=${peers}`,
           ],
         ];
-  const start = () => spawn(program, flags, { stdio: 'ignore', env: environmentWithout('ETCD_') });
-  let child = start();
-  const end = async (signal: NodeJS.Signals) => {
-    const ended = once(child, 'close');
-    child.kill(signal);
-    await ended;
-  };
-  t.after(async () => {
-    await end('SIGKILL');
-    await directory.remove();
-  });
+  let server = startCommand(t, program, flags);
   return {
     endpoint: clients.replace('http://', ''),
     restart: async (signal: NodeJS.Signals) => {
-      await end(signal);
-      child = start();
+      await server.stop(signal);
+      server = startCommand(t, program, flags);
     },
   };
 }

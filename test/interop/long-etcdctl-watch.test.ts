@@ -8,7 +8,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Family } from '../support/differential.js';
 import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { RARE_ELECTIONS_FLAGS } from '../support/subject.js';
+import { eventually } from '../support/wait.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
 
@@ -19,7 +20,7 @@ const LAST_PUT_END = /\nlast\n|\n\\x6c\\x61\\x73\\x74\n|"bGFzdA==".*\n|"Value" :
 const scenarios = { history, live, interactive, typedTransactions, compacted, fromNowOn };
 
 test(`etcdctl watch prints the same with ${FAMILIES.slice(1).join(', ')} as with ${FAMILIES[0]}`, t =>
-  compareReleases(t, FAMILIES, scenarios));
+  compareReleases(t, FAMILIES, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
 
 /** Watches that begin in the past. */
 async function history(runner: ScenarioRunner): Promise<void> {
@@ -131,11 +132,10 @@ async function compacted(runner: ScenarioRunner): Promise<void> {
 /** A watch without a start revision. It does not report when it has started, so a key is written until it shows up. */
 async function fromNowOn(runner: ScenarioRunner): Promise<void> {
   const watch = runner.openOnFollower('watch', 'n/', '--prefix');
-  const deadline = performance.now() + HANG_TIMEOUT_MS;
-  while (watch.silent) {
-    assert.ok(performance.now() < deadline, 'the watch sees nothing');
-    await runner.quiet({ flags: ['put', 'n/probe', 'probe'] });
-  }
+  await eventually(
+    () => runner.quiet({ flags: ['put', 'n/probe', 'probe'] }),
+    () => !watch.silent,
+  );
   await runner.quiet({ flags: ['put', 'n/key', 'seen'] });
   await watch.shows(/PUT\nn\/key\nseen\n/);
   await runner.quiet({ flags: ['del', 'n/key'] });

@@ -4,13 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { ControlSession } from '../support/control-session.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { startSubject } from '../support/subject.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 
 const DIRECTIONS: readonly { from: Family; to: Family; control: '3.4' | '3.5' }[] = [
   { from: 'kvorum', to: 'etcd-3.4', control: '3.5' },
@@ -119,13 +120,10 @@ class Store {
 
   /** Polls until the pairs under the prefix equal `expected`. */
   async waitForPairs(prefix: string, expected: ReadonlyMap<string, string>, end?: string): Promise<void> {
-    const deadline = performance.now() + HANG_TIMEOUT_MS;
-    for (;;) {
-      const found = await this.pairs(prefix, end);
-      if (performance.now() > deadline) assert.deepEqual(found, expected);
-      const equal = found.size === expected.size && [...expected].every(([key, value]) => found.get(key) === value);
-      if (equal) return;
-    }
+    await eventually(
+      () => this.pairs(prefix, end),
+      found => isDeepStrictEqual(found, expected),
+    );
   }
 
   async #call(method: string, request: Message): Promise<Message> {

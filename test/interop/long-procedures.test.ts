@@ -3,23 +3,17 @@
  * `kvorum-etcd` processes, and records what an operator sees.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { get } from 'node:https';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
-import { promisify } from 'node:util';
 import type { EtcdError } from 'kvorum';
 import { certificates } from '../support/certificates.js';
+import { type RunningCommand, readOutput } from '../support/command.js';
 import { requireEtcd } from '../support/etcd.js';
-import type { Started } from '../support/kvorum-etcd.js';
 import { MemberProcesses } from '../support/member-processes.js';
 import { READY_MESSAGE } from '../support/server.js';
-import { environmentWithout } from '../support/server-process.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
-import { eventuallyResolves } from '../support/wait.js';
-
-const run = promisify(execFile);
+import { eventually, eventuallyResolves } from '../support/wait.js';
 
 const EXPECTED = {
   'new cluster': { members: ['n0', 'n1', 'n2'], values: ['first', 'first', 'first'] },
@@ -111,7 +105,7 @@ class Operator {
     const started = await cluster.list(0);
     const put = await cluster.call(3, client => outcomeOf(client.put('key', 'learner'), /learner/));
     const id = await this.#hexId(3, 0);
-    while ((await cluster.list(1)).includes('n3 learner')) await this.#try(1, 'member', 'promote', id);
+    await this.#runUntil(async () => !(await cluster.list(1)).includes('n3 learner'), 1, 'member', 'promote', id);
     return { added, started, put, promoted: await cluster.list(0), value: await cluster.read(3, 'key') };
   }
 
@@ -120,7 +114,7 @@ class Operator {
     const id = await this.#hexId(0, 1);
     await eventuallyResolves(() => this.#control(cluster.clientUrls.slice(0, 4).join(','), 'move-leader', id));
     await this.#remove(0, 1);
-    const exit = await exitAfter(cluster.processes[0] as Started, 'permanently removed');
+    const exit = await exitAfter(cluster.processes[0] as RunningCommand, 'permanently removed');
     const restart = await exitAfter(cluster.start(0), 'permanently removed');
     return { exit, restart, members: await cluster.list(2) };
   }
@@ -141,9 +135,8 @@ class Operator {
     const id = await this.#hexId(3, 2);
     await cluster.end([3], 'SIGTERM');
     cluster.peerUrls[3] = `http://127.0.0.1:${cluster.sparePorts[3]}`;
-    while ((await cluster.idOf(3, 2)) === undefined) {
-      await this.#try(2, 'member', 'update', id, `--peer-urls=${cluster.peerUrls[3]}`);
-    }
+    const isUpdated = async () => (await cluster.idOf(3, 2)) !== undefined;
+    await this.#runUntil(isUpdated, 2, 'member', 'update', id, `--peer-urls=${cluster.peerUrls[3]}`);
     await cluster.join(3, [2, 3, 4]).waitForLine(READY_MESSAGE);
     await this.#put(3, 'updated');
     return await cluster.read(4, 'key');
@@ -188,14 +181,13 @@ class Operator {
   async #add(member: number, at: number, ...flags: string[]): Promise<void> {
     const urls = `--peer-urls=${this.#cluster.peerUrls[member]}`;
     // A single member has no quorum from the addition of a voter until its start.
-    while ((await this.#cluster.idOf(member, at, { serializable: true })) === undefined) {
-      await this.#try(at, 'member', 'add', `n${member}`, urls, ...flags);
-    }
+    const isAdded = async () => (await this.#cluster.idOf(member, at, { serializable: true })) !== undefined;
+    await this.#runUntil(isAdded, at, 'member', 'add', `n${member}`, urls, ...flags);
   }
 
   async #remove(member: number, at: number): Promise<void> {
     const id = await this.#hexId(member, at);
-    while ((await this.#cluster.idOf(member, at)) !== undefined) await this.#try(at, 'member', 'remove', id);
+    await this.#runUntil(async () => (await this.#cluster.idOf(member, at)) === undefined, at, 'member', 'remove', id);
   }
 
   /** etcd asks only one member for the list, so all must have applied the addition. */
@@ -216,15 +208,19 @@ class Operator {
     return Promise.all(members.map(at => this.#cluster.read(at, 'key')));
   }
 
-  /** Runs a command whose effect the caller checks. A change that is lost in an election ends at etcdctl's timeout. */
-  async #try(at: number, ...args: string[]): Promise<void> {
+  /** Repeats a command until it has taken effect. A change that is lost in an election ends at etcdctl's timeout. */
+  async #runUntil(isDone: () => Promise<boolean>, at: number, ...args: string[]): Promise<void> {
     const endpoint = this.#cluster.clientUrls[at] as string;
-    await this.#control(endpoint, ...args, '--command-timeout=10s').catch(() => delay(1_000));
+    const attempt = async () => {
+      const result = await this.#control(endpoint, ...args, '--command-timeout=10s').catch(String);
+      return { result, done: await isDone() };
+    };
+    await eventually(attempt, ({ done }) => done);
   }
 
-  #control(endpoints: string, ...args: string[]): Promise<unknown> {
-    const options = { cwd: this.#cluster.directory, env: environmentWithout('ETCDCTL_') };
-    return run(this.#etcdctl, [`--endpoints=${endpoints}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args], options);
+  #control(endpoints: string, ...args: string[]): Promise<string> {
+    const flags = [`--endpoints=${endpoints}`, ...ETCDCTL_TIMEOUT_FLAGS];
+    return readOutput(this.#etcdctl, [...flags, ...args], { cwd: this.#cluster.directory });
   }
 }
 
@@ -236,9 +232,10 @@ function outcomeOf(call: Promise<unknown>, expected: RegExp): Promise<string> {
   );
 }
 
-async function exitAfter(started: Started, words: string): Promise<unknown> {
+async function exitAfter(started: RunningCommand, words: string): Promise<unknown> {
   await started.waitForLine(words);
-  return await started.end();
+  const { code, signal } = await started.waitForExit();
+  return signal ?? code;
 }
 
 /** Returns the name in the certificate of a server that serves a client without a certificate. */

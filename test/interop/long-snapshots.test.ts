@@ -1,11 +1,9 @@
 /** Moves data between kvorum and a real etcd in both directions with a snapshot file. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { connect } from 'kvorum';
+import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
@@ -13,11 +11,8 @@ import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/e
 import { startTestCluster } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { runSubcommand } from '../support/subcommand.js';
 import { runRoundTrip } from './round-trip-steps.js';
-
-const run = promisify(execFile);
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
 for (const release of ['3.4', '3.5'] as const) {
   test(`a snapshot round trip from etcd ${release} through kvorum preserves keys, leases, auth and HashKV`, async t => {
@@ -82,11 +77,8 @@ test('client.snapshot() and kvorum snapshot save download the snapshot of a real
   assert.equal(last, 32, 'the digest is a separate message');
   assert.equal(bytes % 512, 32);
 
-  const directory = await createTempDirectory('kvorum-save-');
-  t.after(directory.remove);
-  const file = join(directory.path, 'etcd.db');
-  const kvorum = (...args: string[]) => run(process.execPath, [command, 'snapshot', ...args]);
-  const { stdout } = await kvorum('save', file, '--endpoints', cluster.endpoints[0] as string);
-  assert.equal(stdout, `Snapshot saved at ${file}\n`);
-  assert.match((await kvorum('check', file)).stdout, /whole; revision 2, .* digest verified/);
+  const file = join(temporaryDirectory(t), 'etcd.db');
+  const { out } = await runSubcommand(snapshotCommand, 'save', file, '--endpoints', cluster.endpoints[0] as string);
+  assert.equal(out, `Snapshot saved at ${file}\n`);
+  assert.match((await runSubcommand(snapshotCommand, 'check', file)).out, /whole; revision 2, .* digest verified/);
 });

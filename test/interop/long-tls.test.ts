@@ -7,18 +7,21 @@
  * server closes the connection, and sends an alert only if there was no certificate at all.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Etcd3 } from 'etcd3';
-import { connect, startCluster } from 'kvorum';
+import { connect } from 'kvorum';
 import { issueRevocationList } from '../../src/tasks/certificates.js';
 import { type CertificateName, type Certificates, certificates } from '../support/certificates.js';
+import { startTestCluster } from '../support/cluster.js';
+import { runCommand } from '../support/command.js';
 import type { Family } from '../support/differential.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { type EtcdBinaries, requireEtcd } from '../support/etcd.js';
-import { createTempDirectory, environmentWithout } from '../support/server-process.js';
 import { type Subject, startSubject } from '../support/subject.js';
+import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { withDeadline } from '../support/wait.js';
 
 interface Outcome {
   readonly code: number | string | null;
@@ -29,17 +32,11 @@ const REJECTED: Outcome = { code: 1, output: 'rejected by the server' };
 const FAMILIES: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];
 
 /** Runs etcdctl and returns its output, or the reason why the TLS connection failed. */
-function control(program: string, endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
+async function control(program: string, endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
   const timeouts = ['--dial-timeout=5s', '--command-timeout=5s'];
   const args = ['--endpoints', endpoints.join(','), ...timeouts, ...flags];
-  const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
-  return new Promise(resolve => {
-    execFile(program, args, { env }, (error, stdout, stderr) => {
-      if (error === null) return resolve({ code: 0, output: stdout.trim() });
-      const reason = /x509: [^"\\]*/.exec(stderr)?.[0] ?? REJECTED.output;
-      resolve({ code: error.code ?? null, output: reason });
-    });
-  });
+  const { code, stdout, stderr } = await runCommand(program, args, { env: { ETCDCTL_API: '3' } });
+  return { code, output: code === 0 ? stdout.trim() : (/x509: [^"\\]*/.exec(stderr)?.[0] ?? REJECTED.output) };
 }
 
 async function requireBothReleases(t: TestContext): Promise<EtcdBinaries[] | undefined> {
@@ -49,7 +46,9 @@ async function requireBothReleases(t: TestContext): Promise<EtcdBinaries[] | und
 
 async function startAll(t: TestContext, tls: readonly string[]): Promise<Subject[]> {
   const subjects = await Promise.all(
-    FAMILIES.map(family => startSubject(family, { members: family === 'kvorum' ? 3 : 1, tls })),
+    FAMILIES.map(family =>
+      startSubject(family, { members: family === 'kvorum' ? 3 : 1, tls, kvorumFlags: NO_ELECTIONS_FLAGS }),
+    ),
   );
   t.after(() => Promise.all(subjects.map(subject => subject.stop())));
   return subjects;
@@ -155,9 +154,8 @@ test('a trusted CA alone makes client certificates mandatory, and the server cer
   const programs = await requireBothReleases(t);
   if (programs === undefined) return;
   const certs = await certificates();
-  const directory = await createTempDirectory('kvorum-tls-');
-  t.after(() => directory.remove());
-  const [certFile, keyFile] = [join(directory.path, 'cert.pem'), join(directory.path, 'key.pem')];
+  const directory = temporaryDirectory(t);
+  const [certFile, keyFile] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
   const serve = (name: CertificateName): void => {
     copyFileSync(certs.of[name].certFile, certFile);
     copyFileSync(certs.of[name].keyFile, keyFile);
@@ -177,12 +175,11 @@ test('a trusted CA alone makes client certificates mandatory, and the server cer
   assert.deepEqual(await compare(programs, subjects, good), { good: { code: 0, output: 'OK' } });
 });
 
-test("npm's etcd3 and kvorum's client connect with a client certificate", async () => {
+test("npm's etcd3 and kvorum's client connect with a client certificate", async t => {
   const { ca, of } = await certificates();
   const { certFile, keyFile } = of.server;
-  await using cluster = await startCluster({
+  const cluster = await startTestCluster(t, {
     tls: { certFile, keyFile, trustedCaFile: ca.certFile },
-    logLevel: 'error',
   });
   assert.equal(cluster.tls, undefined, 'user-provided certificates are not exposed as cluster.tls');
   const { cert, key } = of.client;
@@ -197,7 +194,7 @@ test("npm's etcd3 and kvorum's client connect with a client certificate", async 
   const watcher = await client.watch().key('greeting').create();
   const changed = new Promise(resolve => watcher.on('put', event => resolve(event.value.toString())));
   await client.put('greeting').value('again');
-  assert.equal(await changed, 'again');
+  assert.equal(await withDeadline(changed, 'a watch event'), 'again');
   await watcher.cancel();
   client.close();
   using own = connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert, cert, key } });
@@ -214,7 +211,7 @@ test('a cluster serves http and https endpoints at the same time', async t => {
   const { ca, of } = await certificates();
   const listenClientUrls = ['http://127.0.0.1:0', 'https://127.0.0.1:0', 'https://localhost:0'];
   const { certFile, keyFile } = of.server;
-  await using cluster = await startCluster({ listenClientUrls, tls: { certFile, keyFile }, logLevel: 'error' });
+  const cluster = await startTestCluster(t, { listenClientUrls, tls: { certFile, keyFile } });
   const schemes = cluster.endpoints.map(url => url.split(':')[0]);
   assert.deepEqual(schemes, ['http', 'https', 'https']);
   for (const { control: program } of programs) {

@@ -6,6 +6,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { startSubject } from '../support/subject.js';
+import { withDeadline } from '../support/wait.js';
 
 const VALUE_COUNT = 10;
 const VALUE_BYTES = 1024 * 1024;
@@ -28,7 +29,7 @@ async function responses(t: TestContext, family: Family): Promise<string[][]> {
     stream.send(encodeMessage('WatchRequest', { create_request: { ...range, start_revision: 1n, fragment } }));
     const counts: string[] = [];
     for (let seen = 0; seen < VALUE_COUNT; ) {
-      const { value: bytes } = await stream.next();
+      const { value: bytes } = await withDeadline(stream.next(), `event ${seen + 1} from ${family}`);
       const response = decodeMessage('WatchResponse', bytes as Uint8Array);
       const { length } = response.events as Message[];
       if (length > 0) counts.push(`${length}${response.fragment === true ? ' and more' : ''}`);

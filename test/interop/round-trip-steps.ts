@@ -10,19 +10,16 @@
  * file pages.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { connect, type EtcdClient } from 'kvorum';
 import type { LeaseGrant } from '../../src/client/lease.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { KVORUM, type RunningCommand, startCommand } from '../support/command.js';
 import type { EtcdBinaries } from '../support/etcd.js';
-import { environmentWithout, startServer } from '../support/server-process.js';
-import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
+import { startKvorumServer, startServer } from '../support/server.js';
+import { ETCDCTL_TIMEOUT_FLAGS, SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 export interface RoundTrip {
   readonly binaries: EtcdBinaries;
@@ -39,7 +36,8 @@ interface Server {
   end(): Promise<void>;
 }
 
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
+/** The timeout of a step. Manual runs move gigabytes. */
+const STEP_OPTIONS = { timeoutMs: SLOW_STEP_TIMEOUT_MS };
 const WRITERS = 8;
 const BATCH_KEYS = 100;
 const PAGE_KEYS = 1_000;
@@ -84,7 +82,7 @@ export async function runRoundTrip(trip: RoundTrip): Promise<void> {
 
   const data = join(trip.directory, 'data-2');
   const progress = await run(trip, 'kvorum restore', process.execPath, [
-    command,
+    KVORUM,
     'snapshot',
     'restore',
     fromEtcd,
@@ -173,11 +171,11 @@ async function digestAt(client: EtcdClient, revision: number) {
 
 async function startKvorum(trip: RoundTrip, name: string, data: string, members: number): Promise<Server> {
   const urls = Array.from({ length: members }, () => 'http://127.0.0.1:0').join(',');
-  const flags = [command, '--data-dir', data, '--listen-client-urls', urls, ...QUOTA_FLAGS];
-  const { server, ready } = await timed(trip.log, `${name} starts`, () =>
-    startServer(name, process.execPath, flags, line => /"endpoint":"http:\/\/([^"]+)"/.exec(line)?.[1]),
+  const flags = ['--data-dir', data, '--listen-client-urls', urls, ...QUOTA_FLAGS];
+  const { command, endpoints } = await timed(trip.log, `${name} starts`, () =>
+    startKvorumServer(undefined, flags, STEP_OPTIONS),
   );
-  return connectAndMonitor(trip, name, server, ready);
+  return connectAndMonitor(trip, name, command, new URL(endpoints[0]!).host);
 }
 
 /** Restores a file with etcdctl and starts etcd on it. */
@@ -192,39 +190,30 @@ async function restoreEtcd(trip: RoundTrip, file: string): Promise<Server> {
   const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
   const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls, ...QUOTA_FLAGS];
   const name = `etcd ${binaries.version}`;
-  const { server } = await timed(trip.log, `${name} starts`, () =>
-    startServer(name, binaries.server, flags, line =>
-      line.includes('serving client traffic insecurely') ? true : undefined,
-    ),
+  const server = await timed(trip.log, `${name} starts`, () =>
+    startServer(undefined, binaries.server, flags, 'serving client traffic insecurely', STEP_OPTIONS),
   );
   return connectAndMonitor(trip, name, server, `127.0.0.1:${clientPort}`);
 }
 
-function connectAndMonitor(
-  trip: RoundTrip,
-  name: string,
-  server: { pid: number; end(): Promise<void> },
-  endpoint: string,
-) {
+function connectAndMonitor(trip: RoundTrip, name: string, server: RunningCommand, endpoint: string) {
   const memory = watchMemory(server.pid);
   const client = connect({ endpoints: endpoint });
   const end = async (): Promise<void> => {
     client.close();
     trip.log(`${name}: peak memory ${megabytes(memory())}`);
-    await server.end();
+    await server.stop();
   };
   return { endpoint, client, end };
 }
 
 /** Runs a command to completion and resolves with its output lines. */
 async function run(trip: RoundTrip, name: string, program: string, args: readonly string[]): Promise<string[]> {
-  const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
   const startedMs = performance.now();
-  const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-  const memory = watchMemory(child.pid ?? 0);
-  const lines: string[] = [];
-  for (const output of [child.stdout, child.stderr]) createInterface({ input: output }).on('line', l => lines.push(l));
-  const [code] = await once(child, 'close');
+  const command = startCommand(undefined, program, args, { ...STEP_OPTIONS, env: { ETCDCTL_API: '3' }, input: '' });
+  const memory = watchMemory(command.pid);
+  const { code, stdout, stderr } = await command.waitForExit();
+  const lines = `${stdout}${stderr}`.split('\n');
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
   trip.log(`${name}: ${seconds} s, peak memory ${megabytes(memory())}`);
   assert.equal(code, 0, `${name}: ${lines.join('\n')}`);
@@ -244,7 +233,7 @@ function watchMemory(pid: number): () => number {
       // The process has exited, or the system has no /proc.
     }
   };
-  const timer = setInterval(sample, SAMPLE_INTERVAL_MS);
+  const timer = setInterval(sample, SAMPLE_INTERVAL_MS).unref();
   sample();
   return () => {
     clearInterval(timer);

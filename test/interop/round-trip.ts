@@ -6,8 +6,8 @@
  * Prints the durations and the peak memory of every process. Exits with code 1 at the first difference.
  */
 import { parseArgs } from 'node:util';
+import { removeDirectory, temporaryDirectory } from '../support/directory.js';
 import { type EtcdVersion, findEtcd } from '../support/etcd.js';
-import { createTempDirectory } from '../support/server-process.js';
 import { runRoundTrip } from './round-trip-steps.js';
 
 const { values } = parseArgs({
@@ -22,11 +22,11 @@ const { values } = parseArgs({
 for (const release of values.releases.split(',') as EtcdVersion[]) {
   const binaries = await findEtcd(release);
   if (binaries === undefined) throw new Error(`etcd ${release} is not available; run \`npm run peers\` to install it`);
-  const directory = await createTempDirectory('kvorum-round-trip-', values.directory);
+  const directory = temporaryDirectory(undefined, { parent: values.directory });
   console.log(`${values.keys} keys with values of ${values['value-bytes']} bytes, etcd ${binaries.version}`);
   const keys = Number(values.keys);
   const valueBytes = Number(values['value-bytes']);
-  await runRoundTrip({ binaries, directory: directory.path, keys, valueBytes, log: line => console.log(`  ${line}`) });
-  await directory.remove();
+  await runRoundTrip({ binaries, directory, keys, valueBytes, log: line => console.log(`  ${line}`) });
+  removeDirectory(directory);
   console.log('  the data is identical at every stage');
 }

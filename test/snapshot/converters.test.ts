@@ -1,85 +1,15 @@
-/** Round trips of random histories between a member's state and an etcd database. etcdctl.test.ts uses a real etcd. */
+/** Conversions between a member's state and an etcd database. long-etcdctl.test.ts uses etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Encode } from '../../src/base/bytes.js';
-import { Prng } from '../../src/base/prng.js';
-import { Database } from '../../src/snapshot/bbolt/database.js';
-import { BboltError, KEY_BYTES_MAX } from '../../src/snapshot/bbolt/format.js';
-import { encodeRecordKey, SnapshotError, type StateTable } from '../../src/snapshot/buckets.js';
+import { KEY_BYTES_MAX } from '../../src/snapshot/bbolt/format.js';
+import { encodeRecordKey, SnapshotError } from '../../src/snapshot/buckets.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { EtcdExporter } from '../../src/snapshot/to-etcd.js';
-import { KvSubject } from '../support/kv-subject.js';
-import { MemoryStateStore } from '../support/memory-state-store.js';
-import { generateProgram } from '../support/programs.js';
 import { buildDatabase, encodeDatabase, MemorySource, readContent } from './bbolt/support.js';
-import { exportStore, IMPORTED_TABLES, importStore, POSITION } from './conversion.js';
-
-function openDatabase(bytes: Uint8Array): Database {
-  return Database.open(new MemorySource(bytes));
-}
-
-function stateOf(store: MemoryStateStore, tables: readonly StateTable[] = IMPORTED_TABLES): unknown {
-  const records: unknown[] = [];
-  store.scanRecords({ main: 0, sub: 0 }, (main, sub, tombstone, value) => {
-    records.push([main, sub, tombstone, Buffer.from(value).toString('hex')]);
-    return true;
-  });
-  const entries = tables.map(table =>
-    store.list(table).map(pair => pair.map(bytes => Buffer.from(bytes).toString('hex'))),
-  );
-  return { records, entries };
-}
-
-/** Returns a store after random puts, deletes, transactions and compactions, with entries in all other tables. */
-function randomStore(seed: number): MemoryStateStore {
-  const store = new MemoryStateStore();
-  const subject = new KvSubject(store);
-  const options = { undefinedSortTargets: true, bigValues: false, operationsMax: 120, leases: false };
-  for (const { method, request, body, local } of generateProgram(seed, 1n, { ...options, revisionsInTxns: true })) {
-    const isKv = method === 'Put' || method === 'DeleteRange' || method === 'Txn' || method === 'Compact';
-    if (isKv && request !== undefined && !local) subject.execute(method, body);
-    if (seed % 2 === 0) subject.applier.background(3);
-  }
-  const put = (table: StateTable, key: string | Uint8Array, value: string | Uint8Array): void =>
-    store.put(table, bytesOf(key), bytesOf(value));
-  for (let lease = 1; lease <= seed % 50; lease += 1) {
-    const key = new Uint8Array(8).fill(0, 0, 7);
-    key[7] = lease;
-    put('lease', key, new Uint8Array([0x08, lease, 0x10, 60]));
-  }
-  put('auth', 'authEnabled', new Uint8Array([1]));
-  put('auth', 'authRevision', new Uint8Array([0, 0, 0, 0, 0, 0, 0, 9]));
-  put('authUsers', 'u'.repeat(2000), new Uint8Array([0x0a, 1, 0x75]));
-  put('authRoles', 'root', new Uint8Array([0x0a, 4, 0x72, 0x6f, 0x6f, 0x74]));
-  put('members', 'a1', '{"id":161,"peerURLs":["http://x"]}');
-  put('membersRemoved', 'b2', 'removed');
-  put('cluster', 'clusterVersion', '3.6.0');
-  put('alarm', new Uint8Array([0x08, 0xa1, 0x01, 0x10, 1]), new Uint8Array(0));
-  return store;
-}
-
-function bytesOf(text: string | Uint8Array): Uint8Array {
-  return typeof text === 'string' ? utf8Encode(text) : text;
-}
-
-test('export and import preserve random states and their hashes', () => {
-  for (let seed = 1; seed <= 40; seed += 1) {
-    const store = randomStore(seed);
-    const file = buildDatabase(writer => exportStore(store, writer));
-    assert.deepEqual(checkSnapshot(new MemorySource(file)).problems, [], `seed ${seed}`);
-    const { store: copy, result } = importStore(openDatabase(file));
-    assert.deepEqual(stateOf(copy), stateOf(store), `seed ${seed}`);
-    const [ours, theirs] = [new KvSubject(copy), new KvSubject(store)];
-    const { revision } = result;
-    assert.ok(theirs.hash(revision) !== undefined && theirs.hash(revision + 1) === undefined, 'the current revision');
-    assert.deepEqual(ours.hash(revision), theirs.hash(revision), `seed ${seed}`);
-    assert.deepEqual(stateOf(copy, ['members', 'membersRemoved', 'cluster', 'alarm']), {
-      ...(stateOf(store) as object),
-      entries: [[], [], [], []],
-    });
-  }
-});
+import { exportStore, importStore, POSITION } from './conversion.js';
+import { openDatabase, randomStore, stateOf } from './random-store.js';
 
 test('an export has every bucket, and the index, term and configuration in meta', () => {
   const file = buildDatabase(writer => exportStore(randomStore(3), writer));
@@ -186,38 +116,4 @@ test('import and export reject records that etcd could not have written', () => 
   const long = new Uint8Array(KEY_BYTES_MAX + 1);
   const tooLong = () => buildDatabase(writer => new EtcdExporter(writer, POSITION).putEntry('authUsers', long, long));
   assert.throws(tooLong, /cannot export a key of 32769 bytes in authUsers/);
-});
-
-test('importing a randomly corrupted database gives a format error or a state that a member can open', () => {
-  const intact = buildDatabase(writer => exportStore(randomStore(6), writer));
-  const assertFormatError = (error: unknown): void =>
-    assert.ok(error instanceof BboltError || error instanceof SnapshotError, String((error as Error).stack));
-  const prng = new Prng(7);
-  let opened = 0;
-  for (let round = 0; round < 800; round += 1) {
-    const damaged = intact.slice();
-    for (let flips = 1 + prng.nextBelow(3); flips > 0; flips -= 1) {
-      // Skip the first three pages. Another test covers corrupted meta pages.
-      const at = 3 * 4096 + prng.nextBelow(damaged.length - 3 * 4096);
-      damaged[at] = damaged[at]! ^ (1 << prng.nextBelow(8));
-    }
-    const { problems } = checkSnapshot(new MemorySource(damaged));
-    try {
-      snapshotStatus(new MemorySource(damaged));
-    } catch (error) {
-      assertFormatError(error);
-      assert.ok(problems.length > 0);
-    }
-    let store: MemoryStateStore;
-    try {
-      store = importStore(openDatabase(damaged)).store;
-    } catch (error) {
-      assertFormatError(error);
-      assert.ok(problems.length > 0);
-      continue;
-    }
-    new KvSubject(store);
-    opened += 1;
-  }
-  assert.ok(opened > 25 && opened < 775, `${opened} of 800 could be opened`);
 });

@@ -1,23 +1,16 @@
 /** Fixtures with a real etcd: fill it with varied history, save a snapshot, and restore a server from a file. */
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { promisify } from 'node:util';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { readOutput } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { type EtcdBinaries, type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
-import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
+import { startServer } from '../support/server.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 
-const run = promisify(execFile);
-
 /** Runs etcdctl and resolves with its output. */
-export async function runEtcdctl(binaries: EtcdBinaries, args: readonly string[], input?: string): Promise<string> {
-  const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
-  const child = run(binaries.control, [...ETCDCTL_TIMEOUT_FLAGS, ...args], { env, maxBuffer: 1 << 26 });
-  // A command that reads no input may exit before its stdin is closed.
-  child.child.stdin?.on('error', () => {});
-  child.child.stdin?.end(input);
-  return (await child).stdout;
+export function runEtcdctl(binaries: EtcdBinaries, args: readonly string[], input?: string): Promise<string> {
+  return readOutput(binaries.control, [...ETCDCTL_TIMEOUT_FLAGS, ...args], { env: { ETCDCTL_API: '3' }, input });
 }
 
 /** Writes versions, deletions, a compaction, transactions, leases, users, roles and large values. */
@@ -66,15 +59,14 @@ export async function createSnapshotFixture(
 ): Promise<SnapshotFixture | undefined> {
   const binaries = await requireEtcd(t, release);
   if (binaries === undefined) return undefined;
-  const directory = await createTempDirectory('kvorum-snapshot-');
-  t.after(directory.remove);
-  const cluster = await startEtcd({ members: 1, version: release, parentDirectory: directory.path });
+  const directory = temporaryDirectory(t);
+  const cluster = await startEtcd({ members: 1, version: release, parentDirectory: directory });
   try {
     const endpoint = cluster.endpoints[0] as string;
     await fill(binaries, endpoint);
-    const snapshot = join(directory.path, 'snapshot.db');
+    const snapshot = join(directory, 'snapshot.db');
     await runEtcdctl(binaries, ['--endpoints', endpoint, 'snapshot', 'save', snapshot]);
-    return { binaries, directory: directory.path, snapshot, ...(await readContent(binaries, endpoint)) };
+    return { binaries, directory, snapshot, ...(await readContent(binaries, endpoint)) };
   } finally {
     await cluster.stop();
   }
@@ -118,9 +110,10 @@ export async function restoreAndServe(
   await runEtcdctl(binaries, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
   const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
   const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls];
-  const { server } = await startServer('etcd restored', binaries.server, flags, line =>
-    line.includes('serving client traffic insecurely') ? true : undefined,
-  );
-  t.after(server.end);
-  return { endpoint: `127.0.0.1:${clientPort}`, database: join(data, 'member', 'snap', 'db'), end: server.end };
+  const server = await startServer(t, binaries.server, flags, 'serving client traffic insecurely');
+  return {
+    endpoint: `127.0.0.1:${clientPort}`,
+    database: join(data, 'member', 'snap', 'db'),
+    end: () => server.stop(),
+  };
 }

@@ -1,29 +1,28 @@
 /** Snapshot files on disk: sizes, digests, atomic writes, and the output of `kvorum snapshot check` and `status`. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { utf8Encode } from '../../src/base/bytes.js';
+import { snapshotCommand } from '../../src/cli/snapshot.js';
 import type { DatabaseWriter } from '../../src/snapshot/bbolt/writer.js';
 import { encodeRecordKey, SnapshotError } from '../../src/snapshot/buckets.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile, writeSnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, humanSize, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { encodeKeyValue } from '../../src/wire/kv.js';
+import { runKvorum } from '../support/command.js';
+import { removeDirectory, temporaryDirectory } from '../support/directory.js';
 import { assertMode } from '../support/platform.js';
+import { runSubcommand } from '../support/subcommand.js';
 import { buildDatabase, encodeDatabase, MemorySource } from './bbolt/support.js';
-
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
 
 let directory = '';
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'kvorum-test-'));
+  directory = temporaryDirectory();
 });
-afterEach(() => rmSync(directory, { recursive: true, force: true }));
+afterEach(() => removeDirectory(directory));
 
 interface Change {
   readonly main: number;
@@ -58,9 +57,10 @@ const changes: readonly Change[] = [
   { main: 7, key: 'c', version: 9 },
 ];
 
-function kvorum(...args: string[]) {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [command, 'snapshot', ...args], { encoding: 'utf8' });
-  return { status, stdout: stdout.replaceAll(directory, 'DIR'), stderr: stderr.replaceAll(directory, 'DIR') };
+/** Runs `kvorum snapshot` in this process. */
+async function runSnapshot(...args: string[]) {
+  const { code, out, error } = await runSubcommand(snapshotCommand, ...args);
+  return { status: code, stdout: out.replaceAll(directory, 'DIR'), stderr: error.replaceAll(directory, 'DIR') };
 }
 
 test('writeSnapshotFile writes the database followed by its digest', () => {
@@ -221,15 +221,15 @@ test('checkSnapshot reports invalid records with their bucket and key', () => {
   assert.deepEqual(findProblems(encodeDatabase([['other', []]])), ['not an etcd database: it has no bucket "key"']);
 });
 
-test('snapshot check and snapshot status succeed for a valid file', () => {
+test('snapshot check and snapshot status succeed for a valid file', async () => {
   const path = join(directory, 'good.db');
   writeSnapshotFile(path, fillWith(changes));
-  assert.deepEqual(kvorum('check', path), {
+  assert.deepEqual(await runSnapshot('check', path), {
     status: 0,
     stdout: 'DIR/good.db: whole; revision 7, 6 records, 5 pages, digest verified\n',
     stderr: '',
   });
-  const status = kvorum('status', path, '--write-out=table');
+  const status = await runSnapshot('status', path, '--write-out=table');
   assert.equal(status.status, 0);
   assert.match(
     status.stdout,
@@ -237,25 +237,29 @@ test('snapshot check and snapshot status succeed for a valid file', () => {
   );
 });
 
-test('the snapshot command prints one line and exits with 1 for an invalid file or argument', () => {
+test('the snapshot command prints one line and exits with 1 for an invalid file or argument', async () => {
   const path = join(directory, 'bad.db');
   const damaged = buildDatabase(fillWith(changes));
   damaged[3 * 4096 + 16 + 8] = 99;
   writeFileSync(path, damaged);
-  const fails: [args: string[], stderr: string][] = [
-    [['check', path], 'DIR/bad.db: page 3: element 1 is not contiguous with the previous one\n'],
-    [['status', path], 'kvorum: DIR/bad.db: page 3: element 1 is not contiguous with the previous one\n'],
-    [['status', join(directory, 'none.db')], 'kvorum: DIR/none.db: no such file or directory\n'],
-    [['status'], 'kvorum: snapshot status takes one file\n'],
+  const problem = 'page 3: element 1 is not contiguous with the previous one';
+  assert.deepEqual(await runSnapshot('check', path), { status: 1, stdout: '', stderr: `DIR/bad.db: ${problem}\n` });
+  const { code, stdout, stderr } = await runKvorum(['snapshot', 'status', path]);
+  assert.deepEqual({ code, stdout, stderr }, { code: 1, stdout: '', stderr: `kvorum: ${path}: ${problem}\n` });
+  // The command prints every StartError in that way.
+  const missing = join(directory, 'none.db');
+  const fails: [args: string[], message: string][] = [
+    [['status', missing], `${missing}: no such file or directory`],
+    [['status'], 'snapshot status takes one file'],
     [
       ['status', path, '-w', 'xml'],
-      'kvorum: xml is not an output format of snapshot status; use one of simple, json, fields, table\n',
+      'xml is not an output format of snapshot status; use one of simple, json, fields, table',
     ],
-    [['status', path, '--what'], 'kvorum: unknown flag --what\n'],
+    [['status', path, '--what'], 'unknown flag --what'],
     [
       ['mend', path],
-      'kvorum: unknown command snapshot mend; there are save, status, check, restore; see kvorum snapshot --help\n',
+      'unknown command snapshot mend; there are save, status, check, restore; see kvorum snapshot --help',
     ],
   ];
-  for (const [args, stderr] of fails) assert.deepEqual(kvorum(...args), { status: 1, stdout: '', stderr });
+  for (const [args, message] of fails) await assert.rejects(runSnapshot(...args), { name: 'StartError', message });
 });

@@ -9,6 +9,7 @@ import { freePorts } from '../../src/host/endpoint/ports.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { type Subject, startSubject } from '../support/subject.js';
+import { withDeadline } from '../support/wait.js';
 
 const FAMILIES: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];
 
@@ -65,9 +66,7 @@ class KeepAliveConnection {
   }
 }
 
-test('an idle connection accepts another request, also on metrics URLs', async t => {
-  const subjects = await start(t);
-  if (subjects === undefined) return;
+async function checkIdleConnections(t: TestContext, subjects: readonly Server[]): Promise<void> {
   const connections = subjects.flatMap(({ endpoint, metricsEndpoint }) => [
     new KeepAliveConnection(endpoint),
     new KeepAliveConnection(metricsEndpoint),
@@ -75,12 +74,13 @@ test('an idle connection accepts another request, also on metrics URLs', async t
   t.after(() => {
     for (const connection of connections) connection.end();
   });
-  const getHealth = () => Promise.all(connections.map(connection => connection.getHealth()));
+  const getHealth = () =>
+    withDeadline(Promise.all(connections.map(connection => connection.getHealth())), 'the responses of /health');
   const expected = connections.map(() => 'HTTP/1.1 200 OK');
   assert.deepEqual(await getHealth(), expected);
   await delay(IDLE_MS);
   assert.deepEqual(await getHealth(), expected);
-});
+}
 
 /** The requests whose responses are compared, excluding the bodies of metrics and variables. */
 const REQUESTS = [
@@ -120,9 +120,7 @@ async function summarizeResponse(endpoint: string, requestLine: string): Promise
   return [response.statusCode, kind, location, allow, isLong ? '…' : JSON.stringify(body)].join(' | ');
 }
 
-test('unusual HTTP paths and methods get the same responses as from etcd', async t => {
-  const subjects = await start(t);
-  if (subjects === undefined) return;
+async function compareResponses(subjects: readonly Server[]): Promise<void> {
   const summaries = await Promise.all(
     subjects.map(async ({ endpoint, metricsEndpoint }) => {
       const lines: string[] = [];
@@ -137,11 +135,9 @@ test('unusual HTTP paths and methods get the same responses as from etcd', async
   const [older, newer, ours] = summaries;
   assert.deepEqual(newer, older);
   assert.deepEqual(ours, newer);
-});
+}
 
-test("/debug/vars uses etcd's variable names", async t => {
-  const subjects = await start(t);
-  if (subjects === undefined) return;
+async function compareVariableNames(subjects: readonly Server[]): Promise<void> {
   const [, theirs, ours] = await Promise.all(
     subjects.map(async ({ endpoint }) => {
       const received = await fetch(`http://${endpoint}/debug/vars`);
@@ -157,7 +153,14 @@ test("/debug/vars uses etcd's variable names", async t => {
         name,
       );
   }
-  const { id, term, lead, raftState } = ours?.['raft.status'] ?? {};
-  assert.deepEqual([lead, raftState], [id, 'StateLeader']);
-  assert.ok(Number(term) > 0);
+}
+
+test('plain HTTP', async t => {
+  const subjects = await start(t);
+  if (subjects === undefined) return;
+  await t.test('an idle connection accepts another request, also on metrics URLs', t =>
+    checkIdleConnections(t, subjects),
+  );
+  await t.test('unusual paths and methods get the same responses as from etcd', () => compareResponses(subjects));
+  await t.test("/debug/vars uses etcd's variable names", () => compareVariableNames(subjects));
 });

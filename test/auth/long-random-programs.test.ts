@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { describeMessage } from '../support/messages.js';
-import { seeds } from '../support/seeds.js';
+import { hasFixedSeeds, seeds } from '../support/seeds.js';
 import { generateProgram, LEASE_IDS, ROLE_NAMES, type Step, USER_NAMES } from './programs.js';
 import { ServerGroup } from './server-group.js';
 import { signingKeys } from './signing-keys.js';
@@ -78,7 +78,7 @@ async function compare(t: TestContext, flags: string[], extra: string[]): Promis
   }
   t.diagnostic(`${servers.requestCount} calls`);
   for (const [name, count] of servers.known) t.diagnostic(`known difference "${name}": ${count} times`);
-  if (SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
+  if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
   for (const result of [...EXPECTED_RESULTS, ...extra]) {
     assert.ok(servers.responses.has(result), `no call returned: ${result}`);
   }

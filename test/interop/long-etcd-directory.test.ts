@@ -8,15 +8,15 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, startCluster } from 'kvorum';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
-import { createTempDirectory } from '../support/server-process.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 test('the data of a running or stopped etcd can be migrated with the command in the error message', async context => {
   if ((await requireEtcd(context, '3.4')) === undefined) return;
   const etcd = await startEtcd({ members: 1, version: '3.4' });
   context.after(() => etcd.stop());
-  const { path: own } = await createTempDirectory('kvorum-takeover-');
+  const own = temporaryDirectory(context);
   const [{ dataDirectory, endpoint }] = etcd.members as [(typeof etcd.members)[0]];
   const client = connect({ endpoints: endpoint });
   await client.put('greeting', 'hello');

@@ -1,16 +1,13 @@
 /** The same flags and environment variables start both etcd releases and kvorum, and etcdctl can reach each of them. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { runEtcdctl } from '../snapshot/etcd-fixture.js';
+import { KVORUM } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { type EtcdBinaries, type EtcdVersion, requireEtcd } from '../support/etcd.js';
-import { createTempDirectory, environmentWithout, startServer } from '../support/server-process.js';
-
-const run = promisify(execFile);
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
+import { startServer } from '../support/server.js';
 
 interface Options {
   /** The etcd releases that support the flags. Both releases of etcdctl are always used. */
@@ -41,24 +38,22 @@ async function checkStartup(
     ...releases
       .filter(({ release }) => servers.includes(release))
       .map(({ release, server }) => ({ name: `etcd ${release}`, program: server, flags: [] })),
-    { name: 'kvorum', program: process.execPath, flags: [command, '--members', '1'] },
+    { name: 'kvorum', program: process.execPath, flags: [KVORUM, '--members', '1'] },
   ];
   for (const { name, program, flags } of programs) {
-    const directory = await createTempDirectory('kvorum-start-');
-    t.after(() => directory.remove());
+    const directory = temporaryDirectory(t);
     const [port = 0, peerPort] = await freePorts(2);
     const peerUrl = `http://127.0.0.1:${peerPort}`;
     const peers = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
     const etcdOnly = ['--logger', 'zap', ...peers, '--initial-cluster', `default=${peerUrl}`];
-    const all = [...flags, '--data-dir', join(directory.path, 'data'), ...flagsOf(directory.path, port)];
+    const all = [...flags, '--data-dir', join(directory, 'data'), ...flagsOf(directory, port)];
     const serverFlags = name === 'kvorum' ? all : [...all, ...etcdOnly];
-    const isReady = (line: string) => /serving client traffic|ready to serve client requests/.test(line) || undefined;
-    const { server } = await startServer(name, program, serverFlags, isReady, variables);
-    t.after(() => server.end());
-    const env = { ...environmentWithout('ETCDCTL_'), ETCDCTL_API: '3' };
-    for (const { control } of releases) {
-      const etcdctl = async (...args: string[]) =>
-        (await run(control, ['--endpoints', endpointOf(directory.path, port), ...args], { env })).stdout;
+    await startServer(t, program, serverFlags, /serving client traffic|ready to serve client requests/, {
+      env: variables,
+    });
+    for (const binaries of releases) {
+      const etcdctl = (...args: string[]) =>
+        runEtcdctl(binaries, ['--endpoints', endpointOf(directory, port), ...args]);
       assert.equal(await etcdctl('put', 'greeting', name), 'OK\n', name);
       assert.equal(await etcdctl('get', 'greeting'), `greeting\n${name}\n`, name);
     }

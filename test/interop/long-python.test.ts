@@ -4,16 +4,14 @@
  * sizes.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput } from '../support/command.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
 import { startSubject } from '../support/subject.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 const REFERENCE: Family = 'etcd-3.4';
 const COMPARED: readonly Family[] = ['kvorum'];
@@ -38,10 +36,9 @@ async function transcript(python: string, script: string, family: Family): Promi
   try {
     const path = join(packageRoot, 'test', 'interop', 'python', script);
     const [host, port] = subject.endpoints[0]!.split(':') as [string, string];
-    const { stdout } = await promisify(execFile)(python, ['-B', path, host, port], { timeout: HANG_TIMEOUT_MS });
-    return stdout.split('\n');
-  } catch (error) {
-    throw new Error(`${family}: ${(error as Error).message}\n${(error as { stdout?: string }).stdout}`);
+    return (await readOutput(python, ['-B', path, host, port])).split('\n');
+  } catch (cause) {
+    throw new Error(`${script} failed with ${family}`, { cause });
   } finally {
     await subject.stop();
   }

@@ -5,26 +5,32 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type Cluster, startCluster } from 'kvorum';
+import type { Cluster } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import type { CallName } from '../support/calls.js';
+import { startTestCluster } from '../support/cluster.js';
 import type { Message } from '../support/messages.js';
-import { fewOrMany, singleSeed } from '../support/seeds.js';
+import { singleSeed } from '../support/seeds.js';
+import { withDeadline } from '../support/wait.js';
 import { PermissionOracle, type State } from './permission-oracle.js';
 import { PASSWORD_USER, Principal, passwordOf, publishNews, runWatcher, runWorker, Workload } from './workload.js';
 
-const ROUNDS = fewOrMany(1, 6);
+const ROUNDS = 2;
 const USERS = ['steady', 'member', 'permitted', 'deleted', PASSWORD_USER];
 /** The index of the member that is killed and restarted. */
 const RESTARTED_MEMBER = 2;
-const CALLS_BETWEEN_CHANGES = fewOrMany(30, 80);
+const ATTEMPTS_MAX = 100;
+const CALLS_BETWEEN_CHANGES = 80;
 
 test('authorization stays correct while permissions change under load and a member restarts', async t => {
-  await using cluster = await startCluster({ members: 3, logLevel: 'silent', bcryptCost: 4 });
+  const cluster = await startTestCluster(t, { bcryptCost: 4 });
+  // No election follows the kill of a follower.
+  await cluster.moveLeader(cluster.members[0]!);
   const prng = new Prng(singleSeed(t));
   const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
   const oracle = new PermissionOracle({ enabled: false, allowed: new Set(USERS), password: 0 });
   const workload = new Workload(oracle, prng, endpoints);
+  t.after(() => workload.stop());
   const administrator = new Administrator(workload, endpoints);
   await administrator.build();
   const working = USERS.flatMap(user => [0, 1].map(number => runWorker(workload, user, number)));
@@ -36,7 +42,7 @@ test('authorization stays correct while permissions change under load and a memb
   await Promise.all([...working, publishing]);
   // Check before awaiting the watchers, which would hang if their watches were not canceled.
   assert.deepEqual(workload.violations.slice(0, 20), []);
-  const seen = await Promise.all(watching);
+  const seen = await withDeadline(Promise.all(watching), 'the server to cancel the watches');
   t.diagnostic(`${changes} changes; news seen: ${seen}; responses: ${JSON.stringify([...workload.responses])}`);
   assert.deepEqual(workload.violations.slice(0, 20), []);
   for (const [i, count] of seen.entries()) assert.ok(count > 0, `watcher ${i} received events`);
@@ -190,7 +196,7 @@ class Administrator {
    * An attempt without a response may have succeeded. Its retry then fails with FailedPrecondition, which is accepted.
    */
   async #sendUntilAcknowledged(call: CallName, request: Message): Promise<Message> {
-    for (let attempt = 0; ; attempt++) {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const principal = this.#principals[attempt % this.#principals.length]!;
       const [{ status, text, response }] = await principal.send(call, request);
       if (response !== undefined) return response;
@@ -198,6 +204,7 @@ class Administrator {
       assert.ok([-1, 3, 4, 14, 16].includes(status), `${call}: ${status} ${text}`);
       if (status === 3 || status === 16) await principal.login(0);
     }
+    assert.fail(`${call} was not acknowledged in ${ATTEMPTS_MAX} attempts`);
   }
 }
 

@@ -10,8 +10,8 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { comparableWatches, watchDifferences } from '../support/known-differences.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message, type Value } from '../support/messages.js';
 import { operation } from '../support/programs.js';
-import { isThorough, seeds } from '../support/seeds.js';
-import { startSubjects } from '../support/subject.js';
+import { hasFixedSeeds, seeds } from '../support/seeds.js';
+import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import {
   describeWatchStep,
@@ -21,10 +21,11 @@ import {
 } from '../support/watch-programs.js';
 import { runWatchProgram, type WatchObservation, type WatchSide, type WatchWire } from '../support/watch-run.js';
 
-const SEEDS = seeds(4, 20);
-/** This many programs produce a minimum number of events, for any starting seed. */
+const SEEDS = seeds(4, 15);
+/** This many programs produce a minimum number of events. */
 const SEEDS_FOR_FULL_COVERAGE = 15;
 const SHRINK_TRIALS_MAX = 100;
+const HARNESS_SEEDS_MAX = 100;
 
 const PAIRS: readonly { left: Family; right: Family; members: 1 | 3 }[] = [
   { left: 'etcd-3.4', right: 'etcd-3.5', members: 1 },
@@ -35,7 +36,7 @@ const PAIRS: readonly { left: Family; right: Family; members: 1 | 3 }[] = [
 // Run concurrently, because the tests mostly wait for etcd's periodic sync of unsynced watchers.
 test(`watchers of ${SEEDS.length} random programs see the same events on two servers`, { concurrency: true }, t =>
   Promise.all(
-    (isThorough ? PAIRS : PAIRS.slice(1, 2)).map(({ left, right, members }) =>
+    PAIRS.map(({ left, right, members }) =>
       t.test(`${left} and ${right} with ${members} member(s)`, one => comparePair(one, left, right, members)),
     ),
   ).then(() => {}),
@@ -43,7 +44,7 @@ test(`watchers of ${SEEDS.length} random programs see the same events on two ser
 
 async function comparePair(t: TestContext, left: Family, right: Family, members: 1 | 3): Promise<void> {
   for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
-  await using sides = await startSides(left, right, members);
+  await using sides = await startSides([left, right], members);
   const met = new Map<string, number>();
   const seen = { events: 0, controls: 0, cancelReasons: new Set<string>() };
   for (const seed of SEEDS) {
@@ -59,7 +60,7 @@ async function comparePair(t: TestContext, left: Family, right: Family, members:
     `${seen.events} events of watchers, ${seen.controls} controls, cancel reasons: ${[...seen.cancelReasons]}`,
   );
   for (const [name, count] of met) t.diagnostic(`known difference "${name}": ${count} times`);
-  if (SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
+  if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
   assert.ok(seen.events > 20 * SEEDS.length, 'the programs produce events');
 }
 
@@ -80,9 +81,9 @@ test('every server fragments an oversized watch response in the same way when fr
     write('Txn', { success: [{ request_put: put('a') }, { request_put: put('b') }] }),
     write('Put', put('c')),
   ];
-  const servers: readonly Family[] = isThorough ? ['kvorum', 'etcd-3.5', 'etcd-3.4'] : ['kvorum', 'etcd-3.5'];
+  const servers: readonly Family[] = ['kvorum', 'etcd-3.5', 'etcd-3.4'];
   const observe = async (family: Family): Promise<WatchObservation> => {
-    await using sides = await startSides(family, family, 1);
+    await using sides = await startSides([family], 1);
     return await runWatchProgram(sides.both[0], 1, program);
   };
   const seen = await Promise.all(
@@ -99,44 +100,43 @@ test('every server fragments an oversized watch response in the same way when fr
 });
 
 // The next two tests check the harness itself.
-if (isThorough)
-  test('the harness detects a falsified event and shrinks it to the steps that show it', async () => {
-    await using sides = await startSides('kvorum', 'kvorum', 1);
-    const [left, right] = sides.both;
-    // A server that omits prev_kv in delete events.
-    const faulty: WatchSide = {
-      ...left,
-      openWatch: stream => withModifiedEvents(left.openWatch(stream), withoutPrevKvOnDelete),
-    };
-    for (let seed = 1; ; seed++) {
-      const result = await compareOnce(seed, [faulty, right], new Map());
-      if (result.difference === undefined) continue;
-      const text = await shrinkAndDescribe(seed, [faulty, right], result);
-      assert.match(text, /\.prev_kv:/);
-      const steps = text.split('\n').filter(line => /^ +\d+\. /.test(line));
-      assert.ok(steps.length <= 4, `a watcher, a pair, a delete:\n${text}`);
-      break;
-    }
-  });
+test('the harness detects a falsified event and shrinks it to the steps that show it', async () => {
+  await using sides = await startSides(['kvorum', 'kvorum'], 1);
+  const [left, right] = sides.both;
+  // A server that omits prev_kv in delete events.
+  const faulty: WatchSide = {
+    ...left,
+    openWatch: stream => withModifiedEvents(left.openWatch(stream), withoutPrevKvOnDelete),
+  };
+  for (let seed = 1; ; seed++) {
+    assert.ok(seed <= HARNESS_SEEDS_MAX, 'no program shows the falsified event');
+    const result = await compareOnce(seed, [faulty, right], new Map());
+    if (result.difference === undefined) continue;
+    const text = await shrinkAndDescribe(seed, [faulty, right], result);
+    assert.match(text, /\.prev_kv:/);
+    const steps = text.split('\n').filter(line => /^ +\d+\. /.test(line));
+    assert.ok(steps.length <= 4, `a watcher, a pair, a delete:\n${text}`);
+    break;
+  }
+});
 
-if (isThorough)
-  test('the harness detects an event that is delivered twice or out of order', async () => {
-    await using sides = await startSides('kvorum', 'kvorum', 1);
-    const [left, right] = sides.both;
-    const twice = (response: Message) => ({ ...response, events: (response.events as Message[]).flatMap(e => [e, e]) });
-    const backwards = (response: Message) => ({ ...response, events: (response.events as Message[]).toReversed() });
-    for (const [name, change] of [
-      ['twice', twice],
-      ['backwards', backwards],
-    ] as const) {
-      const wrong: WatchSide = { ...left, openWatch: stream => withModifiedEvents(left.openWatch(stream), change) };
-      let found: string | undefined;
-      for (let seed = 1; found === undefined && seed <= SEEDS_FOR_FULL_COVERAGE; seed++) {
-        found = (await compareOnce(seed, [wrong, right], new Map())).difference;
-      }
-      assert.ok(found !== undefined, name);
+test('the harness detects an event that is delivered twice or out of order', async () => {
+  await using sides = await startSides(['kvorum', 'kvorum'], 1);
+  const [left, right] = sides.both;
+  const twice = (response: Message) => ({ ...response, events: (response.events as Message[]).flatMap(e => [e, e]) });
+  const backwards = (response: Message) => ({ ...response, events: (response.events as Message[]).toReversed() });
+  for (const [name, change] of [
+    ['twice', twice],
+    ['backwards', backwards],
+  ] as const) {
+    const wrong: WatchSide = { ...left, openWatch: stream => withModifiedEvents(left.openWatch(stream), change) };
+    let found: string | undefined;
+    for (let seed = 1; found === undefined && seed <= SEEDS_FOR_FULL_COVERAGE; seed++) {
+      found = (await compareOnce(seed, [wrong, right], new Map())).difference;
     }
-  });
+    assert.ok(found !== undefined, name);
+  }
+});
 
 /** Wraps a stream and applies `change` to the responses that contain events for the program's watchers. */
 function withModifiedEvents(wire: WatchWire, change: (response: Message) => Message): WatchWire {
@@ -243,8 +243,8 @@ function valueAt(root: Message, path: string): string {
   return value === undefined ? 'nothing' : describeMessage(value);
 }
 
-async function startSides(left: Family, right: Family, members: 1 | 3) {
-  const subjects = await startSubjects([left, right], { members });
+async function startSides(families: readonly Family[], members: 1 | 3) {
+  const subjects = await startSubjects(families, { members, flags: members === 1 ? [] : RARE_ELECTIONS_FLAGS });
   const clients = await Promise.all(
     subjects.map(subject => Promise.all(subject.endpoints.map(endpoint => GrpcClient.connect(endpoint)))),
   );

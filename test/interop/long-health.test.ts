@@ -4,13 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startCluster } from 'kvorum';
+import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { scrape } from '../support/exposition.js';
+import { eventually } from '../support/wait.js';
 
-const electionTimeoutMs = 500;
-const heartbeatIntervalMs = 50;
+const electionTimeoutMs = 2_000;
 const quotaBackendBytes = 1_000_000;
+const PUTS_MAX = 1_000;
 
 interface Subject {
   readonly endpoints: readonly string[];
@@ -51,11 +52,19 @@ async function collectResponses({ endpoints, kill }: Subject): Promise<string[]>
   };
   await probe('healthy', [...PATHS, '/readyz', '/readyz?verbose']);
   const body = JSON.stringify({ key: 'aw==', value: Buffer.alloc(100_000).toString('base64') });
-  while ((await fetch(`${origin}/v3/kv/put`, { method: 'POST', body })).ok);
-  while ((await fetch(`${origin}/health`)).ok);
+  for (let puts = 0; (await fetch(`${origin}/v3/kv/put`, { method: 'POST', body })).ok; puts++) {
+    assert.ok(puts < PUTS_MAX, `${origin} does not enforce its quota`);
+  }
+  await eventually(
+    async () => (await fetch(`${origin}/health`)).status,
+    status => status !== 200,
+  );
   await probe('out of space', [...PATHS, '/readyz', '/readyz?verbose']);
   await Promise.all([kill(1), kill(2)]);
-  while ((await scrape(origin)).value('etcd_server_has_leader') === 1);
+  await eventually(
+    async () => (await scrape(origin)).value('etcd_server_has_leader'),
+    hasLeader => hasLeader === 0,
+  );
   // The full /readyz check waits for a leader until the request timeout: 5 s plus two election timeouts.
   await probe('no leader', [...PATHS, '/readyz']);
   return lines;
@@ -63,15 +72,10 @@ async function collectResponses({ endpoints, kill }: Subject): Promise<string[]>
 
 test('health endpoints match etcd 3.5 when healthy, out of space and without a leader', async t => {
   if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const flags = [
-    `--heartbeat-interval=${heartbeatIntervalMs}`,
-    `--election-timeout=${electionTimeoutMs}`,
-    `--quota-backend-bytes=${quotaBackendBytes}`,
-  ];
+  const flags = [`--election-timeout=${electionTimeoutMs}`, `--quota-backend-bytes=${quotaBackendBytes}`];
   const etcd = await startEtcd({ members: 3, version: '3.5', flags });
   t.after(() => etcd.stop());
-  const settings = { heartbeatIntervalMs, electionTimeoutMs, quotaBackendBytes, logLevel: 'silent' } as const;
-  await using cluster = await startCluster(settings);
+  const cluster = await startTestCluster(t, { electionTimeoutMs, quotaBackendBytes });
   const kvorum = {
     endpoints: cluster.endpoints.map(endpoint => new URL(endpoint).host),
     kill: (member: number) => cluster.members[member]!.kill(),

@@ -19,8 +19,8 @@ import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { isKnownDifference, knownDifferences } from '../support/known-differences.js';
 import { operation, type ProgramOptions } from '../support/programs.js';
-import { isThorough, seeds } from '../support/seeds.js';
-import { startSubjects } from '../support/subject.js';
+import { hasFixedSeeds, seeds } from '../support/seeds.js';
+import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 
 const SEEDS = seeds(5, 60);
 /** Only one in this many programs has values near the request size limits, because they take megabytes. */
@@ -43,7 +43,7 @@ const EXPECTED_ERRORS = [
   'grpc: received message larger than max',
   'grpc: error unmarshalling request:',
 ];
-/** This many programs produce all expected errors, for any starting seed. */
+/** This many programs produce all expected errors. */
 const SEEDS_FOR_FULL_COVERAGE = 60;
 
 interface Pair {
@@ -61,7 +61,7 @@ const PAIRS: readonly Pair[] = [
   { left: 'kvorum', right: 'etcd-3.4', members: 1, leases: true },
 ];
 
-for (const { left, right, members, leases } of isThorough ? PAIRS : PAIRS.slice(1, 2)) {
+for (const { left, right, members, leases } of PAIRS) {
   test(`${left} and ${right} with ${members} member(s) agree on ${SEEDS.length} random programs`, async t => {
     if ((await requireEtcd(t, '3.4')) === undefined || (await requireEtcd(t, '3.5')) === undefined) return;
     await using sides = await startSides(left, right, members);
@@ -81,7 +81,7 @@ for (const { left, right, members, leases } of isThorough ? PAIRS : PAIRS.slice(
     }
     t.diagnostic(`${operations} operations`);
     for (const [name, count] of met) t.diagnostic(`known difference "${name}": ${count} times`);
-    if (SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
+    if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
     for (const text of EXPECTED_ERRORS) {
       assert.ok(
         [...rejected.keys()].some(met => met.startsWith(text)),
@@ -92,35 +92,35 @@ for (const { left, right, members, leases } of isThorough ? PAIRS : PAIRS.slice(
 }
 
 // Tests the harness itself.
-if (isThorough)
-  test('the harness detects a falsified response and shrinks it to the operation that shows it', async t => {
-    if ((await requireEtcd(t, '3.5')) === undefined) return;
-    await using sides = await startSides('etcd-3.5', 'etcd-3.5', 1);
-    // A server whose deletes with prev_kv do not return the pairs.
-    const faulty: Side = {
-      ...sides.left,
-      name: 'falsified',
-      async call(request, member): Promise<Outcome> {
-        const outcome = await sides.left.call(request, member);
-        if (request.method !== 'DeleteRange' || outcome.response === undefined) return outcome;
-        return { ...outcome, response: { ...outcome.response, prev_kvs: [] } };
-      },
-    };
-    for (let seed = 1; ; seed++) {
-      const { divergence } = await runProgram(seed, faulty, sides.right, optionsOf(seed, 1, true));
-      if (divergence === undefined) continue;
-      const smallest = await shrink(divergence, faulty, sides.right, optionsOf(seed, 1, true));
-      assert.equal(smallest.operation.method, 'DeleteRange');
-      assert.match(smallest.path, /^response\.prev_kvs/);
-      const own = smallest.history.slice(SETUP_OPERATIONS);
-      assert.ok(own.length <= 2, `one operation to make a pair, one to delete it:\n${describe(smallest)}`);
-      break;
-    }
+test('the harness detects a falsified response and shrinks it to the operation that shows it', async t => {
+  if ((await requireEtcd(t, '3.5')) === undefined) return;
+  await using sides = await startSides('etcd-3.5', 'etcd-3.5', 1);
+  // A server whose deletes with prev_kv do not return the pairs.
+  const faulty: Side = {
+    ...sides.left,
+    name: 'falsified',
+    async call(request, member): Promise<Outcome> {
+      const outcome = await sides.left.call(request, member);
+      if (request.method !== 'DeleteRange' || outcome.response === undefined) return outcome;
+      return { ...outcome, response: { ...outcome.response, prev_kvs: [] } };
+    },
+  };
+  for (let seed = 1; ; seed++) {
+    assert.ok(seed <= SEEDS_FOR_FULL_COVERAGE, 'no program shows the falsified response');
+    const { divergence } = await runProgram(seed, faulty, sides.right, optionsOf(seed, 1, true));
+    if (divergence === undefined) continue;
+    const smallest = await shrink(divergence, faulty, sides.right, optionsOf(seed, 1, true));
+    assert.equal(smallest.operation.method, 'DeleteRange');
+    assert.match(smallest.path, /^response\.prev_kvs/);
+    const own = smallest.history.slice(SETUP_OPERATIONS);
+    assert.ok(own.length <= 2, `one operation to make a pair, one to delete it:\n${describe(smallest)}`);
+    break;
+  }
 
-    function describe(found: Parameters<typeof describeDivergence>[0]): string {
-      return describeDivergence(found, faulty, sides.right);
-    }
-  });
+  function describe(found: Parameters<typeof describeDivergence>[0]): string {
+    return describeDivergence(found, faulty, sides.right);
+  }
+});
 
 test('a known difference matches only the servers and responses that it names', () => {
   const newest = sideNamed('kvorum');
@@ -159,7 +159,7 @@ function sideNamed(family: Family): Side {
 }
 
 async function startSides(left: Family, right: Family, members: 1 | 3) {
-  const subjects = await startSubjects([left, right], { members });
+  const subjects = await startSubjects([left, right], { members, flags: members === 1 ? [] : RARE_ELECTIONS_FLAGS });
   const clients = await Promise.all(
     subjects.map(subject => Promise.all(subject.endpoints.map(endpoint => GrpcClient.connect(endpoint)))),
   );

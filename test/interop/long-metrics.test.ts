@@ -3,13 +3,15 @@
  * name, type, labels and buckets. Counters that depend only on the workload must have the same value.
  */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
 import { connect } from 'kvorum';
+import { runCommand } from '../support/command.js';
 import { type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
 import { type Exposition, scrape } from '../support/exposition.js';
 import { requirePeer } from '../support/peers.js';
 import { startSubject } from '../support/subject.js';
+import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 
 /** The metrics of etcd that kvorum does not export, with the reason. */
 const OMITTED_METRICS: readonly (readonly [names: RegExp, reason: string])[] = [
@@ -44,7 +46,6 @@ const DETERMINISTIC_SERIES = [
 ];
 
 const PUTS = 20;
-const ATTEMPTS_MAX = 100;
 
 async function runProgram(endpoint: string): Promise<Exposition> {
   const client = connect({ endpoints: endpoint });
@@ -64,11 +65,13 @@ async function runProgram(endpoint: string): Promise<Exposition> {
   assert.equal(response.status, 200);
   await response.text();
   await client.close();
-  for (let attempt = 1; ; attempt += 1) {
-    const found = await scrape(`http://${endpoint}`);
-    // kvorum updates its gauges within a tick.
-    if (valueIn(found, 'etcd_debugging_mvcc_keys_total') === PUTS - 1 || attempt === ATTEMPTS_MAX) return found;
-  }
+  // kvorum updates its gauges within a tick.
+  const read = () => scrape(`http://${endpoint}`);
+  await eventually(
+    async () => valueIn(await read(), 'etcd_debugging_mvcc_keys_total'),
+    keys => keys === PUTS - 1,
+  );
+  return await read();
 }
 
 /** Sorts the labels of a series, because their order is not significant. */
@@ -122,23 +125,21 @@ test('/metrics has every metric of etcd 3.5', t => compare(t, '3.5'));
 test("promtool reports no problems except in etcd's own metric names", async t => {
   const promtool = requirePeer(t, 'promtool');
   if (promtool === undefined) return;
-  const kvorum = await startSubject('kvorum', { members: 3, kvorumFlags: ['--metrics', 'extensive'] });
+  const kvorum = await startSubject('kvorum', {
+    members: 3,
+    kvorumFlags: ['--metrics', 'extensive', ...NO_ELECTIONS_FLAGS],
+  });
   t.after(() => kvorum.stop());
   await runProgram(kvorum.endpoints[0] as string);
   for (const endpoint of kvorum.endpoints) {
     const input: string = await (await fetch(`http://${endpoint}/metrics`)).text();
-    const found: string[] = lint(promtool, input).filter(line => !/^etcd_/.test(line));
+    const found: string[] = (await lint(promtool, input)).filter(line => !/^etcd_/.test(line));
     assert.deepEqual(found, []);
   }
 });
 
 /** Returns promtool's findings, one per line. It exits with an error if there are any. */
-function lint(promtool: string, input: string): string[] {
-  try {
-    execFileSync(promtool, ['check', 'metrics'], { input, stdio: ['pipe', 'pipe', 'pipe'] });
-    return [];
-  } catch (error) {
-    const { stdout, stderr } = error as { stdout: Buffer; stderr: Buffer };
-    return `${stdout}${stderr}`.split('\n').filter(line => line !== '');
-  }
+async function lint(promtool: string, input: string): Promise<string[]> {
+  const { code, stdout, stderr } = await runCommand(promtool, ['check', 'metrics'], { input });
+  return code === 0 ? [] : `${stdout}${stderr}`.split('\n').filter(line => line !== '');
 }

@@ -8,9 +8,9 @@ import type { Family } from '../support/differential.js';
 import { type EtcdVersion, requireEtcd } from '../support/etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from '../support/etcdctl.js';
 import { isThorough } from '../support/seeds.js';
-import { startSubjects } from '../support/subject.js';
+import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 
-/** The older release runs only in `npm run test:all`. */
+/** The older release runs only with SEEDS=many. */
 const RELEASES: readonly EtcdVersion[] = isThorough ? ['3.4', '3.5'] : ['3.5'];
 const REFERENCE: Family = 'etcd-3.5';
 const COMPARED: readonly Family[] = isThorough ? ['etcd-3.4', 'kvorum'] : ['kvorum'];
@@ -113,16 +113,14 @@ const KNOWN_DIFFERENCES: readonly { family: Family; command: string; reason: str
   { family: 'etcd-3.4', command: 'alarm list -w json', reason: 'the response has had a header since 3.5' },
 ];
 
-const PROGRAMS = isThorough
-  ? { basics: BASIC_COMMANDS, ranges: RANGE_COMMANDS, writes: WRITE_COMMANDS, cluster: CLUSTER_COMMANDS }
-  : { ranges: RANGE_COMMANDS, cluster: CLUSTER_COMMANDS };
+const PROGRAMS = { basics: BASIC_COMMANDS, ranges: RANGE_COMMANDS, writes: WRITE_COMMANDS, cluster: CLUSTER_COMMANDS };
 
 for (const release of RELEASES) {
   test(`etcdctl ${release} prints the same with ${COMPARED.join(', ')} as with ${REFERENCE}`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
     for (const peer of RELEASES) if ((await requireEtcd(t, peer)) === undefined) return;
-    const subjects = await startSubjects([REFERENCE, ...COMPARED], { members: 3 });
+    const subjects = await startSubjects([REFERENCE, ...COMPARED], { members: 3, flags: RARE_ELECTIONS_FLAGS });
     try {
       const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
       const differing: string[] = [];

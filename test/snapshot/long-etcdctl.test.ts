@@ -1,24 +1,18 @@
 /** Compatibility with a real etcd: kvorum reads its snapshots, and it restores and serves those that kvorum writes. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { Database } from '../../src/snapshot/bbolt/database.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile, writeSnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
+import { runKvorum } from '../support/command.js';
 import { KvSubject } from '../support/kv-subject.js';
-import { isThorough } from '../support/seeds.js';
 import { exportStore, importStore } from './conversion.js';
 import { createSnapshotFixture, restoreAndRead, runEtcdctl, type SnapshotFixture } from './etcd-fixture.js';
 
-const run = promisify(execFile);
-const command = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-
-for (const release of isThorough ? (['3.4', '3.5'] as const) : (['3.5'] as const)) {
+for (const release of ['3.4', '3.5'] as const) {
   test(`snapshot files are compatible with etcd ${release}`, async t => {
     const fixture = await createSnapshotFixture(t, release);
     if (fixture === undefined) return;
@@ -38,7 +32,7 @@ async function checkStatus(t: TestContext, { binaries, snapshot }: SnapshotFixtu
     const flags = ['snapshot', 'status', snapshot, '-w', format];
     const theirs = toAsciiTable(await runEtcdctl(binaries, flags));
     assert.equal(formatStatus(status, format), theirs, format);
-    if (format === 'table') assert.equal((await run(process.execPath, [command, ...flags])).stdout, theirs);
+    if (format === 'table') assert.equal((await runKvorum(flags)).stdout, theirs);
   }
 }
 
