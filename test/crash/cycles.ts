@@ -149,6 +149,7 @@ type CrashMoment =
 class Directory {
   readonly #options: CycleOptions;
   readonly #totals: CycleTotals;
+  /** Not a `temporaryDirectory`, because it is kept after a failure. */
   readonly #root = mkdtempSync(join(tmpdir(), 'kvorum-crash-'));
   readonly #report = join(this.#root, 'disk-events.jsonl');
   readonly #ledger = new Ledger();

@@ -4,16 +4,16 @@
  * The binary is cached in node_modules/.cache under a hash of its sources. It requires Linux with seccomp user
  * notification, and gcc.
  */
-import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
-import { missingPeer } from '../support/peers.js';
+import { assertPeersAllowed, missingPeer } from '../support/peers.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 export interface DiskFaults {
   readonly seed: number;
@@ -51,7 +51,6 @@ export type DiskEvent =
 export const EXIT_POWER_CUT = 75;
 export const EXIT_HARNESS_FAILED = 97;
 
-const run = promisify(execFile);
 const sources = join(packageRoot, 'test', 'crash', 'faulty-disk');
 const cache = join(packageRoot, 'node_modules', '.cache', 'faulty-disk');
 
@@ -68,15 +67,14 @@ export function buildFaultyDisk(): Promise<string> {
  * not, the test fails in CI and is skipped with a warning elsewhere, as for any missing peer.
  */
 export async function requireFaultyDisk(test: TestContext): Promise<boolean> {
-  const directory = await mkdtemp(join(tmpdir(), 'kvorum-disk-'));
+  assertPeersAllowed();
+  const directory = temporaryDirectory(test);
   try {
-    await run(await buildFaultyDisk(), ['--directory', directory, '--', process.execPath, '--version']);
+    await readOutput(await buildFaultyDisk(), ['--directory', directory, '--', process.execPath, '--version']);
     return true;
   } catch (error) {
     missingPeer(test, `faulty-disk (${String(error).split('\n', 1)[0]})`);
     return false;
-  } finally {
-    await rm(directory, { recursive: true });
   }
 }
 
@@ -89,7 +87,9 @@ async function build(): Promise<string> {
   await mkdir(cache, { recursive: true });
   const fresh = `${program}.${process.pid}`;
   const units = files.filter(file => file.endsWith('.c'));
-  await run('gcc', ['-std=gnu11', '-O2', '-Wall', '-Wextra', '-Werror', '-pthread', '-o', fresh, ...units]);
+  await readOutput('gcc', ['-std=gnu11', '-O2', '-Wall', '-Wextra', '-Werror', '-pthread', '-o', fresh, ...units], {
+    timeoutMs: SLOW_STEP_TIMEOUT_MS,
+  });
   await rename(fresh, program); // Another test process may have built an identical binary concurrently.
   return program;
 }

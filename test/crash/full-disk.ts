@@ -8,8 +8,12 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Cluster, EtcdError, StartError, startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp } from '../../src/base/format.js';
+import { NO_ELECTIONS } from '../support/timeouts.js';
+import { eventually, withDeadline } from '../support/wait.js';
 
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded';
+/** More writes than any scenario needs to fill its disk. */
+const WRITES_MAX = 50_000;
 const [scenario, disk] = process.argv.slice(2) as [string, string];
 const data = join(disk, 'data');
 
@@ -38,15 +42,12 @@ class Filler {
 
 /** Retries a put until the disk has free space again. */
 async function putWhenPossible(cluster: Cluster, key: string, value: string): Promise<void> {
-  for (;;) {
-    try {
-      await cluster.client().put(key, value);
-      return;
-    } catch (error) {
-      assert.ok(error instanceof EtcdError, String(error));
-      await delay(20);
-    }
-  }
+  const put = () =>
+    cluster
+      .client()
+      .put(key, value)
+      .catch(error => (error instanceof EtcdError ? error : Promise.reject(error)));
+  await eventually(put, outcome => !(outcome instanceof EtcdError));
 }
 
 function textOf(found: { readonly value: string } | undefined): string | undefined {
@@ -65,7 +66,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     ] as const) {
       filler.fill(kibibytes);
       for (const options of starts) {
-        const error = await startCluster(options).then(
+        const error = await startCluster({ ...NO_ELECTIONS, ...options }).then(
           async cluster => await cluster.close(),
           (failure: unknown) => failure,
         );
@@ -80,7 +81,7 @@ const scenarios: Record<string, () => Promise<void>> = {
       filler.release();
       assert.deepEqual(fs.readdirSync(disk), ['filler'], `${kibibytes} KiB left: a start must leave no files behind`);
     }
-    const cluster = await startCluster({ dataDir: data });
+    const cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     await cluster.client().put('a', 'b');
     await cluster.close();
   },
@@ -89,12 +90,12 @@ const scenarios: Record<string, () => Promise<void>> = {
   serve: async () => {
     const filler = new Filler();
     const large = 'x'.repeat(100_000);
-    let cluster = await startCluster({ dataDir: data });
+    let cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     for (let n = 0; n < 10; n += 1) await cluster.client().put(`key${n}`, large);
     filler.fill();
     let taken = 10;
     await assert.rejects(async () => {
-      for (; ; taken += 1) await cluster.client().put(`key${taken}`, large);
+      for (; taken < WRITES_MAX; taken += 1) await cluster.client().put(`key${taken}`, large);
     }, new EtcdError(8, NO_SPACE));
     await assert.rejects(cluster.client().lease({ ttlSeconds: 60 }), new EtcdError(8, NO_SPACE));
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, taken);
@@ -103,7 +104,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     await assert.rejects(cluster.addMember(), new EtcdError(8, NO_SPACE));
     // Deletions need no new pages in the long run, but they do need space in the log.
     await assert.rejects(async () => {
-      for (;;) await cluster.client().delete('x'.repeat(1_500));
+      for (let n = 0; n < WRITES_MAX; n += 1) await cluster.client().delete('x'.repeat(1_500));
     }, new EtcdError(8, NO_SPACE));
     assert.ok(cluster.members.every(({ running }) => running));
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, taken - 1);
@@ -112,13 +113,13 @@ const scenarios: Record<string, () => Promise<void>> = {
     // Stop and start while nothing can be written.
     filler.fill();
     await cluster.close();
-    await startCluster({ dataDir: data }).then(
+    await startCluster({ ...NO_ELECTIONS, dataDir: data }).then(
       async started => await started.close(),
       (error: unknown) =>
         assert.ok(error instanceof StartError && error.message.startsWith('no space left'), `${error}`),
     );
     filler.release();
-    cluster = await startCluster({ dataDir: data });
+    cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, taken);
     assert.equal(textOf(await cluster.client().get('key0')), 'again');
     await cluster.close();
@@ -142,7 +143,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     );
     assert.deepEqual(lines(), ['rejecting writes: no space left on disk']);
     filler.release();
-    while ((await errors()).length > 0) await delay(20);
+    await eventually(errors, ({ length }) => length === 0);
     await client.put('large', 'x'.repeat(400_000));
     assert.deepEqual(lines(), ['rejecting writes: no space left on disk', 'accepting writes']);
     await cluster.close();
@@ -151,10 +152,11 @@ const scenarios: Record<string, () => Promise<void>> = {
   /** Concurrent large puts fill the disk. No accepted put crashes a member. */
   large: async () => {
     const logFile = join(disk, 'log');
-    const cluster = await startCluster({ dataDir: data, logLevel: 'error', logOutputs: [logFile] });
+    const cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data, logLevel: 'error', logOutputs: [logFile] });
     const taken: string[] = [];
     const write = async (writer: number): Promise<void> => {
       for (let n = 0, isRejected = false; !isRejected; n += 1) {
+        assert.ok(n < WRITES_MAX, 'the disk does not fill up');
         const key = `${writer}/${n}`;
         await cluster
           .client()
@@ -179,7 +181,7 @@ const scenarios: Record<string, () => Promise<void>> = {
   /** Files in an older format are left unchanged if the disk has no space for the migrated copy. */
   migrate: async () => {
     const filler = new Filler();
-    let cluster = await startCluster({ dataDir: data });
+    let cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     for (let n = 0; n < 20; n += 1) await cluster.client().put(`key${n}`, 'x'.repeat(50_000));
     await cluster.close();
     const restamp = (formatVersion: number): void => {
@@ -196,7 +198,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     restamp(FORMAT_VERSION - 1);
     const before = everything();
     filler.fill(6_000);
-    await assert.rejects(startCluster({ dataDir: data }), (error: unknown) => {
+    await assert.rejects(startCluster({ ...NO_ELECTIONS, dataDir: data }), (error: unknown) => {
       assert.ok(error instanceof StartError, `${error}`);
       assert.match(
         error.message,
@@ -206,7 +208,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     });
     assert.deepEqual(everything(), before);
     restamp(FORMAT_VERSION);
-    cluster = await startCluster({ dataDir: data });
+    cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, 20);
     await cluster.close();
   },
@@ -214,7 +216,7 @@ const scenarios: Record<string, () => Promise<void>> = {
   /** The disk is filled and freed repeatedly under write load. */
   load: async () => {
     const filler = new Filler();
-    let cluster = await startCluster({ dataDir: data, logLevel: 'error' });
+    let cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data, logLevel: 'error' });
     const acknowledged = new Map<string, string>();
     let isRunning = true;
     let written = (_bytes: number): void => {};
@@ -230,12 +232,13 @@ const scenarios: Record<string, () => Promise<void>> = {
     for (let round = 0; round < 8; round += 1) {
       // Wait for bytes, not for time: on a fast machine the writers would fill the disk permanently.
       let leftBytes = 200_000 + 100_000 * (round % 3);
-      await new Promise<void>(resolve => {
+      const progressed = new Promise<void>(resolve => {
         written = bytes => {
           leftBytes -= bytes;
           if (leftBytes <= 0) resolve();
         };
       });
+      await withDeadline(progressed, () => `${leftBytes} more bytes in round ${round}`);
       filler.fill(round % 2 === 0 ? 0 : 1_500);
       await delay(300);
       filler.release();
@@ -244,7 +247,7 @@ const scenarios: Record<string, () => Promise<void>> = {
     await Promise.all(writers);
     assert.ok(acknowledged.size > 12);
     await cluster.close();
-    cluster = await startCluster({ dataDir: data });
+    cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     for (const [key, text] of acknowledged) {
       assert.equal(textOf(await cluster.client().get(key)), text, `${key} was acknowledged`);
     }

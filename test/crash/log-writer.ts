@@ -1,5 +1,5 @@
 /**
- * Applies random operations to a Raft log until the power is cut. Run by random-log-cuts.test.ts.
+ * Applies random operations to a Raft log until the power is cut. Run by long-log-cuts.test.ts.
  *
  *   node log-writer.js DIRECTORY SEED
  *

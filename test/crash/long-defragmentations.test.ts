@@ -2,13 +2,14 @@
  * Crashes of members that defragment constantly (etcd #14685: the index was committed, but not the data). kill -9 and
  * power cuts hit the copy, the switch to the copy and the removal of the previous state at random points.
  */
-import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { singleSeed } from '../support/seeds.js';
-import { type CycleOptions, runCycles } from './cycles.js';
+import { type CycleOptions, runCyclesUntil } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
 import { DEFAULT_LOAD } from './ledger-client.js';
 import { COMPACT_OFTEN, planKvorum } from './server-run.js';
+
+const WRITES_MIN = 10;
 
 function options(t: TestContext, crash: CycleOptions['crash'], members: number, cycles: number): CycleOptions {
   const seed = singleSeed(t);
@@ -24,19 +25,23 @@ function options(t: TestContext, crash: CycleOptions['crash'], members: number, 
 }
 
 for (const { members, cycles } of [
-  { members: 3, cycles: 8 },
-  { members: 1, cycles: 4 },
+  { members: 3, cycles: 3 },
+  { members: 1, cycles: 2 },
 ]) {
   test(`kill -9 during defragmentation loses no write (etcd #14685), members: ${members}`, async t => {
-    const totals = await runCycles(options(t, 'kill', members, cycles));
+    const totals = await runCyclesUntil(
+      options(t, 'kill', members, cycles),
+      ({ acknowledged }) => acknowledged > WRITES_MIN,
+    );
     t.diagnostic(JSON.stringify(totals));
-    assert(totals.acknowledged > cycles, JSON.stringify(totals));
   });
 
   test(`a power cut during defragmentation loses no write (etcd #14685), members: ${members}`, async t => {
     if (!(await requireFaultyDisk(t))) return;
-    const totals = await runCycles(options(t, 'power-cut', members, cycles));
+    const totals = await runCyclesUntil(
+      options(t, 'power-cut', members, cycles),
+      ({ acknowledged, lost, torn, namesLost }) => acknowledged > WRITES_MIN && lost + torn + namesLost > 0,
+    );
     t.diagnostic(JSON.stringify(totals));
-    assert(totals.lost + totals.torn + totals.namesLost > 0, JSON.stringify(totals));
   });
 }

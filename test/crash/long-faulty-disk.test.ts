@@ -3,12 +3,12 @@
  * short script on the faulty disk, and the script ends by cutting the power.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { runCommand } from '../support/command.js';
+import { removeDirectory, temporaryDirectory } from '../support/directory.js';
 import {
   buildFaultyDisk,
   type DiskEvent,
@@ -26,7 +26,7 @@ const PRELUDE = `
 `;
 
 interface Outcome {
-  readonly code: number;
+  readonly code: number | null;
   readonly output: string;
   readonly events: readonly DiskEvent[];
   readonly has: (name: string) => boolean;
@@ -41,7 +41,7 @@ async function onFaultyDisk(
   seeds = 12,
 ): Promise<void> {
   const program = await buildFaultyDisk();
-  const root = await mkdtemp(join(tmpdir(), 'kvorum-disk-'));
+  const root = temporaryDirectory();
   try {
     for (let seed = 1; seed <= seeds; seed++) {
       const directory = join(root, `disk-${seed}`);
@@ -49,14 +49,10 @@ async function onFaultyDisk(
       await mkdir(directory);
       const command = [process.execPath, '--input-type=module', '-e', PRELUDE + script];
       const args = faultyDiskArguments(directory, report, { seed, syncUs: [0, 0], ...faults }, command);
-      const { code, output } = await new Promise<{ code: number; output: string }>(resolve => {
-        execFile(program, args, { cwd: directory }, (error, stdout, stderr) => {
-          resolve({ code: typeof error?.code === 'number' ? error.code : 0, output: stdout + stderr });
-        });
-      });
+      const { code, stdout, stderr } = await runCommand(program, args, { cwd: directory });
       check({
         code,
-        output,
+        output: stdout + stderr,
         events: readDiskEvents(report),
         has: name => existsSync(join(directory, name)),
         read: name => readFileSync(join(directory, name), 'latin1'),
@@ -67,7 +63,7 @@ async function onFaultyDisk(
       [],
     );
   } finally {
-    await rm(root, { recursive: true });
+    removeDirectory(root);
   }
 }
 

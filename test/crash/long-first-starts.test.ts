@@ -3,19 +3,18 @@
  * is cut at every few changes of a first start, and the next start must still bootstrap the member.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { EntryType } from '../../src/member/raft/types.js';
-import { temporaryDirectory } from '../member/log/support.js';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { start } from './first-start.js';
 
 const program = join(import.meta.dirname, 'first-start.js');
-/** Keeps the test short. The first cut is random, so repeated runs cover every change. */
+/** Keeps the test short. The first cut depends on the seed, so the soak covers every change. */
 const CHANGES_BETWEEN_CUTS = 2;
 
 /** Returns whether the power was cut before the start completed. */
@@ -24,13 +23,8 @@ async function cutFirstStart(root: string, seed: number, cutAt: number): Promise
   await mkdir(disk, { recursive: true });
   const command = [process.execPath, program, join(disk, 'data')];
   const args = faultyDiskArguments(disk, join(root, 'report'), { seed, cutAt }, command);
-  const child = spawn(await buildFaultyDisk(), args, { stdio: ['ignore', 'ignore', 'pipe'] });
-  let errors = '';
-  child.stderr.on('data', (chunk: Buffer) => {
-    errors += chunk.toString();
-  });
-  const [code] = await once(child, 'close');
-  assert.ok(code === EXIT_POWER_CUT || code === 0, `${code} ${errors}`);
+  const { code, stderr } = await runCommand(await buildFaultyDisk(), args);
+  assert.ok(code === EXIT_POWER_CUT || code === 0, `${code} ${stderr}`);
   return code === EXIT_POWER_CUT;
 }
 
@@ -61,7 +55,7 @@ async function startAndAppend(path: string): Promise<number> {
 test('a member starts after a power cut at any change of its first start (etcd #16596)', async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seed = singleSeed(t);
-  const root = await temporaryDirectory(t);
+  const root = temporaryDirectory(t);
   let cuts = 0;
   for (let cutAt = 1 + (seed % CHANGES_BETWEEN_CUTS); ; cutAt += CHANGES_BETWEEN_CUTS) {
     const own = join(root, `${cutAt}`);

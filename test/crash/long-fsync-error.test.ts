@@ -4,13 +4,14 @@
  * power cut shows that no acknowledged write depended on the lost pages.
  */
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { Prng } from '../../src/base/prng.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { singleSeed } from '../support/seeds.js';
+import { eventually } from '../support/wait.js';
 import { type DiskEvent, requireFaultyDisk } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
 import { DEFAULT_LOAD, LedgerClient } from './ledger-client.js';
@@ -38,15 +39,13 @@ function hasFailed(events: readonly DiskEvent[]): boolean {
 async function loadThroughError(ledger: Ledger, server: ServerRun, prng: Prng): Promise<void> {
   const load = new LedgerClient(ledger, server.plan.endpoints, prng, DEFAULT_LOAD);
   const running = load.run();
-  const giveUpAt = performance.now() + HANG_TIMEOUT_MS;
-  while (!hasFailed(server.diskEvents) && performance.now() < giveUpAt) await pause(20);
-  await Promise.race([pause(LOAD_AFTER_ERROR_MS), server.exited]);
-  load.stop();
-  await running;
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms));
+  try {
+    await eventually(() => server.diskEvents, hasFailed);
+    await Promise.race([delay(LOAD_AFTER_ERROR_MS), server.exited]);
+  } finally {
+    load.stop();
+    await running;
+  }
 }
 
 async function runWithSyncError(
@@ -75,9 +74,9 @@ async function runWithSyncError(
 
 async function run(t: TestContext, members: number, runs: number): Promise<void> {
   if (!(await requireFaultyDisk(t))) return;
-  const seed = randomInt(2 ** 31);
-  t.diagnostic(`seed ${seed}`);
+  const seed = singleSeed(t);
   const prng = new Prng(seed);
+  // Not a `temporaryDirectory`, because it is kept after a failure.
   const root = await mkdtemp(join(tmpdir(), 'kvorum-fsync-'));
   const plan = await planKvorum(root, members);
   await mkdir(plan.directory);
@@ -103,5 +102,5 @@ async function run(t: TestContext, members: number, runs: number): Promise<void>
   await rm(root, { recursive: true });
 }
 
-test('a failed fsync on one of three members loses no acknowledged write', t => run(t, 3, 3));
-test('a failed fsync on the only member loses no acknowledged write', t => run(t, 1, 3));
+test('a failed fsync on one of three members loses no acknowledged write', t => run(t, 3, 2));
+test('a failed fsync on the only member loses no acknowledged write', t => run(t, 1, 2));

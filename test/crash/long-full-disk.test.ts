@@ -3,13 +3,14 @@
  * Raft hard state and entries"). Each test mounts a small disk in a private mount namespace.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { requireMounts } from '../support/peers.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 const program = fileURLToPath(new URL('full-disk.js', import.meta.url));
 const MOUNTS = {
@@ -21,17 +22,13 @@ const MOUNTS = {
 /** Runs a scenario of full-disk.ts; temporary directories are on the small disk, too. */
 async function onSmallDisk(t: TestContext, kind: keyof typeof MOUNTS, scenario: string): Promise<void> {
   if (!requireMounts(t)) return;
-  const directory = await mkdtemp(join(tmpdir(), 'kvorum-small-disk-'));
-  t.after(async () => {
-    await rm(directory, { recursive: true, force: true });
-    await rm(`${directory}.image`, { force: true });
-  });
+  // The image of an ext4 disk is a sibling of the mount point.
+  const directory = join(temporaryDirectory(t), 'disk');
+  mkdirSync(directory);
   const script = `${MOUNTS[kind]} && export TMPDIR="$0" && exec "$1" "$2" "$3" "$0"`;
   const args = ['-m', 'sh', '-c', script, directory, process.execPath, program, scenario];
-  const run = await new Promise<{ failure: Error | null; stdout: string; stderr: string }>(resolve => {
-    execFile('unshare', args, (failure, stdout, stderr) => resolve({ failure, stdout, stderr }));
-  });
-  assert.ok(run.failure === null && run.stdout === 'done\n', `${run.failure?.message}\n${run.stdout}\n${run.stderr}`);
+  const run = await runCommand('unshare', args, { timeoutMs: SLOW_STEP_TIMEOUT_MS });
+  assert.ok(run.code === 0 && run.stdout === 'done\n', `${run.signal ?? run.code}\n${run.stdout}\n${run.stderr}`);
   assert.doesNotMatch(run.stderr, /"deaths"/, 'no member may crash');
 }
 

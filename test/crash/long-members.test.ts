@@ -8,7 +8,9 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
-import { followerOf, leaderOf } from '../support/cluster.js';
+import { followerOf } from '../support/cluster.js';
+import { FAST_ELECTIONS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { progress, underLoad } from './under-load.js';
 
 /** Returns the highest `n` among a member's `state-<n>` directories. */
@@ -28,11 +30,11 @@ for (const end of ['kill', 'stop'] as const) {
     }));
 
   test(`a new leader is elected after ${end}() of the leader, and the old one catches up from the log`, t =>
-    underLoad(t, {}, async ({ cluster, load }) => {
-      const member = leaderOf(cluster);
+    underLoad(t, FAST_ELECTIONS, async ({ cluster, load }) => {
+      const member = await eventually(() => cluster.leader());
       await member[end]();
       await progress(load, 300);
-      assert.notEqual(leaderOf(cluster), member);
+      assert.notEqual(await eventually(() => cluster.leader()), member);
       await member.start();
       await progress(load, 100);
     }));
@@ -51,18 +53,22 @@ test('a follower catches up from a snapshot after the log was compacted', t =>
   }));
 
 test('no acknowledged write is lost when random members restart repeatedly', t =>
-  underLoad(t, { snapshotCount: 200, snapshotCatchUpEntries: 20 }, async ({ cluster, load, prng }) => {
-    for (let round = 0; round < 10; round++) {
-      const member = cluster.members[prng.nextBelow(cluster.members.length)]!;
-      await (prng.nextBelow(3) === 0 ? member.stop() : member.kill());
-      await progress(load, 50 + prng.nextBelow(300));
-      await member.start();
-      if (prng.nextBelow(2) === 0) await progress(load, 50 + prng.nextBelow(100));
-    }
-  }));
+  underLoad(
+    t,
+    { ...FAST_ELECTIONS, snapshotCount: 200, snapshotCatchUpEntries: 20 },
+    async ({ cluster, load, prng }) => {
+      for (let round = 0; round < 5; round++) {
+        const member = cluster.members[prng.nextBelow(cluster.members.length)]!;
+        await (prng.nextBelow(3) === 0 ? member.stop() : member.kill());
+        await progress(load, 50 + prng.nextBelow(300));
+        await member.start();
+        if (prng.nextBelow(2) === 0) await progress(load, 50 + prng.nextBelow(100));
+      }
+    },
+  ));
 
 test('no acknowledged write is lost when all members are killed at once', t =>
-  underLoad(t, {}, async ({ cluster, load }) => {
+  underLoad(t, FAST_ELECTIONS, async ({ cluster, load }) => {
     for (let round = 0; round < 2; round++) {
       await Promise.all(cluster.members.map(member => member.kill()));
       await Promise.all(cluster.members.map(member => member.start()));

@@ -6,10 +6,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { followerOf, leaderOf } from '../support/cluster.js';
+import { FAST_ELECTIONS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { addressesOf, progress, underLoad } from './under-load.js';
 
 /** Frequent snapshots, so that new members catch up from both a snapshot and the log. */
 const OPTIONS = { snapshotCount: 300, snapshotCatchUpEntries: 30, strictReconfigCheck: false };
+const WITH_ELECTIONS = { ...OPTIONS, ...FAST_ELECTIONS };
 
 /** Redirects the load from `endpoint` to `member`. */
 function redirect(endpoints: string[], endpoint: string, member: ClusterMember): void {
@@ -37,18 +40,18 @@ test('a voter that is added while a member is down catches up and counts toward 
   }));
 
 test('removing the leader under load stops it and elects a new leader', t =>
-  underLoad(t, OPTIONS, async ({ cluster, load }) => {
-    const leader = leaderOf(cluster);
+  underLoad(t, WITH_ELECTIONS, async ({ cluster, load }) => {
+    const leader = await eventually(() => cluster.leader());
     await Promise.all([cluster.removeMember(leader.name), progress(load, 500)]);
     assert.equal(leader.running, false);
     assert.equal(cluster.members.includes(leader), false);
-    assert.notEqual(leaderOf(cluster), leader);
+    assert.notEqual(await eventually(() => cluster.leader()), leader);
     await assert.rejects(leader.start(), { code: 'KVORUM_MEMBER_REMOVED' });
     await progress(load, 300);
   }));
 
 test('all members can be replaced one by one while others are killed', t =>
-  underLoad(t, OPTIONS, async ({ cluster, load, prng, endpoints }) => {
+  underLoad(t, WITH_ELECTIONS, async ({ cluster, load, prng, endpoints }) => {
     for (const initialMember of [...cluster.members]) {
       const added = await cluster.addMember({ learner: prng.nextBelow(2) === 0 });
       const victim = cluster.members.filter(member => member !== added && member !== initialMember)[prng.nextBelow(2)];

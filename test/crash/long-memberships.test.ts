@@ -8,26 +8,24 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { EtcdClient } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { connect } from '../../src/client/connect.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { singleSeed } from '../support/seeds.js';
-import { createTempDirectory } from '../support/server-process.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { planKvorum, type ServerPlan, ServerRun } from './server-run.js';
 
-const CYCLES = 3;
+const CYCLES = 2;
 const KILL_WITHIN_MS = 250;
 
 for (const members of [1, 3]) {
   test(`the host recovers from kill -9 while a member is added or removed, members: ${members}`, async t => {
-    const directory = await createTempDirectory('kvorum-members-');
     const flags = ['--strict-reconfig-check=false', '--snapshot-count', '20', '--snapshot-catchup-entries', '5'];
-    const plan = await planKvorum(directory.path, members, flags);
+    const plan = await planKvorum(temporaryDirectory(t), members, flags);
     const seed = singleSeed(t);
     const host = new Host(plan, new Prng(seed));
     try {
       await run(t, host, members);
     } finally {
       await host.end();
-      await directory.remove();
     }
   });
 }
@@ -42,7 +40,10 @@ async function run(t: TestContext, host: Host, members: number): Promise<void> {
 
     const second = await host.client();
     // Regardless of when the kill happened, the new member eventually starts and publishes its name.
-    await eventually(second, async () => (await second.memberList()).every(({ name }) => name !== ''));
+    await eventually(
+      () => second.memberList(),
+      list => list.every(({ name }) => name !== ''),
+    );
     assert.equal((await second.memberList()).length, members + 1);
     await second.put(`second/${cycle}`, 'acknowledged');
     await second.memberRemove(id);
@@ -94,16 +95,5 @@ class Host {
   async end(): Promise<void> {
     this.#client?.close();
     await this.#server.kill();
-  }
-}
-
-async function eventually(client: EtcdClient, holds: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + HANG_TIMEOUT_MS;
-  while (!(await holds())) {
-    assert.ok(
-      performance.now() < deadlineMs,
-      JSON.stringify(await client.memberList(), (_, v) => String(v)),
-    );
-    await delay(20);
   }
 }

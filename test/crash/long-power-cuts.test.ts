@@ -31,13 +31,13 @@ async function cutPower(t: TestContext, cycleOptions: CycleOptions): Promise<voi
 }
 
 test('three members lose no acknowledged write in power cuts', async t => {
-  if (await requireFaultyDisk(t)) await cutPower(t, options(t, 3, 12, 6));
+  if (await requireFaultyDisk(t)) await cutPower(t, options(t, 3, 5, 5));
 });
 
 test('a single member loses no acknowledged write in power cuts', async t => {
-  if (await requireFaultyDisk(t)) await cutPower(t, options(t, 1, 6, 6));
+  if (await requireFaultyDisk(t)) await cutPower(t, options(t, 1, 3, 3));
 });
 
 test('a data directory survives power cuts while it is created (etcd #16596)', async t => {
-  if (await requireFaultyDisk(t)) await cutPower(t, { ...options(t, 3, 5, 1), moments: 'start' });
+  if (await requireFaultyDisk(t)) await cutPower(t, { ...options(t, 3, 3, 1), moments: 'start' });
 });

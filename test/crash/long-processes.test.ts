@@ -13,7 +13,8 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { MemberProcesses } from '../support/member-processes.js';
 import { decodeMessage, encodeMessage } from '../support/messages.js';
 import { startRelay } from '../support/relay.js';
-import { eventuallyResolves } from '../support/wait.js';
+import { suspendProcess } from '../support/suspend.js';
+import { eventually } from '../support/wait.js';
 import { hashKv } from './calls.js';
 
 const MEMBERS = [0, 1, 2];
@@ -40,9 +41,10 @@ class Clients {
   /** Resolves when each of these members has acknowledged more writes. */
   async progress(members: readonly number[]): Promise<void> {
     const before = [...this.#writes];
-    await eventuallyResolves(async () => {
-      for (const at of members) assert.ok(this.#writes[at]! >= before[at]! + WRITES_PER_STEP, `n${at} is stuck`);
-    });
+    await eventually(
+      () => members.map(at => this.#writes[at]! - before[at]!),
+      writes => writes.every(count => count >= WRITES_PER_STEP),
+    );
   }
 
   async stop(): Promise<void> {
@@ -94,7 +96,6 @@ test('puts and reads are linearizable under kill -9, SIGSTOP and dropped peer co
   const clients = new Clients(cluster.clientUrls);
   t.after(() => clients.stop());
 
-  const signal = (at: number, name: NodeJS.Signals) => cluster.processes[at]?.child.kill(name);
   // A link needs the peer ports of both members, so blocking one port isolates its member.
   const isolate = async (at: number) => {
     relays[at]!.switchTo(undefined);
@@ -103,7 +104,7 @@ test('puts and reads are linearizable under kill -9, SIGSTOP and dropped peer co
   const reconnect = (at: number) => relays[at]!.switchTo(listenAddress(at));
   const faults: [begin: (at: number) => unknown, end: (at: number) => unknown][] = [
     [at => cluster.end([at], 'SIGKILL'), at => cluster.startAll([at], flagsOf)],
-    [at => signal(at, 'SIGSTOP'), at => signal(at, 'SIGCONT')],
+    [at => suspendProcess(cluster.processes[at]!.pid), at => cluster.processes[at]!.kill('SIGCONT')],
     [isolate, reconnect],
   ];
   for (const [begin, end] of faults) {
@@ -135,5 +136,5 @@ test('puts and reads are linearizable under kill -9, SIGSTOP and dropped peer co
     return (await hashKv(client, revision).finally(() => client.close())).hash;
   });
   assert.equal(new Set(await Promise.all(hashes)).size, 1);
-  for (const { text } of cluster.processes) assert.doesNotMatch(text(), /member died/);
+  for (const { stderr } of cluster.processes) assert.doesNotMatch(stderr, /member died/);
 });

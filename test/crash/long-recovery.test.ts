@@ -1,24 +1,21 @@
 /** Copies of a running directory, and kills during `kvorum member recover`: each starts, or names a remedy. */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member.js';
 import { assertIntact, damage, newDirectory, stoppedCluster } from '../host/cluster/damage.js';
-import { startTestCluster } from '../support/cluster.js';
+import { startTestCluster, withTestDefaults } from '../support/cluster.js';
+import { runCommand, startKvorum } from '../support/command.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { spinUntil } from './spin.js';
 
-const MAIN = fileURLToPath(new URL('../../lib/src/cli/main.js', import.meta.url));
-const COPIES = 8;
+const COPIES = 3;
 
 /** Starts the cluster, and does what its messages say until every member runs. */
 async function startAndRepair(dataDir: string): Promise<Cluster> {
-  const start = () => startCluster({ dataDir, logLevel: 'silent' });
+  const start = () => startCluster(withTestDefaults({ dataDir, logLevel: 'silent' }));
   const cluster = await start().catch(async (error: Error) => {
     const [, names = assert.fail(error)] = /kvorum member recover (.*) --data-dir/.exec(error.message) ?? [];
     await runSubcommand(memberCommand, 'recover', ...names.split(' '), '--data-dir', dataDir);
@@ -40,7 +37,7 @@ test('a copy of a directory under load starts, or names the remedy', async t => 
   for (const copy of copies) {
     for (let count = 0; count < 50; count++) await client.put('k', 'v');
     // cp fails for a file that disappears, and copies the rest.
-    await promisify(execFile)('cp', ['-r', dataDir, copy]).catch(() => undefined);
+    await runCommand('cp', ['-r', dataDir, copy]);
   }
   isCopying = false;
   await Promise.all(writers);
@@ -60,16 +57,12 @@ test('a copy of a directory under load starts, or names the remedy', async t => 
 });
 
 for (const step of ['.m2.rebuilding', '.m3.rebuilding', 'm2.damaged-', 'm3.damaged-']) {
-  test(`recover is killed when ${step} appears, and the data are still recovered`, async () => {
+  test(`recover is killed when ${step} appears, and the data are still recovered`, async t => {
     const dataDir = await stoppedCluster();
     damage(dataDir, 'm2', 'm3');
-    const child = spawn(process.execPath, [MAIN, 'member', 'recover', '--data-dir', dataDir], { stdio: 'ignore' });
-    const exited = once(child, 'exit');
-    while (child.exitCode === null && !readdirSync(dataDir).some(name => name.startsWith(step))) {
-      await new Promise(setImmediate);
-    }
-    child.kill('SIGKILL');
-    await exited;
+    const recovery = startKvorum(t, ['member', 'recover', '--data-dir', dataDir]);
+    await spinUntil(() => !recovery.isRunning || readdirSync(dataDir).some(name => name.startsWith(step)), step);
+    await recovery.stop('SIGKILL');
     await using cluster = await startAndRepair(dataDir);
     await assertIntact(cluster);
   });

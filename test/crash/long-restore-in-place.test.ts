@@ -1,16 +1,15 @@
 /** Restores and imports inside an existing data directory: killed before every file change, and on a mount point. */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { promisify } from 'node:util';
 import { type ClusterOptions, startCluster } from 'kvorum';
+import { withTestDefaults } from '../support/cluster.js';
+import { KVORUM, readOutput, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { treeOf, writeEtcdRestore } from '../support/etcd-restore.js';
 import { requireMounts } from '../support/peers.js';
-import { kvorumCommand } from './server-run.js';
+import { READY_MESSAGE } from '../support/server.js';
 
 const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
@@ -23,20 +22,20 @@ const preload = new URL('kill-at-file-call.js', import.meta.url).href;
 
 /** Runs kvorum until the given file call kills it. Returns false if it has finished or is ready before that. */
 async function isKilledAt(call: number, args: readonly string[]): Promise<boolean> {
-  const env = { ...process.env, KILL_AT_CALL: String(call) };
-  const child = spawn(process.execPath, ['--import', preload, kvorumCommand, ...args], { env });
-  let log = '';
-  child.stderr.on('data', chunk => {
-    log += String(chunk);
-    if (log.includes('ready to serve')) child.kill('SIGTERM');
-  });
-  const [code, signal] = await once(child, 'close');
-  assert.ok(code === 0 || signal === 'SIGKILL', log);
+  const env = { KILL_AT_CALL: String(call) };
+  const command = startCommand(undefined, process.execPath, ['--import', preload, KVORUM, ...args], { env });
+  command.waitForLine(READY_MESSAGE).then(
+    () => command.kill('SIGTERM'),
+    // A killed process and a restore exit without that line.
+    () => {},
+  );
+  const { code, signal, stderr } = await command.waitForExit();
+  assert.ok(code === 0 || signal === 'SIGKILL', stderr);
   return signal === 'SIGKILL';
 }
 
 async function checkData(options: ClusterOptions, entries: readonly string[]): Promise<void> {
-  await using cluster = await startCluster({ ...options, members: 2, logLevel: 'silent' });
+  await using cluster = await startCluster(withTestDefaults({ ...options, members: 2, logLevel: 'silent' }));
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
   // The copy is optional, and is published after cluster.json.
   const names = readdirSync(cluster.dataDir).filter(
@@ -94,6 +93,6 @@ test('snapshot restore and --from work on a mount point whose parent is read-onl
     "$1" "$2" snapshot restore "$3" --data-dir "$0/a" >/dev/null
     "$1" "$2" exec --data-dir "$0/a" -- "$1" "$2" get key --print-value-only
     "$1" "$2" exec --data-dir "$0/b" --from "$4" -- "$1" "$2" get key --print-value-only`;
-  const args = ['-m', 'sh', '-c', script, parent, process.execPath, kvorumCommand, snapshot, from];
-  assert.equal((await promisify(execFile)('unshare', args)).stdout, 'saved\nsaved\n');
+  const args = ['-m', 'sh', '-c', script, parent, process.execPath, KVORUM, snapshot, from];
+  assert.equal(await readOutput('unshare', args), 'saved\nsaved\n');
 });

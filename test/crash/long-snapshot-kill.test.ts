@@ -4,26 +4,28 @@
  * Each step is recognized by the files that it creates, and the process is killed as soon as they appear.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
-import { setImmediate as nextRound } from 'node:timers/promises';
 import { connect, startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../src/host/data/restore.js';
 import { memberName, peerUrl } from '../../src/host/resolve-options.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
-import { createTempDirectory } from '../support/server-process.js';
-import { kvorumCommand, planKvorum, ServerRun } from './server-run.js';
+import { withTestDefaults } from '../support/cluster.js';
+import { startKvorum } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
+import { planKvorum, ServerRun } from './server-run.js';
+import { spinUntil } from './spin.js';
 
 const KEYS = 600;
 const VALUE_BYTES = 10_000;
 const REVISION = KEYS + 1;
 
-const root = await createTempDirectory('kvorum-kill-');
-const file = join(root.path, 'whole.db');
+const root = temporaryDirectory();
+const file = join(root, 'whole.db');
 
 before(async () => {
   const cluster = await startCluster({ members: 1, logLevel: 'silent' });
@@ -63,14 +65,8 @@ const steps: Record<string, (dir: string) => boolean> = {
   'the directory has been renamed': dir => existsSync(dir),
 };
 
-function restore(dir: string) {
-  const args = [kvorumCommand, 'snapshot', 'restore', file, '--data-dir', dir];
-  const child = spawn(process.execPath, args, { stdio: 'ignore' });
-  return { child, exited: once(child, 'close') };
-}
-
 async function checkRestored(dataDir: string): Promise<void> {
-  const cluster = await startCluster({ dataDir, logLevel: 'silent' });
+  const cluster = await startCluster(withTestDefaults({ dataDir, logLevel: 'silent' }));
   const { count, revision: found } = await cluster.client().getAll({ prefix: 'k' }, { countOnly: true });
   assert.deepEqual([count, found], [KEYS, REVISION]);
   assert.equal((await cluster.client().put('after', 'that')).revision, REVISION + 1);
@@ -78,14 +74,12 @@ async function checkRestored(dataDir: string): Promise<void> {
 }
 
 test('a restore that is killed at any step leaves a complete cluster or none, and can be repeated', async t => {
-  t.after(root.remove);
   let killedEarly = 0;
   for (const [step, isReached] of Object.entries(steps)) {
-    const dir = join(root.path, 'restored', step.replaceAll(' ', '-'));
-    const { child, exited } = restore(dir);
-    while (!isReached(dir) && child.exitCode === null) await nextRound();
-    child.kill('SIGKILL');
-    await exited;
+    const dir = join(root, 'restored', step.replaceAll(' ', '-'));
+    const restore = startKvorum(t, ['snapshot', 'restore', file, '--data-dir', dir]);
+    await spinUntil(() => isReached(dir) || !restore.isRunning, `the step "${step}"`);
+    await restore.stop('SIGKILL');
     if (existsSync(dir)) assert.ok(existsSync(join(dir, 'cluster.json')), `${step}: a directory without a cluster`);
     else {
       killedEarly += 1;
@@ -101,11 +95,10 @@ test('a restore that is killed at any step leaves a complete cluster or none, an
 });
 
 test('a server that is killed during a backup leaves only complete backup files and loses no write', async t => {
-  const own = await createTempDirectory('kvorum-backup-kill-');
-  t.after(own.remove);
-  const backups = join(own.path, 'backups');
-  const flags = ['--backup-dir', backups, '--backup-interval', '1s', '--backup-retention', '3'];
-  const plan = await planKvorum(own.path, 3, flags);
+  const own = temporaryDirectory(t);
+  const backups = join(own, 'backups');
+  const flags = ['--backup-dir', backups, '--backup-interval', '1s', '--backup-retention', '3', ...NO_ELECTIONS_FLAGS];
+  const plan = await planKvorum(own, 3, flags);
   const parts = () => list(backups).filter(name => name.endsWith('.part'));
   let written = 0;
   let partialFiles = 0;
@@ -120,7 +113,7 @@ test('a server that is killed during a backup leaves only complete backup files 
     const known = list(backups).filter(name => name.endsWith('.db')).length;
     const isDone = () => list(backups).filter(name => name.endsWith('.db')).length > known;
     const isReached = round % 2 === 1 ? () => parts().length > 0 : () => isDone() || known >= 3;
-    while (!isReached()) await nextRound();
+    await spinUntil(isReached, `a backup in round ${round}`);
     await server.kill();
     partialFiles += parts().length;
     for (const name of list(backups).filter(entry => entry.endsWith('.db')))
@@ -129,7 +122,7 @@ test('a server that is killed during a backup leaves only complete backup files 
   assert.ok(partialFiles > 0, 'no backup was killed halfway');
   const server = ServerRun.start(plan);
   for (const ready of await server.ready()) ready.close();
-  while (parts().length > 0) await nextRound();
+  await eventually(parts, ({ length }) => length === 0);
   await server.terminate();
   const names = list(backups);
   assert.ok(names.length <= 3 && names.every(name => name.endsWith('.db')), names.join());

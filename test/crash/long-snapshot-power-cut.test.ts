@@ -6,9 +6,11 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../src/host/data/restore.js';
 import { memberName, peerUrl } from '../../src/host/resolve-options.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { withTestDefaults } from '../support/cluster.js';
+import { KVORUM } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { EXIT_POWER_CUT, requireFaultyDisk } from './faulty-disk.js';
-import { kvorumCommand, ServerRun } from './server-run.js';
+import { ServerRun } from './server-run.js';
 
 const KEYS = 100;
 const TOKEN = 'etcd-cluster';
@@ -17,7 +19,7 @@ const members = [0, 1, 2].map(at => ({ name: memberName(at), peerUrls: [peerUrl(
 const STRIDE = 32;
 
 async function checkRestored(dataDir: string): Promise<void> {
-  const cluster = await startCluster({ dataDir, logLevel: 'silent' });
+  const cluster = await startCluster(withTestDefaults({ dataDir, logLevel: 'silent' }));
   assert.equal((await cluster.client().getAll({ prefix: 'k' }, { countOnly: true })).count, KEYS);
   await cluster.client().put('after', 'that');
   // A majority would hide a member whose state was not synced.
@@ -28,9 +30,8 @@ async function checkRestored(dataDir: string): Promise<void> {
 
 test('a power cut during a restore leaves a complete cluster or none, and the restore can be repeated', async t => {
   if (!(await requireFaultyDisk(t))) return;
-  const root = await createTempDirectory('kvorum-restore-cut-');
-  t.after(root.remove);
-  const file = join(root.path, 'whole.db');
+  const root = temporaryDirectory(t);
+  const file = join(root, 'whole.db');
   const source = await startCluster({ members: 1, logLevel: 'silent' });
   for (let at = 0; at < KEYS; at += 1) await source.client().put(`k${at}`, 'x'.repeat(at * 30));
   await source.snapshot(file);
@@ -40,13 +41,13 @@ test('a power cut during a restore leaves a complete cluster or none, and the re
   let withDirectory = 0;
   /** Runs one restore. Returns whether the power was cut before it completed. */
   const isCut = async (cutAt: number): Promise<boolean> => {
-    const directory = join(root.path, `disk-${cutAt}`);
+    const directory = join(root, `disk-${cutAt}`);
     mkdirSync(directory);
     const dataDir = join(directory, 'data');
-    const command = [process.execPath, kvorumCommand, 'snapshot', 'restore', file, '--data-dir', dataDir];
+    const command = [process.execPath, KVORUM, 'snapshot', 'restore', file, '--data-dir', dataDir];
     const plan = { name: 'restore', command, endpoints: [], directory };
-    const server = await ServerRun.startOnFaultyDisk(plan, { seed: cutAt, cutAt }, join(root.path, `report-${cutAt}`));
-    const { code } = await server.exited;
+    const server = await ServerRun.startOnFaultyDisk(plan, { seed: cutAt, cutAt }, join(root, `report-${cutAt}`));
+    const { code } = await server.waitForExit();
     assert.ok(code === 0 || code === EXIT_POWER_CUT, `cut at ${cutAt}: exit ${code}: ${server.outputTail}`);
     if (existsSync(dataDir)) {
       withDirectory += 1;

@@ -6,13 +6,12 @@
  *
  * The server is given as a command line, so the same tests apply to etcd and kvorum.
  */
-import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
 import { freePorts } from '../../src/host/endpoint/ports.js';
+import { KVORUM, type RunningCommand, startCommand } from '../support/command.js';
 import { GrpcClient } from '../support/grpc-client.js';
-import { environmentWithout } from '../support/server-process.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { range } from './calls.js';
 import {
   buildFaultyDisk,
@@ -31,9 +30,6 @@ export interface ServerPlan {
   readonly directory: string;
 }
 
-/** Path of the compiled kvorum command. */
-export const kvorumCommand = join(import.meta.dirname, '..', '..', 'lib', 'src', 'cli', 'main.js');
-
 /** Flags that compact the log every few hundred entries, so that crashes hit compactions. */
 export const COMPACT_OFTEN = ['--snapshot-count', '300', '--snapshot-catchup-entries', '50'] as const;
 
@@ -44,7 +40,7 @@ export async function planKvorum(root: string, members: number, flags: readonly 
   const urls = endpoints.map(endpoint => `http://${endpoint}`).join(',');
   const command = [
     process.execPath,
-    kvorumCommand,
+    KVORUM,
     '--data-dir',
     join(directory, 'data'),
     '--listen-client-urls',
@@ -95,44 +91,29 @@ export interface Exit {
   readonly signal: NodeJS.Signals | null;
 }
 
-const READY_RETRY_MS = 10;
 const OUTPUT_KEPT_CHARACTERS = 200_000;
 const SHOWN_LINES = 6;
 const SHOWN_COLUMNS = 500;
 
-const children = new Set<ChildProcessByStdio<null, Readable, Readable>>();
-process.once('exit', () => {
-  for (const child of children) child.kill('SIGKILL');
-});
-
 export class ServerRun {
   readonly plan: ServerPlan;
-  /** Resolves when the process has exited. */
+  /** Resolves when the process has exited. It has no deadline. */
   readonly exited: Promise<Exit>;
   /** The event file of faulty-disk. Undefined on the real disk. */
   readonly #report: string | undefined;
-  readonly #child: ChildProcessByStdio<null, Readable, Readable>;
+  readonly #command: RunningCommand;
   #output = '';
-  #hasExited = false;
 
   private constructor(plan: ServerPlan, program: string, args: readonly string[], report: string | undefined) {
     this.plan = plan;
     this.#report = report;
-    this.#child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: environmentWithout('ETCD_') });
-    children.add(this.#child);
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
+    this.#command = startCommand(undefined, program, args, { input: '' });
+    for (const stream of [this.#command.child.stdout, this.#command.child.stderr]) {
       stream.on('data', (chunk: Buffer) => {
         this.#output = (this.#output + chunk.toString()).slice(-OUTPUT_KEPT_CHARACTERS);
       });
     }
-    this.exited = new Promise((resolve, reject) => {
-      this.#child.once('error', reject);
-      this.#child.once('close', (code, signal) => {
-        this.#hasExited = true;
-        children.delete(this.#child);
-        resolve({ code, signal });
-      });
-    });
+    this.exited = this.#command.closed;
   }
 
   /** Starts the server on the real disk. */
@@ -164,43 +145,46 @@ export class ServerRun {
 
   /** Returns a client for each endpoint once all serve a linearizable Range. Throws ServerDied otherwise. */
   async ready(): Promise<GrpcClient[]> {
-    const giveUpAt = performance.now() + HANG_TIMEOUT_MS;
     const clients: GrpcClient[] = [];
-    for (const endpoint of this.plan.endpoints) {
-      let client: GrpcClient | undefined;
-      while (client === undefined) {
-        client = await connectReady(endpoint);
-        if (client !== undefined) break;
-        const isLate = performance.now() > giveUpAt;
-        if (this.#hasExited || isLate) {
-          for (const other of clients) other.close();
-          const how = isLate ? `is not ready after ${HANG_TIMEOUT_MS} ms` : 'exited before it was ready';
-          throw new ServerDied(`${this.plan.name} ${how}; last output:\n${this.outputTail}`);
-        }
-        await Promise.race([this.exited, new Promise(resolve => setTimeout(resolve, READY_RETRY_MS))]);
+    const connectRemaining = async (): Promise<number> => {
+      for (const endpoint of this.plan.endpoints.slice(clients.length)) {
+        const client = await connectReady(endpoint);
+        if (client === undefined) break;
+        clients.push(client);
       }
-      clients.push(client);
+      return this.plan.endpoints.length - clients.length;
+    };
+    const isReady = await eventually(connectRemaining, remaining => remaining === 0 || !this.#command.isRunning).then(
+      remaining => remaining === 0,
+      () => false,
+    );
+    if (!isReady) {
+      for (const client of clients) client.close();
+      const how = this.#command.isRunning ? `is not ready after ${HANG_TIMEOUT_MS} ms` : 'exited before it was ready';
+      throw new ServerDied(`${this.plan.name} ${how}; last output:\n${this.outputTail}`);
     }
     return clients;
+  }
+
+  /** Waits for an exit that needs no signal. */
+  waitForExit(): Promise<Exit> {
+    return this.#command.waitForExit();
   }
 
   /** Sends kill -9, which preserves the page cache. Does nothing if the process has already exited. */
   kill(): Promise<Exit> {
     // faulty-disk must outlive the server to clean up.
-    this.#child.kill(this.#report === undefined ? 'SIGKILL' : 'SIGUSR1');
-    return this.exited;
+    return this.#command.stop(this.#report === undefined ? 'SIGKILL' : 'SIGUSR1');
   }
 
   /** Cuts the power; only on a faulty disk. */
   cutPower(): Promise<Exit> {
-    this.#child.kill('SIGUSR2');
-    return this.exited;
+    return this.#command.stop('SIGUSR2');
   }
 
   /** Sends SIGTERM for a graceful shutdown. */
   terminate(): Promise<Exit> {
-    this.#child.kill('SIGTERM');
-    return this.exited;
+    return this.#command.stop('SIGTERM');
   }
 }
 

@@ -4,11 +4,12 @@
  * After the script, every remaining member is checked against the responses that the clients received.
  */
 import assert from 'node:assert/strict';
-import { randomInt } from 'node:crypto';
 import type { TestContext } from 'node:test';
-import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
+import type { Cluster, ClusterOptions } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
+import { startTestCluster } from '../support/cluster.js';
 import { GrpcClient } from '../support/grpc-client.js';
+import { singleSeed } from '../support/seeds.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { Ledger } from './ledger.js';
 import { LedgerClient } from './ledger-client.js';
@@ -28,10 +29,8 @@ export async function underLoad(
   options: ClusterOptions,
   script: (scene: LoadContext) => Promise<void>,
 ): Promise<void> {
-  const seed = randomInt(2 ** 31);
-  t.diagnostic(`seed ${seed}`);
-  const prng = new Prng(seed);
-  await using cluster = await startCluster({ members: 3, logLevel: 'silent', ...options });
+  const prng = new Prng(singleSeed(t));
+  const cluster = await startTestCluster(t, options);
   const endpoints = addressesOf(cluster);
   const ledger = new Ledger();
   const load = new LedgerClient(ledger, endpoints, prng);

@@ -1,6 +1,7 @@
 /** Drives `useCluster` by calling its hooks directly. */
 import type { TestContext } from 'node:test';
 import { type ClusterFixtures, type Hook, type UseClusterOptions, useCluster } from '../../src/testing/index.js';
+import { withTestDefaults } from '../support/cluster.js';
 
 export interface ManualFixture {
   readonly etcd: ClusterFixtures;
@@ -16,7 +17,7 @@ export function manualFixture(t: TestContext, options: UseClusterOptions = {}): 
     hooks[name] = hook;
   };
   const etcd = useCluster({
-    ...options,
+    ...withTestDefaults(options),
     hooks: {
       before: register('before'),
       beforeEach: register('beforeEach'),

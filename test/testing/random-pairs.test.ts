@@ -23,11 +23,12 @@ import { Prng } from '../../src/base/prng.js';
 import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { LinkFaultCells } from '../../src/transport/faults.js';
 import { seeds } from '../support/seeds.js';
+import { FAST_ELECTIONS } from '../support/timeouts.js';
+import { withDeadline } from '../support/wait.js';
 import { type Context, OPERATIONS } from './operations.js';
 
 const OPTIONS: ClusterOptions = {
-  heartbeatIntervalMs: 50,
-  electionTimeoutMs: 500,
+  ...FAST_ELECTIONS,
   strictReconfigCheck: false,
   autoCompactionRetention: '1h',
   bcryptCost: 4,
@@ -88,7 +89,7 @@ async function observe(cluster: Cluster): Promise<unknown> {
   await watch.created;
   const checkpoint = await cluster.checkpoint();
   for (const member of cluster.members) await putThrough(cluster.client({ member }));
-  const event = (await watch[Symbol.asyncIterator]().next()).value?.revision;
+  const event = (await withDeadline(watch[Symbol.asyncIterator]().next(), 'the event of the probe')).value?.revision;
   watch.cancel();
   await checkpoint.restore();
   await checkpoint.release();
@@ -174,8 +175,8 @@ describe('after any sequence of operations, a reset fixture equals a new cluster
   const fresh = await startCluster(OPTIONS);
   await setup({ cluster: fresh, client: fresh.client() });
   const expected = await observe(fresh).finally(() => fresh.close());
-  // The long run covers every ordered pair once.
-  const all = seeds(8, NAMES.length ** 2);
+  // In the integration suite, every operation begins a sequence. SEEDS=1-1000 covers every ordered pair.
+  const all = seeds(3, 2 * NAMES.length);
   const count = Math.min(FIXTURES_MAX, Math.ceil(all.length / 10));
   for (let fixture = 0; fixture < count; fixture += 1) {
     const own = all.filter((_, at) => at % count === fixture);

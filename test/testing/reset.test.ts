@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { ClosedError, type Cluster, type ClusterMember, connect, GrpcCode } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
-import { createTempDirectory } from '../support/server-process.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
 
 const setup = ({ client }: ClusterFixtures) => client.put('seed', '1');
@@ -164,12 +164,11 @@ test('a failing setup fails the before hook and closes the cluster', async t => 
 });
 
 test('the replacement of a cluster with dataDir and ports has its initial data in a temporary directory', async t => {
-  const { path: dataDir, remove } = await createTempDirectory('kvorum-fixture-');
+  const dataDir = temporaryDirectory(t);
   const ports = await freePorts(1);
   const first = await startedFixture(t, { dataDir, ports, setup });
   await first.hooks.after();
   const { etcd, nextTest } = await startedFixture(t, { dataDir, ports });
-  t.after(remove);
   await etcd.client.put('of-a-test', '1');
   await etcd.cluster.close();
   await nextTest();

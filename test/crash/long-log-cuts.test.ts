@@ -4,20 +4,18 @@
  * many exact cut points, including the creation of the directory.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { RaftLog } from '../../src/member/log/raft-log.js';
-import { fewOrMany, singleSeed } from '../support/seeds.js';
+import { runCommand } from '../support/command.js';
+import { singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { entryOf, hardStateOf, type Operation, openLog } from './log-writer.js';
 
-const directories = fewOrMany(1, 4);
+const directories = 2;
 const CUTS_PER_DIRECTORY = 8;
 const writer = join(import.meta.dirname, 'log-writer.js');
 
@@ -75,14 +73,10 @@ async function runUntilPowerCut(directory: string, report: string, model: Model,
   const program = await buildFaultyDisk();
   const command = [process.execPath, writer, directory, String(seed)];
   const args = faultyDiskArguments(directory, report, { seed, cutAt, syncUs: [0, 100] }, command);
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-  let errors = '';
-  child.stderr.on('data', (chunk: Buffer) => {
-    errors += chunk.toString();
-  });
-  const closed = once(child, 'close');
+  const { code, stdout, stderr } = await runCommand(program, args);
+  assert.equal(code, EXIT_POWER_CUT, stderr);
   let inFlight: Operation | undefined = model.last === 0 ? BOOTSTRAP : undefined;
-  for await (const line of createInterface({ input: child.stdout })) {
+  for (const line of stdout.split('\n').slice(0, -1)) {
     const message = JSON.parse(line) as Operation & { readonly opened?: true; readonly done?: true };
     if (message.opened === undefined && message.done === undefined) {
       inFlight = message;
@@ -91,8 +85,6 @@ async function runUntilPowerCut(directory: string, report: string, model: Model,
       inFlight = undefined;
     }
   }
-  await closed;
-  assert.equal(child.exitCode, EXIT_POWER_CUT, errors);
   if (inFlight === undefined) return { without: model, withInFlight: model };
   const withInFlight = model.copy();
   withInFlight.apply(inFlight);
@@ -120,6 +112,7 @@ test(`the Raft log keeps all acknowledged entries across ${directories * CUTS_PE
   const prng = new Prng(seed);
   let entries = 0;
   for (let i = 0; i < directories; i++) {
+    // Not a `temporaryDirectory`, because it is kept after a failure.
     const root = await mkdtemp(join(tmpdir(), 'kvorum-log-'));
     const directory = join(root, 'log');
     await mkdir(directory);
