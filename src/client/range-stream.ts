@@ -61,12 +61,23 @@ export async function* streamRange(
         yield* decodeChunk(message).kvs;
       }
     } catch (error) {
-      if (hasStarted || !(error instanceof EtcdError) || error.code !== GrpcCode.Unimplemented) throw error;
+      if (hasStarted || !mayLackRangeStream(error)) throw error;
       yield* paginate(channel, range, options);
     }
   } catch (error) {
     throw setCallerStack(error, options);
   }
+}
+
+/**
+ * Returns whether an error can mean that the server has no RangeStream. etcd rejects an unknown method without reading
+ * the request, and nginx sometimes passes that on as a reset of the stream.
+ */
+function mayLackRangeStream(error: unknown): boolean {
+  if (!(error instanceof EtcdError)) return false;
+  return (
+    error.code === GrpcCode.Unimplemented || (error.code === GrpcCode.Internal && error.message.includes('RST_STREAM'))
+  );
 }
 
 /** Reads the range with limited Range calls, each starting after the last key of the previous one. */

@@ -2,9 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdError } from '../../src/client/channel.js';
+import { constants } from 'node:http2';
+import { connect } from '../../src/client/connect.js';
+import { type Handler, respondWith, serve } from './scripted-server.js';
 import { createClient } from '../../src/client/client.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { decode, encode } from '../../src/wire/schema.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 test('pages grow until they have 4 MiB or 10,000 keys', async () => {
   for (const [bytesPerKey, expected] of [
@@ -27,4 +31,11 @@ test('pages grow until they have 4 MiB or 10,000 keys', async () => {
     for await (const _ of client.stream({ prefix: '' }));
     assert.deepEqual(limits.slice(-2), [expected, expected]);
   }
+});
+
+test('stream falls back to pagination if a proxy resets the RangeStream call', async t => {
+  const reset: Handler = stream => stream.close(constants.NGHTTP2_INTERNAL_ERROR);
+  const page = respondWith(encode('etcdserverpb.RangeResponse', { kvs: [{ key: Buffer.from('a') }] }));
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t, reset, page)}`, connectTimeoutMs: HANG_TIMEOUT_MS });
+  assert.equal((await client.stream({ prefix: '' }).next()).value?.key, 'a');
 });
