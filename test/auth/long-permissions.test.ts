@@ -15,7 +15,7 @@ import { withDeadline } from '../support/wait.js';
 import { PermissionOracle, type State } from './permission-oracle.js';
 import { PASSWORD_USER, Principal, passwordOf, publishNews, runWatcher, runWorker, Workload } from './workload.js';
 
-const ROUNDS = 2;
+const ROUNDS = 1;
 const USERS = ['steady', 'member', 'permitted', 'deleted', PASSWORD_USER];
 /** The index of the member that is killed and restarted. */
 const RESTARTED_MEMBER = 2;

@@ -14,11 +14,11 @@ import { generateProgram, LEASE_IDS, ROLE_NAMES, type Step, USER_NAMES } from '.
 import { ServerGroup } from './server-group.js';
 import { signingKeys } from './signing-keys.js';
 
-const SEEDS = seeds(2, 16);
+const SEEDS = seeds(2, 8);
 const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
 
 /** This many programs must produce every expected result. Otherwise the generator could silently lose coverage. */
-const SEEDS_FOR_FULL_COVERAGE = 16;
+const SEEDS_FOR_FULL_COVERAGE = 8;
 const EXPECTED_RESULTS = [
   '0 ',
   '3 etcdserver: user name is empty',

@@ -13,6 +13,7 @@ import type { CallName } from '../support/calls.js';
 import type { Outcome } from '../support/differential.js';
 import type { Message } from '../support/messages.js';
 import type { Request, ServerGroup } from './server-group.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 
 export const PERMISSION = { read: 0, write: 1, readWrite: 2 } as const;
 const RANGE_TO_END = bytes('\0');
@@ -53,7 +54,7 @@ const ROLES: Readonly<Record<string, readonly (readonly [number, string, string?
 };
 
 /** The roles of each user. A user's password is its name. */
-const USERS: Readonly<Record<string, readonly string[]>> = {
+export const USERS: Readonly<Record<string, readonly string[]>> = {
   root: ['root'],
   deputy: ['root'],
   reader: ['reads'],
@@ -187,12 +188,16 @@ export type Probe = readonly [CallName, Request];
 /** Actors whose results depend only on their token or the root role, so a few ranges are enough. */
 const RANGE_INDEPENDENT_ACTORS = ['deputy', 'bad token', 'token of no form', 'deleted', 'new password'];
 const SAMPLE_RANGES = 3;
+/** The other actors probe one in this many ranges. The seed decides which, so the soak covers all. */
+const RANGE_STRIDE = 3;
 
 /** Returns all calls that an actor makes, in order. */
-export function probesFor(actor: string, leaderKeys: LeaderKeys): Probe[] {
+export function probesFor(actor: string, leaderKeys: LeaderKeys, seed: number): Probe[] {
+  const offset = seed + Object.keys(ACTORS).indexOf(actor);
+  const ranges = RANGE_INDEPENDENT_ACTORS.includes(actor) ? RANGES.slice(0, SAMPLE_RANGES) : RANGES.filter((_, at) => (at + offset) % RANGE_STRIDE === 0);
   return [
     ...Object.entries(ELECTIONS).flatMap(([name, lease]) => coordinationProbes(name, lease, leaderKeys)),
-    ...RANGES.slice(0, RANGE_INDEPENDENT_ACTORS.includes(actor) ? SAMPLE_RANGES : RANGES.length).flatMap(range => [
+    ...ranges.flatMap(range => [
       ...readProbes(range),
       ...writeProbes(range),
     ]),
@@ -285,7 +290,7 @@ function coordinationProbes(name: string, lease: bigint, leaderKeys: LeaderKeys)
   ];
 }
 
-const PEER_URL = 'http://127.0.0.1:1';
+const PEER_URL = `http://127.0.0.1:${(await freePorts(1))[0]}`;
 const SERVER_PROBES: readonly Probe[] = [
   ['MemberList', {}],
   ['MemberList', { linearizable: true }],

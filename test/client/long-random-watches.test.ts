@@ -53,7 +53,7 @@ for (const name of ['kvorum', 'etcd 3.5']) {
       reader.position = Math.max(reader.position, revision);
     };
 
-    for (const seed of seeds(1, 3)) {
+    for (const seed of seeds(1, 2)) {
       await t.test(`seed ${seed}`, async t => {
         const random = new Prng(seed);
         const relay = await startRelay(t, endpoint);

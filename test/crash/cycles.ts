@@ -34,6 +34,8 @@ export interface CycleOptions {
   readonly moments?: 'start' | 'load';
   /** Makes fsync a no-op that reports success. The run is then expected to fail. */
   readonly lying?: boolean;
+  /** Gives up on a restart that takes much longer than the first start, for a run that is expected to fail. */
+  readonly expectsHang?: boolean;
   /** Called after each cycle. */
   readonly progress?: (totals: CycleTotals) => void;
 }
@@ -79,6 +81,9 @@ const LOAD_MS_MAX = 500;
 /** Writes that must be acknowledged before the load's time limit starts, so that slow machines also make progress. */
 const FIRST_WRITES = 5;
 const RUNS_MAX = 20;
+/** With `expectsHang`, a restart may take this many times as long as the first start, and at least the minimum. */
+const RESTART_FACTOR = 5;
+const RESTART_MS_MIN = 5_000;
 const EARLY_MS_MAX = 500;
 /** How long to wait for the process to exit. A broken connection is noticed before the exit is. */
 const EXIT_NOTICE_MS = 1_000;
@@ -130,7 +135,7 @@ export async function runCyclesUntil(
 /** Runs cycles that are expected to fail, removes the kept files and returns the first line of the failure. */
 export async function runUntilCaught(options: CycleOptions): Promise<string> {
   try {
-    await runCycles(options);
+    await runCycles({ ...options, expectsHang: true });
   } catch (error) {
     if (!(error instanceof CycleFailed)) throw error;
     await rm(error.root, { recursive: true });
@@ -155,6 +160,7 @@ class Directory {
   readonly #ledger = new Ledger();
   readonly #prng: Prng;
   #eventsSeen = 0;
+  #restartTimeoutMs: number | undefined;
   #output = '';
 
   constructor(options: CycleOptions, totals: CycleTotals) {
@@ -204,7 +210,11 @@ class Directory {
     const crash = () => (this.#options.crash === 'kill' ? server.kill() : server.cutPower());
     const early = moment.kind === 'early' ? setTimeout(crash, moment.ms) : undefined;
     try {
-      const clients = await server.ready();
+      const startMs = performance.now();
+      const clients = await server.ready(this.#restartTimeoutMs);
+      if (this.#options.expectsHang) {
+ this.#restartTimeoutMs ??= Math.max(RESTART_MS_MIN, Math.ceil(RESTART_FACTOR * (performance.now() - startMs)));
+}
       clearTimeout(early);
       await this.#verify(clients);
       await this.#loadUntilCrash(server, moment, crash);

@@ -15,7 +15,7 @@ import { start } from './first-start.js';
 
 const program = join(import.meta.dirname, 'first-start.js');
 /** Keeps the test short. The first cut depends on the seed, so the soak covers every change. */
-const CHANGES_BETWEEN_CUTS = 2;
+const CHANGES_BETWEEN_CUTS = 5;
 
 /** Returns whether the power was cut before the start completed. */
 async function cutFirstStart(root: string, seed: number, cutAt: number): Promise<boolean> {

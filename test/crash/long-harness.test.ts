@@ -53,6 +53,7 @@ test('the crash harness detects kvorum on a disk that ignores fsync', async t =>
       cycles: 25,
       cyclesPerDirectory: 25,
       seed: singleSeed(t),
+      moments: 'load',
       lying: true,
     }),
   );

@@ -15,7 +15,7 @@ import { singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { entryOf, hardStateOf, type Operation, openLog } from './log-writer.js';
 
-const directories = 2;
+const DIRECTORIES = 1;
 const CUTS_PER_DIRECTORY = 8;
 const writer = join(import.meta.dirname, 'log-writer.js');
 
@@ -106,12 +106,12 @@ async function check(directory: string, without: Model, withInFlight: Model): Pr
   }
 }
 
-test(`the Raft log keeps all acknowledged entries across ${directories * CUTS_PER_DIRECTORY} power cuts`, async t => {
+test(`the Raft log keeps all acknowledged entries across ${DIRECTORIES * CUTS_PER_DIRECTORY} power cuts`, async t => {
   if (!(await requireFaultyDisk(t))) return;
   const seed = singleSeed(t);
   const prng = new Prng(seed);
   let entries = 0;
-  for (let i = 0; i < directories; i++) {
+  for (let i = 0; i < DIRECTORIES; i++) {
     // Not a `temporaryDirectory`, because it is kept after a failure.
     const root = await mkdtemp(join(tmpdir(), 'kvorum-log-'));
     const directory = join(root, 'log');

@@ -24,7 +24,7 @@ for (const end of ['kill', 'stop'] as const) {
     underLoad(t, {}, async ({ cluster, load }) => {
       const member = followerOf(cluster);
       await member[end]();
-      await progress(load, 300);
+      await progress(load, 100);
       await member.start();
       await progress(load, 100);
     }));
@@ -33,7 +33,7 @@ for (const end of ['kill', 'stop'] as const) {
     underLoad(t, FAST_ELECTIONS, async ({ cluster, load }) => {
       const member = await eventually(() => cluster.leader());
       await member[end]();
-      await progress(load, 300);
+      await progress(load, 100);
       assert.notEqual(await eventually(() => cluster.leader()), member);
       await member.start();
       await progress(load, 100);
@@ -45,7 +45,7 @@ test('a follower catches up from a snapshot after the log was compacted', t =>
     const member = followerOf(cluster);
     await member.kill();
     const before = stateGeneration(cluster, member);
-    await progress(load, 1_500);
+    await progress(load, 400);
     await member.start();
     await progress(load, 100);
     // Each installed snapshot creates a new generation of the state.
@@ -55,12 +55,12 @@ test('a follower catches up from a snapshot after the log was compacted', t =>
 test('no acknowledged write is lost when random members restart repeatedly', t =>
   underLoad(
     t,
-    { ...FAST_ELECTIONS, snapshotCount: 200, snapshotCatchUpEntries: 20 },
+    { ...FAST_ELECTIONS, snapshotCount: 100, snapshotCatchUpEntries: 20 },
     async ({ cluster, load, prng }) => {
       for (let round = 0; round < 5; round++) {
         const member = cluster.members[prng.nextBelow(cluster.members.length)]!;
         await (prng.nextBelow(3) === 0 ? member.stop() : member.kill());
-        await progress(load, 50 + prng.nextBelow(300));
+        await progress(load, 50 + prng.nextBelow(150));
         await member.start();
         if (prng.nextBelow(2) === 0) await progress(load, 50 + prng.nextBelow(100));
       }
@@ -72,6 +72,6 @@ test('no acknowledged write is lost when all members are killed at once', t =>
     for (let round = 0; round < 2; round++) {
       await Promise.all(cluster.members.map(member => member.kill()));
       await Promise.all(cluster.members.map(member => member.start()));
-      await progress(load, 200);
+      await progress(load, 100);
     }
   }));

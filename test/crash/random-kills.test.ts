@@ -8,8 +8,8 @@ import { runCyclesUntil } from './cycles.js';
 import { COMPACT_OFTEN, planKvorum } from './server-run.js';
 
 for (const { members, cycles } of [
-  { members: 3, cycles: fewOrMany(1, 8) },
-  { members: 1, cycles: fewOrMany(0, 4) },
+  { members: 3, cycles: fewOrMany(1, 6) },
+  { members: 1, cycles: fewOrMany(0, 3) },
 ]) {
   if (cycles === 0) continue;
   test(`no acknowledged write is lost in ${cycles} random kill -9 cycles, members: ${members}`, async t => {

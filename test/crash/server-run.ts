@@ -13,13 +13,7 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 import { range } from './calls.js';
-import {
-  buildFaultyDisk,
-  type DiskEvent,
-  type DiskFaults,
-  faultyDiskArguments,
-  readDiskEvents,
-} from './faulty-disk.js';
+import { buildFaultyDisk, type DiskEvent, type DiskFaults, faultyDiskArguments, readDiskEvents } from './faulty-disk.js';
 
 /** The parameters of a server that stay the same across restarts. */
 export interface ServerPlan {
@@ -144,7 +138,7 @@ export class ServerRun {
   }
 
   /** Returns a client for each endpoint once all serve a linearizable Range. Throws ServerDied otherwise. */
-  async ready(): Promise<GrpcClient[]> {
+  async ready(timeoutMs = HANG_TIMEOUT_MS): Promise<GrpcClient[]> {
     const clients: GrpcClient[] = [];
     const connectRemaining = async (): Promise<number> => {
       for (const endpoint of this.plan.endpoints.slice(clients.length)) {
@@ -154,13 +148,13 @@ export class ServerRun {
       }
       return this.plan.endpoints.length - clients.length;
     };
-    const isReady = await eventually(connectRemaining, remaining => remaining === 0 || !this.#command.isRunning).then(
+    const isReady = await eventually(connectRemaining, remaining => remaining === 0 || !this.#command.isRunning, { timeoutMs }).then(
       remaining => remaining === 0,
       () => false,
     );
     if (!isReady) {
       for (const client of clients) client.close();
-      const how = this.#command.isRunning ? `is not ready after ${HANG_TIMEOUT_MS} ms` : 'exited before it was ready';
+      const how = this.#command.isRunning ? `is not ready after ${timeoutMs} ms` : 'exited before it was ready';
       throw new ServerDied(`${this.plan.name} ${how}; last output:\n${this.outputTail}`);
     }
     return clients;

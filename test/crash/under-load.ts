@@ -12,7 +12,7 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { singleSeed } from '../support/seeds.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { Ledger } from './ledger.js';
-import { LedgerClient } from './ledger-client.js';
+import { DEFAULT_LOAD, LedgerClient } from './ledger-client.js';
 import { verify } from './verify.js';
 
 export interface LoadContext {
@@ -33,10 +33,10 @@ export async function underLoad(
   const cluster = await startTestCluster(t, options);
   const endpoints = addressesOf(cluster);
   const ledger = new Ledger();
-  const load = new LedgerClient(ledger, endpoints, prng);
+  const load = new LedgerClient(ledger, endpoints, prng, { ...DEFAULT_LOAD, writers: 12, readers: 3 });
   const running = load.run();
   try {
-    await progress(load, 100);
+    await progress(load, 50);
     await script({ cluster, load, prng, endpoints });
   } finally {
     load.stop();

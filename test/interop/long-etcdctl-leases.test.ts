@@ -12,7 +12,7 @@ const scenarios = { leases, expiry, lock, lockOfLostLease, elect };
 const GRANTED = /lease ([0-9a-f]+) granted/;
 const LOCK_KEY = /mutex\/([0-9a-f]+)\n/;
 
-test(`etcdctl lease, lock, elect print the same with ${FAMILIES.slice(1).join(', ')} as with ${FAMILIES[0]}`, t =>
+test('etcdctl lease, lock, elect print the same with kvorum as with etcd', t =>
   compareReleases(t, FAMILIES, scenarios));
 
 async function leases(runner: ScenarioRunner): Promise<void> {

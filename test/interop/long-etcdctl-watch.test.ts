@@ -19,7 +19,7 @@ const LAST_PUT_END = /\nlast\n|\n\\x6c\\x61\\x73\\x74\n|"bGFzdA==".*\n|"Value" :
 
 const scenarios = { history, live, interactive, typedTransactions, compacted, fromNowOn };
 
-test(`etcdctl watch prints the same with ${FAMILIES.slice(1).join(', ')} as with ${FAMILIES[0]}`, t =>
+test('etcdctl watch prints the same with kvorum as with etcd', t =>
   compareReleases(t, FAMILIES, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
 
 /** Watches that begin in the past. */

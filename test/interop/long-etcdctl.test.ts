@@ -1,19 +1,12 @@
 /**
- * Runs the same etcdctl commands (3.4 and 3.5) against kvorum and a real etcd, and compares the normalized output. The
- * two etcd releases are compared with each other too, to reveal differences that the harness itself causes.
+ * Runs the same etcdctl commands against kvorum and a real etcd of etcdctl's release, and compares the normalized output.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Family } from '../support/differential.js';
-import { type EtcdVersion, requireEtcd } from '../support/etcd.js';
+import { requireEtcd } from '../support/etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from '../support/etcdctl.js';
-import { isThorough } from '../support/seeds.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
-
-/** The older release runs only with SEEDS=many. */
-const RELEASES: readonly EtcdVersion[] = isThorough ? ['3.4', '3.5'] : ['3.5'];
-const REFERENCE: Family = 'etcd-3.5';
-const COMPARED: readonly Family[] = isThorough ? ['etcd-3.4', 'kvorum'] : ['kvorum'];
 
 const BASIC_COMMANDS: readonly ControlCommand[] = [
   run('put', 'greeting', 'hello'),
@@ -115,26 +108,20 @@ const KNOWN_DIFFERENCES: readonly { family: Family; command: string; reason: str
 
 const PROGRAMS = { basics: BASIC_COMMANDS, ranges: RANGE_COMMANDS, writes: WRITE_COMMANDS, cluster: CLUSTER_COMMANDS };
 
-for (const release of RELEASES) {
-  test(`etcdctl ${release} prints the same with ${COMPARED.join(', ')} as with ${REFERENCE}`, async t => {
+for (const release of ['3.4', '3.5'] as const) {
+  test(`etcdctl ${release} prints the same with kvorum as with etcd ${release}`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
-    for (const peer of RELEASES) if ((await requireEtcd(t, peer)) === undefined) return;
-    const subjects = await startSubjects([REFERENCE, ...COMPARED], { members: 3, flags: RARE_ELECTIONS_FLAGS });
-    try {
-      const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
-      const differing: string[] = [];
-      for (const [title, program] of Object.entries(PROGRAMS)) {
-        const transcripts = await Promise.all(clusters.map(one => transcript(one, program)));
-        for (const [i, family] of COMPARED.entries()) {
-          const differences = findDifferences(family, transcripts[0] ?? [], transcripts[i + 1] ?? []);
-          differing.push(...differences.map(text => `${title}, ${family} and ${REFERENCE}:\n${text}`));
-        }
-      }
-      if (differing.length > 0) assert.fail(differing.join('\n\n'));
-    } finally {
-      await Promise.all(subjects.map(subject => subject.stop()));
+    const reference = `etcd-${release}` as const;
+    const subjects = await startSubjects([reference, 'kvorum'], { members: 3, flags: RARE_ELECTIONS_FLAGS });
+    t.after(() => Promise.all(subjects.map(subject => subject.stop())));
+    const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
+    const differing: string[] = [];
+    for (const [title, program] of Object.entries(PROGRAMS)) {
+      const [theirs = [], ours = []] = await Promise.all(clusters.map(one => transcript(one, program)));
+      differing.push(...findDifferences(reference, theirs, ours).map(text => `${title}:\n${text}`));
     }
+    if (differing.length > 0) assert.fail(differing.join('\n\n'));
   });
 }
 

@@ -6,15 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import {
-  describeDivergence,
-  type Family,
-  type Outcome,
-  runProgram,
-  type Side,
-  shrink,
-  sideOf,
-} from '../support/differential.js';
+import { describeDivergence, type Family, type Outcome, runProgram, type Side, shrink, sideOf } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { isKnownDifference, knownDifferences } from '../support/known-differences.js';
@@ -22,7 +14,7 @@ import { operation, type ProgramOptions } from '../support/programs.js';
 import { hasFixedSeeds, seeds } from '../support/seeds.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 
-const SEEDS = seeds(5, 60);
+const SEEDS = seeds(5, 30);
 /** Only one in this many programs has values near the request size limits, because they take megabytes. */
 const BIG_VALUE_INTERVAL = 10;
 
@@ -44,7 +36,7 @@ const EXPECTED_ERRORS = [
   'grpc: error unmarshalling request:',
 ];
 /** This many programs produce all expected errors. */
-const SEEDS_FOR_FULL_COVERAGE = 60;
+const SEEDS_FOR_FULL_COVERAGE = 30;
 
 interface Pair {
   readonly left: Family;

@@ -11,7 +11,6 @@ import type { ControlSession } from './control-session.js';
 import type { Family } from './differential.js';
 import { type EtcdVersion, requireEtcd } from './etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from './etcdctl.js';
-import { isThorough } from './seeds.js';
 import { type SubjectOptions, startSubjects } from './subject.js';
 import { eventually } from './wait.js';
 
@@ -126,7 +125,8 @@ export class ScenarioRunner {
 }
 
 /**
- * Runs the scenarios with etcdctl 3.5 against etcd 3.5 and kvorum. `SEEDS=many` adds etcdctl 3.4 and etcd 3.4.
+ * Runs the scenarios with etcdctl 3.4 and 3.5 against kvorum and one etcd: of the same release if `families` has it,
+ * and otherwise the first family.
  * The releases run concurrently, because most of the time is spent waiting for leases to expire.
  */
 export async function compareReleases(
@@ -135,10 +135,13 @@ export async function compareReleases(
   scenarios: Readonly<Record<string, Scenario>>,
   options: ExtraOptions = {},
 ): Promise<void> {
-  const releases = isThorough ? (['3.4', '3.5'] as const) : (['3.5'] as const);
+  const releases = ['3.4', '3.5'] as const;
   for (const peer of releases) if ((await requireEtcd(t, peer)) === undefined) return;
-  const some = families.filter(family => isThorough || family !== 'etcd-3.4');
-  await Promise.all(releases.map(release => compareScenarios(t, release, some, scenarios, options)));
+  const compare = (release: EtcdVersion) => {
+    const reference = families.find(family => family === `etcd-${release}`) ?? families[0]!;
+    return compareScenarios(t, release, [reference, 'kvorum'], scenarios, options);
+  };
+  await Promise.all(releases.map(compare));
 }
 
 /** Runs each scenario on all families at once, and fails with a list of all differences. */

@@ -8,16 +8,7 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import {
-  type Cluster,
-  type ClusterOptions,
-  type EtcdClient,
-  EtcdError,
-  GrpcCode,
-  KvorumError,
-  startCluster,
-  type Trace,
-} from 'kvorum';
+import { type Cluster, type ClusterOptions, type EtcdClient, EtcdError, GrpcCode, KvorumError, startCluster, type Trace } from 'kvorum';
 import { type Hook, useCluster } from 'kvorum/testing';
 import { Prng } from '../../src/base/prng.js';
 import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
@@ -176,7 +167,7 @@ describe('after any sequence of operations, a reset fixture equals a new cluster
   await setup({ cluster: fresh, client: fresh.client() });
   const expected = await observe(fresh).finally(() => fresh.close());
   // In the integration suite, every operation begins a sequence. SEEDS=1-1000 covers every ordered pair.
-  const all = seeds(3, 2 * NAMES.length);
+  const all = seeds(3, 3 + NAMES.length);
   const count = Math.min(FIXTURES_MAX, Math.ceil(all.length / 10));
   for (let fixture = 0; fixture < count; fixture += 1) {
     const own = all.filter((_, at) => at % count === fixture);

@@ -5,44 +5,38 @@
  *   KVORUM_AUTH_FAMILIES   the servers to compare, with the reference first (default etcd-3.5,kvorum)
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 import { type CallName, calls } from '../support/calls.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
-import { KNOWN_DIFFERENCES } from './differences.js';
-import {
-  ACTORS,
-  createUsersAndRoles,
-  DISRUPTIVE_PROBES,
-  type Probe,
-  probesFor,
-  ROOT_ONLY_PROBES,
-  resetData,
-} from './matrix.js';
+import { ACTORS, createUsersAndRoles, DISRUPTIVE_PROBES, type Probe, probesFor, ROOT_ONLY_PROBES, resetData } from './matrix.js';
 import { type Request, ServerGroup } from './server-group.js';
+import { singleSeed } from '../support/seeds.js';
+import type { TestContext } from 'node:test';
 
 const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
 const ADMINISTRATORS = ['root', 'deputy'];
 const REPORTED_DIFFERENCES_MAX = 40;
 
-test('kvorum and etcd authorize every call in the same way for every user and range', async t => {
+/** Makes the calls of each of `actors`, and fails with the differences. */
+export async function runMatrix(t: TestContext, actors: readonly string[]): Promise<void> {
+  const seed = singleSeed(t);
   if ((await requireEtcd(t, '3.5')) === undefined) return;
   await using servers = await ServerGroup.start(FAMILIES);
   await createUsersAndRoles(servers);
   // With auth disabled, no call is checked, even with an invalid token.
   servers.setTokens('anybody', 'XXXXXXXXXXXXXXXX.7');
-  for (const [call, request] of probesFor('deleted', await resetData(servers))) {
+  for (const [call, request] of probesFor('deleted', await resetData(servers), seed)) {
     if (!isAboutRoot(request)) await servers.send('anybody', call, request);
   }
   await enableAuth(servers);
   const covered = new Set<CallName>();
-  for (const [name, authenticate] of Object.entries(ACTORS)) {
+  for (const name of actors) {
     await servers.login('root');
     const leaderKeys = await resetData(servers);
-    await authenticate(servers);
+    await ACTORS[name]!(servers);
     const extraProbes = ADMINISTRATORS.includes(name) ? ROOT_ONLY_PROBES : DISRUPTIVE_PROBES;
     const last: Probe = ['AuthDisable', {}];
-    for (const [call, request] of [...probesFor(name, leaderKeys), ...extraProbes, last]) {
+    for (const [call, request] of [...probesFor(name, leaderKeys, seed), ...extraProbes, last]) {
       covered.add(call);
       await servers.send(name, call, request);
     }
@@ -61,7 +55,7 @@ test('kvorum and etcd authorize every call in the same way for every user and ra
     [],
     'the matrix covers every call',
   );
-});
+}
 
 /** Enables auth. If it is already enabled, the unauthenticated request is rejected, which is fine. */
 async function enableAuth(servers: ServerGroup): Promise<void> {
@@ -74,7 +68,3 @@ async function enableAuth(servers: ServerGroup): Promise<void> {
 function isAboutRoot(request: Request): boolean {
   return typeof request !== 'function' && (request.name === 'root' || request.role === 'root');
 }
-
-test('every known difference has a reason', () => {
-  for (const { name, reason } of KNOWN_DIFFERENCES) assert.ok(reason.length > 10, `${name} has a reason`);
-});
