@@ -5,4 +5,5 @@ import { runMatrix } from './run-matrix.js';
 
 const actors = Object.keys(ACTORS).filter(name => !(name in USERS));
 
-test('kvorum and etcd authorize every call in the same way for missing, invalid and outdated tokens', t => runMatrix(t, actors));
+test('kvorum and etcd authorize every call in the same way for missing, invalid and outdated tokens', t =>
+  runMatrix(t, actors));

@@ -5,7 +5,8 @@ import { KNOWN_DIFFERENCES } from './differences.js';
 import { USERS } from './matrix.js';
 import { runMatrix } from './run-matrix.js';
 
-test('kvorum and etcd authorize every call in the same way for every kind of permission', t => runMatrix(t, Object.keys(USERS)));
+test('kvorum and etcd authorize every call in the same way for every kind of permission', t =>
+  runMatrix(t, Object.keys(USERS)));
 
 test('every known difference has a reason', () => {
   for (const { name, reason } of KNOWN_DIFFERENCES) assert.ok(reason.length > 10, `${name} has a reason`);

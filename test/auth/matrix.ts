@@ -9,11 +9,12 @@
  *
  * The data is identical on every server: lease ids are fixed, so all revisions are equal too.
  */
+
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import type { CallName } from '../support/calls.js';
 import type { Outcome } from '../support/differential.js';
 import type { Message } from '../support/messages.js';
 import type { Request, ServerGroup } from './server-group.js';
-import { freePorts } from '../../src/host/endpoint/ports.js';
 
 export const PERMISSION = { read: 0, write: 1, readWrite: 2 } as const;
 const RANGE_TO_END = bytes('\0');
@@ -194,13 +195,12 @@ const RANGE_STRIDE = 3;
 /** Returns all calls that an actor makes, in order. */
 export function probesFor(actor: string, leaderKeys: LeaderKeys, seed: number): Probe[] {
   const offset = seed + Object.keys(ACTORS).indexOf(actor);
-  const ranges = RANGE_INDEPENDENT_ACTORS.includes(actor) ? RANGES.slice(0, SAMPLE_RANGES) : RANGES.filter((_, at) => (at + offset) % RANGE_STRIDE === 0);
+  const ranges = RANGE_INDEPENDENT_ACTORS.includes(actor)
+    ? RANGES.slice(0, SAMPLE_RANGES)
+    : RANGES.filter((_, at) => (at + offset) % RANGE_STRIDE === 0);
   return [
     ...Object.entries(ELECTIONS).flatMap(([name, lease]) => coordinationProbes(name, lease, leaderKeys)),
-    ...ranges.flatMap(range => [
-      ...readProbes(range),
-      ...writeProbes(range),
-    ]),
+    ...ranges.flatMap(range => [...readProbes(range), ...writeProbes(range)]),
     ...LEASE_PROBES,
     ...SERVER_PROBES,
     ...AUTH_PROBES,

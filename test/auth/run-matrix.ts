@@ -5,13 +5,21 @@
  *   KVORUM_AUTH_FAMILIES   the servers to compare, with the reference first (default etcd-3.5,kvorum)
  */
 import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
 import { type CallName, calls } from '../support/calls.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
-import { ACTORS, createUsersAndRoles, DISRUPTIVE_PROBES, type Probe, probesFor, ROOT_ONLY_PROBES, resetData } from './matrix.js';
-import { type Request, ServerGroup } from './server-group.js';
 import { singleSeed } from '../support/seeds.js';
-import type { TestContext } from 'node:test';
+import {
+  ACTORS,
+  createUsersAndRoles,
+  DISRUPTIVE_PROBES,
+  type Probe,
+  probesFor,
+  ROOT_ONLY_PROBES,
+  resetData,
+} from './matrix.js';
+import { type Request, ServerGroup } from './server-group.js';
 
 const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
 const ADMINISTRATORS = ['root', 'deputy'];

@@ -1,14 +1,14 @@
 /** The pagination of `client.stream` on a server that has no RangeStream RPC. */
 import assert from 'node:assert/strict';
+import { constants } from 'node:http2';
 import { test } from 'node:test';
 import { EtcdError } from '../../src/client/channel.js';
-import { constants } from 'node:http2';
-import { connect } from '../../src/client/connect.js';
-import { type Handler, respondWith, serve } from './scripted-server.js';
 import { createClient } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { decode, encode } from '../../src/wire/schema.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { type Handler, respondWith, serve } from './scripted-server.js';
 
 test('pages grow until they have 4 MiB or 10,000 keys', async () => {
   for (const [bytesPerKey, expected] of [

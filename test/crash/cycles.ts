@@ -213,8 +213,8 @@ class Directory {
       const startMs = performance.now();
       const clients = await server.ready(this.#restartTimeoutMs);
       if (this.#options.expectsHang) {
- this.#restartTimeoutMs ??= Math.max(RESTART_MS_MIN, Math.ceil(RESTART_FACTOR * (performance.now() - startMs)));
-}
+        this.#restartTimeoutMs ??= Math.max(RESTART_MS_MIN, Math.ceil(RESTART_FACTOR * (performance.now() - startMs)));
+      }
       clearTimeout(early);
       await this.#verify(clients);
       await this.#loadUntilCrash(server, moment, crash);

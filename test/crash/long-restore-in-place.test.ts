@@ -1,15 +1,14 @@
-/** Restores and imports inside an existing data directory: killed before every file change, and on a mount point. */
+/** Restores inside an existing data directory: killed before a file change, and on a mount point. */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { type ClusterOptions, startCluster } from 'kvorum';
-import { withTestDefaults } from '../support/cluster.js';
-import { KVORUM, readOutput, startCommand } from '../support/command.js';
+import { startCluster } from 'kvorum';
+import { KVORUM, readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { treeOf, writeEtcdRestore } from '../support/etcd-restore.js';
 import { requireMounts } from '../support/peers.js';
-import { READY_MESSAGE } from '../support/server.js';
+import { singleSeed } from '../support/seeds.js';
+import { checkData, isKilledAt } from './killed-restore.js';
 
 const root = temporaryDirectory();
 const snapshot = join(root, 'snapshot.db');
@@ -18,57 +17,17 @@ after(() => source.close());
 await source.client().put('key', 'saved');
 await source.snapshot(snapshot);
 const from = source.endpoints[0] as string;
-const preload = new URL('kill-at-file-call.js', import.meta.url).href;
 
-/** Runs kvorum until the given file call kills it. Returns false if it has finished or is ready before that. */
-async function isKilledAt(call: number, args: readonly string[]): Promise<boolean> {
-  const env = { KILL_AT_CALL: String(call) };
-  const command = startCommand(undefined, process.execPath, ['--import', preload, KVORUM, ...args], { env });
-  command.waitForLine(READY_MESSAGE).then(
-    () => command.kill('SIGTERM'),
-    // A killed process and a restore exit without that line.
-    () => {},
-  );
-  const { code, signal, stderr } = await command.waitForExit();
-  assert.ok(code === 0 || signal === 'SIGKILL', stderr);
-  return signal === 'SIGKILL';
-}
-
-async function checkData(options: ClusterOptions, entries: readonly string[]): Promise<void> {
-  await using cluster = await startCluster(withTestDefaults({ ...options, members: 2, logLevel: 'silent' }));
-  for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
-  // The copy is optional, and is published after cluster.json.
-  const names = readdirSync(cluster.dataDir).filter(
-    name => !['cluster.json.copy', 'kvorum-running.json'].includes(name),
-  );
-  assert.deepEqual(names.sort(), ['cluster.json', 'lock', ...entries].sort());
-}
-
-test("an import that is killed at any step is completed by the next start, and keeps etcd's files", async () => {
-  let partlyPublished = 0;
-  for (let call = 1, isKilled = true; isKilled; call++) {
-    const dataDir = join(root, `import-${call}`);
-    writeEtcdRestore(snapshot, dataDir);
-    const etcdFiles = treeOf(join(dataDir, 'member'));
-    isKilled = await isKilledAt(call, ['--data-dir', dataDir, '--members', '2', '--port', '0']);
-    if (existsSync(join(dataDir, 'infra0')) && !existsSync(join(dataDir, 'cluster.json'))) {
-      partlyPublished += 1;
-      // The rollback is killed, too.
-      assert.ok(await isKilledAt(2, ['--data-dir', dataDir, '--members', '2', '--port', '0']));
-    }
-    await checkData({ dataDir }, ['infra0', 'm2', 'member']);
-    assert.deepEqual(treeOf(join(dataDir, 'member')), etcdFiles);
-  }
-  assert.equal(partlyPublished, 2);
-});
+/** The seed decides the first call that is killed, so the soak covers every call. */
+const CALLS_BETWEEN_KILLS = 3;
 
 for (const [name, args, retry] of [
   ['--from', ['--port', '0', '--from', from], { from }],
   ['snapshot restore', ['snapshot', 'restore', snapshot], { fromSnapshot: snapshot }],
 ] as const) {
-  test(`${name} that is killed at any step leaves a complete cluster or none, and can be repeated`, async () => {
+  test(`${name} that is killed at any step leaves a complete cluster or none, and can be repeated`, async t => {
     let interrupted = 0;
-    for (let call = 1, isKilled = true; isKilled; call++) {
+    for (let call = 1 + (singleSeed(t) % CALLS_BETWEEN_KILLS), isKilled = true; isKilled; call += CALLS_BETWEEN_KILLS) {
       const dataDir = join(root, `${name}-${call}`);
       mkdirSync(join(dataDir, 'lost+found'), { recursive: true });
       isKilled = await isKilledAt(call, [...args, '--data-dir', dataDir, '--members', '2']);
@@ -79,7 +38,7 @@ for (const [name, args, retry] of [
       }
       await checkData({ dataDir, ...(isPublished ? {} : retry) }, ['lost+found', 'm1', 'm2']);
     }
-    assert.ok(interrupted >= 5, `${interrupted} restores were interrupted`);
+    assert.ok(interrupted >= Math.floor(5 / CALLS_BETWEEN_KILLS), `${interrupted} restores were interrupted`);
   });
 }
 

@@ -13,7 +13,13 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 import { range } from './calls.js';
-import { buildFaultyDisk, type DiskEvent, type DiskFaults, faultyDiskArguments, readDiskEvents } from './faulty-disk.js';
+import {
+  buildFaultyDisk,
+  type DiskEvent,
+  type DiskFaults,
+  faultyDiskArguments,
+  readDiskEvents,
+} from './faulty-disk.js';
 
 /** The parameters of a server that stay the same across restarts. */
 export interface ServerPlan {
@@ -148,7 +154,9 @@ export class ServerRun {
       }
       return this.plan.endpoints.length - clients.length;
     };
-    const isReady = await eventually(connectRemaining, remaining => remaining === 0 || !this.#command.isRunning, { timeoutMs }).then(
+    const isReady = await eventually(connectRemaining, remaining => remaining === 0 || !this.#command.isRunning, {
+      timeoutMs,
+    }).then(
       remaining => remaining === 0,
       () => false,
     );

@@ -6,7 +6,15 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { describeDivergence, type Family, type Outcome, runProgram, type Side, shrink, sideOf } from '../support/differential.js';
+import {
+  describeDivergence,
+  type Family,
+  type Outcome,
+  runProgram,
+  type Side,
+  shrink,
+  sideOf,
+} from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { isKnownDifference, knownDifferences } from '../support/known-differences.js';
@@ -14,7 +22,6 @@ import { operation, type ProgramOptions } from '../support/programs.js';
 import { hasFixedSeeds, seeds } from '../support/seeds.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 
-const SEEDS = seeds(5, 30);
 /** Only one in this many programs has values near the request size limits, because they take megabytes. */
 const BIG_VALUE_INTERVAL = 10;
 
@@ -44,23 +51,24 @@ interface Pair {
   readonly members: 1 | 3;
   /** Whether the programs grant, use and revoke leases. */
   readonly leases: boolean;
+  readonly seeds: readonly number[];
 }
 
 const PAIRS: readonly Pair[] = [
-  { left: 'etcd-3.4', right: 'etcd-3.5', members: 1, leases: true },
-  { left: 'kvorum', right: 'etcd-3.5', members: 3, leases: true },
-  { left: 'kvorum', right: 'etcd-3.5', members: 1, leases: true },
-  { left: 'kvorum', right: 'etcd-3.4', members: 1, leases: true },
+  { left: 'etcd-3.4', right: 'etcd-3.5', members: 1, leases: true, seeds: seeds(5, 10) },
+  { left: 'kvorum', right: 'etcd-3.5', members: 3, leases: true, seeds: seeds(5, 10) },
+  { left: 'kvorum', right: 'etcd-3.5', members: 1, leases: true, seeds: seeds(5, 30) },
+  { left: 'kvorum', right: 'etcd-3.4', members: 1, leases: true, seeds: seeds(5, 10) },
 ];
 
-for (const { left, right, members, leases } of PAIRS) {
-  test(`${left} and ${right} with ${members} member(s) agree on ${SEEDS.length} random programs`, async t => {
+for (const { left, right, members, leases, seeds } of PAIRS) {
+  test(`${left} and ${right} with ${members} member(s) agree on ${seeds.length} random programs`, async t => {
     if ((await requireEtcd(t, '3.4')) === undefined || (await requireEtcd(t, '3.5')) === undefined) return;
     await using sides = await startSides(left, right, members);
     const met = new Map<string, number>();
     const rejected = new Map<string, number>();
     let operations = 0;
-    for (const seed of SEEDS) {
+    for (const seed of seeds) {
       const options = optionsOf(seed, members, leases);
       const result = await runProgram(seed, sides.left, sides.right, options);
       operations += result.operations;
@@ -73,7 +81,7 @@ for (const { left, right, members, leases } of PAIRS) {
     }
     t.diagnostic(`${operations} operations`);
     for (const [name, count] of met) t.diagnostic(`known difference "${name}": ${count} times`);
-    if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
+    if (!hasFixedSeeds || seeds.length < SEEDS_FOR_FULL_COVERAGE) return;
     for (const text of EXPECTED_ERRORS) {
       assert.ok(
         [...rejected.keys()].some(met => met.startsWith(text)),

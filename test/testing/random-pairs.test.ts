@@ -8,7 +8,16 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Cluster, type ClusterOptions, type EtcdClient, EtcdError, GrpcCode, KvorumError, startCluster, type Trace } from 'kvorum';
+import {
+  type Cluster,
+  type ClusterOptions,
+  type EtcdClient,
+  EtcdError,
+  GrpcCode,
+  KvorumError,
+  startCluster,
+  type Trace,
+} from 'kvorum';
 import { type Hook, useCluster } from 'kvorum/testing';
 import { Prng } from '../../src/base/prng.js';
 import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
