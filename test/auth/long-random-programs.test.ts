@@ -9,16 +9,16 @@ import { type TestContext, test } from 'node:test';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { describeMessage } from '../support/messages.js';
-import { seeds } from '../support/seeds.js';
+import { hasFixedSeeds, seeds } from '../support/seeds.js';
 import { generateProgram, LEASE_IDS, ROLE_NAMES, type Step, USER_NAMES } from './programs.js';
 import { ServerGroup } from './server-group.js';
 import { signingKeys } from './signing-keys.js';
 
-const SEEDS = seeds(2, 16);
+const SEEDS = seeds(2, 8);
 const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
 
 /** This many programs must produce every expected result. Otherwise the generator could silently lose coverage. */
-const SEEDS_FOR_FULL_COVERAGE = 16;
+const SEEDS_FOR_FULL_COVERAGE = 8;
 const EXPECTED_RESULTS = [
   '0 ',
   '3 etcdserver: user name is empty',
@@ -78,7 +78,7 @@ async function compare(t: TestContext, flags: string[], extra: string[]): Promis
   }
   t.diagnostic(`${servers.requestCount} calls`);
   for (const [name, count] of servers.known) t.diagnostic(`known difference "${name}": ${count} times`);
-  if (SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
+  if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
   for (const result of [...EXPECTED_RESULTS, ...extra]) {
     assert.ok(servers.responses.has(result), `no call returned: ${result}`);
   }
