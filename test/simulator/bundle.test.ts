@@ -3,16 +3,14 @@
  * alive.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
+import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 
 /** Runs a program that has to end by itself, and returns its output. */
 async function run(type: 'module' | 'commonjs', source: string): Promise<string> {
   const args = [`--input-type=${type}`, '-e', source];
-  return (await promisify(execFile)(process.execPath, args, { cwd: packageRoot, timeout: HANG_TIMEOUT_MS })).stdout;
+  return await readOutput(process.execPath, args, { cwd: packageRoot });
 }
 
 const CHECK_CLASSES = `

@@ -9,7 +9,7 @@ import { writeFileDurably } from '../../src/member/store/files.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { StorageError } from '../../src/member/store/storage-error.js';
 import { SimulatedDisk } from '../../src/simulator/disk/disk.js';
-import { temporaryDirectory } from '../member/log/support.js';
+import { temporaryDirectory } from '../support/directory.js';
 
 interface Place {
   readonly disk: Disk;
@@ -17,7 +17,7 @@ interface Place {
 }
 
 const disks: Record<string, (t: TestContext) => Promise<Place>> = {
-  'file system and LMDB': async t => ({ disk: lmdbDisk, directory: await temporaryDirectory(t) }),
+  'file system and LMDB': async t => ({ disk: lmdbDisk, directory: temporaryDirectory(t) }),
   simulated: async () => ({ disk: new SimulatedDisk(new Prng(1)), directory: normalize('/data') }),
 };
 
@@ -117,7 +117,7 @@ for (const [name, make] of Object.entries(disks)) {
 }
 
 test('random changes have the same result on the real and the simulated disk', async t => {
-  const real = open({ disk: lmdbDiskUnsynced, directory: await temporaryDirectory(t) });
+  const real = open({ disk: lmdbDiskUnsynced, directory: temporaryDirectory(t) });
   const simulated = open({ disk: new SimulatedDisk(new Prng(1)), directory: normalize('/data') });
   const prng = new Prng(7);
   const keyOf = (n: number): Uint8Array => bytes(String(n).padStart(5, '0'));

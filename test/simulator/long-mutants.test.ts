@@ -1,20 +1,21 @@
-/** Mutation test of the simulator: each injected bug is found by one of the expected checkers. */
+/** Mutation test of the simulator: each injected bug is found by one of the expected checkers, in its recorded run. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { packageRoot } from '../support/package-root.js';
+import { runCommand } from '../support/command.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 import { MUTANTS } from './mutants.js';
 
-const PROGRAM = join(packageRoot, 'dist', 'test', 'simulator', 'main.js');
-/** Most mutants are found within ten runs. */
-const MAX_RUNS = '1000';
+const PROGRAM = join(import.meta.dirname, 'main.js');
+/** A change of the simulator can alter a recorded run. Most mutants are then found within ten further seeds. */
+const MAX_RUNS = '200';
 
-for (const [name, { by, reproducer }] of Object.entries(MUTANTS)) {
-  test(`the simulator finds the mutant: ${name}`, t => {
-    const args = ['--mutant', name, '--count', reproducer === undefined ? MAX_RUNS : '1'];
-    const { stdout, stderr } = spawnSync(process.execPath, [PROGRAM, ...args], { encoding: 'utf8' });
-    const [found = stdout + stderr, checker] = /found by (.+) with seed \d+.*/.exec(stdout) ?? [];
+for (const [name, { by }] of Object.entries(MUTANTS)) {
+  test(`the simulator finds the mutant: ${name}`, async t => {
+    const args = [PROGRAM, '--mutant', name, '--count', MAX_RUNS];
+    const { stdout, stderr } = await runCommand(process.execPath, args, { timeoutMs: SLOW_STEP_TIMEOUT_MS });
+    const remedy = `record the seed that this command finds: npm run simulate -- --mutant '${name}' --count 50000`;
+    const [found = `${stdout}${stderr}${remedy}`, checker] = /found by (.+) with seed \d+.*/.exec(stdout) ?? [];
     t.diagnostic(found);
     assert.ok((by as readonly (string | undefined)[]).includes(checker), found);
   });

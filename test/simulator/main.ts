@@ -16,7 +16,7 @@ import { spawnSync } from 'node:child_process';
 import { register } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { MUTANTS } from './mutants.js';
+import { DEFAULT_CALLS, MUTANTS } from './mutants.js';
 
 const { values } = parseArgs({
   options: {
@@ -34,8 +34,8 @@ const { values } = parseArgs({
 });
 
 const mutantName = values.mutant ?? values.plant;
-const first = MUTANTS[mutantName ?? '']?.reproducer ?? { seed: 1, calls: 200 };
-const seed = Number(values.seed ?? first.seed);
+const recorded = MUTANTS[mutantName ?? ''];
+const seed = Number(values.seed ?? recorded?.seed ?? 1);
 
 if (mutantName === 'all') {
   testAllMutants();
@@ -55,9 +55,9 @@ if (mutantName === 'all') {
     mutant: mutantName,
     seed,
     count: Number(values.count),
-    calls: Number(values.calls ?? first.calls),
-    overrides: mutantName === undefined ? undefined : MUTANTS[mutantName]?.plan,
-    expected: mutantName === undefined ? undefined : MUTANTS[mutantName]?.by,
+    calls: Number(values.calls ?? recorded?.calls ?? DEFAULT_CALLS),
+    overrides: recorded?.plan,
+    expected: recorded?.by,
   });
 }
 

@@ -15,8 +15,10 @@ export interface Mutant {
   readonly by: readonly CheckerName[];
   /** Overrides of the generated plan, for a bug that random plans would not reach. */
   readonly plan?: Partial<Plan>;
-  /** A run that exposes the bug, if the search for one takes hundreds of runs. The search starts there. */
-  readonly reproducer?: { readonly seed: number; readonly calls: number };
+  /** The seed of a run that exposes the bug. A search starts there. */
+  readonly seed: number;
+  /** The client calls of that run, unless they are `DEFAULT_CALLS`. */
+  readonly calls?: number;
 }
 
 /**
@@ -40,6 +42,9 @@ type CheckerName =
   | 'checkpoints'
   | 'logs'
   | 'leaks';
+
+/** Client calls in a run of `npm run simulate`. */
+export const DEFAULT_CALLS = 200;
 
 const ANY_READ = ['real time', 'search', 'responses'] as const;
 const ANY_LOSS = ['invariant', 'disk', 'events', 'responses', 'hashes', 'logs', 'progress', 'checkpoints'] as const;
@@ -66,12 +71,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'this.#open.log.append(entries, hardState, mustSync && entries.length > 0);',
     by: ANY_LOSS,
     plan: repeated('competing candidates'),
+    seed: 1,
   },
   'entries of older terms are committed by counting': {
     file: 'raft/replication',
     from: 'index < core.termStartIndex || ',
     to: '',
     by: ANY_LOSS,
+    seed: 2,
   },
   'a member votes twice in a term': {
     file: 'raft/election',
@@ -79,24 +86,28 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'const mayVote = true ||',
     by: ['invariant'],
     plan: repeated('competing candidates'),
+    seed: 1,
   },
   'a vote is granted to a candidate with a shorter log': {
     file: 'raft/election',
     from: 'mayVote && core.log.isUpToDate(message.index, message.logTerm)',
     to: 'mayVote',
     by: ANY_LOSS,
+    seed: 8,
   },
   'a leader is elected without a majority': {
     file: 'raft/quorum',
     from: 'if (granted >= needed ||',
     to: 'if (granted >= needed - 1 ||',
     by: ['invariant', ...ANY_READ],
+    seed: 2,
   },
   'one acknowledgment commits an entry': {
     file: 'raft/quorum',
     from: 'return scratch[majority(count) - 1];',
     to: 'return scratch[0];',
     by: [...ANY_LOSS, ...ANY_READ],
+    seed: 11,
   },
   'reads skip the quorum check': {
     file: 'raft/reads',
@@ -104,12 +115,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'return respond(core, from, context, core.log.committed);',
     // Lease renewals are confirmed in the same way as reads.
     by: [...ANY_READ, 'leases'],
+    seed: 6,
   },
   'reads are served before the leader commits in its term': {
     file: 'raft/reads',
     from: 'if (core.log.committed < core.termStartIndex)',
     to: 'if (false)',
     by: ['invariant'],
+    seed: 1,
   },
   'delayed heartbeat responses confirm later reads': {
     file: 'raft/reads',
@@ -117,12 +130,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'core.reads.newestPosition()',
     by: ANY_READ,
     plan: repeated('delayed heartbeats'),
+    seed: 1,
   },
   'entries are acknowledged before they are persisted': {
     file: 'server/ready',
     from: 'this.#send(ready.sendNow);',
     to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
+    seed: 2,
   },
   'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
@@ -130,6 +145,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
+    seed: 1,
   },
   'the state is committed before the deferred entries': {
     file: 'open',
@@ -137,25 +153,28 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['disk'],
     plan: { clients: 6, limits: { burstWrites: 1, deferMs: 300 } },
+    seed: 1,
   },
   'a follower commits entries that it has not matched': {
     file: 'raft/follower',
     from: 'log.commitTo(Math.min(message.commit, matched));',
     to: 'log.commitTo(Math.min(message.commit, log.lastIndex()));',
     by: ANY_LOSS,
-    reproducer: { seed: 857, calls: 200 },
+    seed: 857,
   },
   'a follower acknowledges entries that it has not matched': {
     file: 'raft/follower',
     from: 'response.index = matched;',
     to: 'response.index = log.lastIndex();',
     by: ANY_LOSS,
+    seed: 1,
   },
   'conflicting entries are not truncated': {
     file: 'raft/raft-log',
     from: 'if (entry.index > last || this.term(entry.index) !== entry.term)',
     to: 'if (entry.index > last)',
     by: ANY_LOSS,
+    seed: 5,
   },
   'appends skip the check of the previous entry': {
     file: 'raft/raft-log',
@@ -163,150 +182,175 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (prevIndex > this.lastIndex())',
     // Members with different logs give one revision to two writes.
     by: [...ANY_LOSS, 'real time'],
+    seed: 1,
   },
   'heartbeats commit more than the follower has': {
     file: 'raft/replication',
     from: 'Math.min(progress.match, core.log.committed);',
     to: 'core.log.committed;',
     by: ['invariant'],
+    seed: 2,
   },
   'the log is not synced': {
     file: 'log/wal-file',
     from: 'const writtenMs = performance.now();\n        this.#files.datasync(this.#handle);',
     to: 'const writtenMs = performance.now();',
     by: ANY_LOSS,
+    seed: 1,
   },
   'WAL checksums are not verified': {
     file: 'log/wal-file',
     from: 'if (view.getUint32(at, true) !== crc32c(bytes.subarray(at + 4, end), header.seed))',
     to: 'if (false)',
     by: [...ANY_LOSS],
+    seed: 4,
   },
   'a WAL file is reused too early': {
     file: 'log/write-ahead-log',
     from: 'return this.#lastSequences[1 - this.#current] >= this.#flushed;',
     to: 'return false;',
     by: ANY_LOSS,
+    seed: 1,
   },
   'term and vote are not read back': {
     file: 'log/raft-log',
     from: 'this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     to: 'this.#hardState = { ...this.#hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     by: ANY_LOSS,
+    seed: 5,
   },
   'the log is compacted beyond the state on disk': {
     file: 'server/storage-maintenance',
     from: 'const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;',
     to: 'const compactIndex = store.appliedIndex;',
     by: ['disk', 'invariant'],
+    seed: 2,
   },
   'the applied index is saved before its effects': {
     file: 'store/state-store',
     from: 'encodeApplied({ index: this.#appliedIndex,',
     to: 'encodeApplied({ index: this.#appliedIndex + 1,',
     by: ANY_LOSS,
+    seed: 1,
   },
   'the applied index is saved after its effects': {
     file: 'store/state-store',
     from: 'encodeApplied({ index: this.#appliedIndex,',
     to: 'encodeApplied({ index: Math.max(0, this.#appliedIndex - 1),',
     by: ANY_LOSS,
+    seed: 1,
   },
   'a defragmentation saves a wrong applied index': {
     file: 'store/defragmenter',
     from: 'encodeApplied({ index, term })',
     to: 'encodeApplied({ index: index + 1, term })',
     by: ANY_LOSS,
+    seed: 21,
   },
   'a received state keeps an older applied index': {
     file: 'transfer/importer',
     from: 'encodeApplied({ index, term })',
     to: 'encodeApplied({ index: index - 1, term })',
     by: ANY_LOSS,
+    seed: 1,
   },
   'the comparison EQUAL also accepts less': {
     file: 'mvcc/txn',
     from: 'return order === 0;',
     to: 'return order <= 0;',
     by: ['responses'],
+    seed: 1,
   },
   'puts forget the previous value': {
     file: 'mvcc/txn',
     from: 'prevKv: request.prevKv ? prevKv : undefined',
     to: 'prevKv: undefined',
     by: ['responses', 'search'],
+    seed: 1,
   },
   'members without a waiting client skip deletions': {
     file: 'mvcc/txn',
     from: 'const prevKvs = [];',
     to: 'const prevKvs = []; if (!wanted) return { revision: mvcc.readRevision, deleted: 0, prevKvs };',
     by: [...ANY_LOSS, ...ANY_READ],
+    seed: 1,
   },
   'a revoked lease leaves one of its keys': {
     file: 'apply/leases',
     from: 'for (const slot of slots)',
     to: 'for (const slot of slots.slice(1))',
     by: ['invariant'],
+    seed: 1,
   },
   'a compaction forgets the deletion at its revision': {
     file: 'mvcc/compaction',
     from: 'const kept = !tombstone || main === this.revision;',
     to: 'const kept = !tombstone;',
     by: ['watches', 'events', 'progress'],
+    seed: 23,
   },
   'a compaction removes the newest value': {
     file: 'mvcc/compaction',
     from: 'if (position === -1)',
     to: 'if (position === -1 || main === this.revision)',
     by: [...ANY_LOSS, ...ANY_READ, 'watches'],
+    seed: 11,
   },
   'a watcher that catches up skips a revision': {
     file: 'watch/catch-up',
     from: 'advance(watcher, end);',
     to: 'advance(watcher, end + 1);',
     by: ['watches', 'invariant', 'progress', 'events'],
+    seed: 3,
   },
   'a watcher receives an event twice': {
     file: 'watch/live',
     from: 'if (watcher.next > lastMain)',
     to: 'if (false)',
     by: ['watches', 'invariant', 'events'],
+    seed: 1,
   },
   'watches rewind after a snapshot': {
     file: 'watch/watch-hub',
     from: 'Math.max(watcher.next, next)',
     to: '1',
     by: ['watches', 'events', 'invariant'],
+    seed: 6,
   },
   'watches are forgotten after a snapshot': {
     file: 'watch/watch-hub',
     from: 'this.#catchUp.restart();\n        this.#listen();',
     to: 'this.#catchUp.restart();',
     by: ['progress', 'watches'],
+    seed: 1,
   },
   'progress overtakes events': {
     file: 'watch/watch-hub',
     from: 'watcher.state === WatcherState.Synced && watcher.start <= currentRevision',
     to: 'true',
     by: ['watches'],
+    seed: 1,
   },
   'a lease expires at half its TTL': {
     file: 'lease/lessor',
     from: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);',
     to: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 500);',
     by: ['leases'],
+    seed: 1,
   },
   'a new leader does not extend leases': {
     file: 'lease/lessor',
     from: '(remainingSeconds > 0 ? remainingSeconds : ttlSeconds) * 1_000 + extendMs',
     to: '500',
     by: ['leases'],
+    seed: 1,
   },
   'renewals are acknowledged but not applied': {
     file: 'lease/lessor',
     from: 'this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);\n        const clearsCheckpoint',
     to: 'const clearsCheckpoint',
     by: ['leases'],
+    seed: 3,
   },
   'a leader renews leases without confirming its leadership': {
     file: 'calls/lease',
@@ -314,12 +358,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'const isRecent = true;',
     by: ['leases'],
     plan: { members: 3, clients: 6, thinkTimeMs: 3_000, faults: STALE_LEADERS, settings: {}, limits: {} },
+    seed: 3,
   },
   'an entry is proposed twice': {
     file: 'pending/proposals',
     from: "raft.propose(entries) === 'dropped'",
     to: "(raft.propose(entries), raft.propose(entries)) === 'dropped'",
     by: ['responses', 'invariant', 'search'],
+    seed: 1,
   },
   'a duplicated message is a second write': {
     file: 'peer-links',
@@ -327,13 +373,15 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (false)',
     by: ['responses'],
     plan: repeated('lossy'),
+    seed: 1,
   },
   'a recovered record is trusted to be on disk': {
     file: 'log/raft-log',
     from: 'wal.rewriteLastRecord(recovered);',
     to: '',
     by: ANY_LOSS,
-    reproducer: { seed: 10_388, calls: 50 },
+    seed: 10_388,
+    calls: 50,
   },
   'a received state that is not installed stays on disk': {
     file: 'transfer/importer',
@@ -341,18 +389,21 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: "if (this.#state !== 'open')",
     by: ['leaks'],
     plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
+    seed: 13,
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',
     from: 'this.exporter.close();',
     to: '',
     by: ['leaks'],
+    seed: 3,
   },
   'reads are served before the read index is applied': {
     file: 'pending/reads',
     from: 'batch.index = index;',
     to: 'batch.index = 0;',
     by: ANY_READ,
+    seed: 3,
   },
   'an uncertain vote counts as a normal one': {
     file: 'raft/election',
@@ -360,6 +411,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '!message.reject',
     by: LOST_WRITE,
     plan: repeated('damaged last holder'),
+    seed: 1,
   },
   'an uncertain candidate counts its own vote as a normal one': {
     file: 'raft/election',
@@ -367,6 +419,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'true',
     by: LOST_WRITE,
     plan: repeated('damaged last holder'),
+    seed: 1,
   },
   'the uncertain term is not stored': {
     file: 'log/uncertain-term',
@@ -374,6 +427,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: LOST_WRITE,
     plan: repeated('damaged last holder'),
+    seed: 1,
   },
   'an unreadable last record counts as unwritten': {
     file: 'log/wal-file',
@@ -381,6 +435,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (true)',
     by: LOST_WRITE,
     plan: repeated('damaged last holder'),
+    seed: 1,
   },
   'an uncertain member stays in its term': {
     file: 'raft/uncertain-log',
@@ -388,6 +443,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (false)',
     by: LOST_WRITE,
     plan: repeated('damaged last record'),
+    seed: 1,
   },
   'uncertain votes never count': {
     file: 'raft/quorum',
@@ -395,6 +451,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'voters.length === 0',
     by: ['progress'],
     plan: repeated('torn blackout'),
+    seed: 1,
   },
   'a vote is written once': {
     file: 'log/raft-log',
@@ -402,6 +459,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (false)',
     by: LOST_WRITE,
     plan: repeated('damaged vote'),
+    seed: 1,
   },
   'a rollback keeps the old index snapshot': {
     file: 'store/state-store',
@@ -409,18 +467,21 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (false)',
     by: [...LOST_WRITE, 'TypeError'],
     plan: { ...repeated('checkpoints'), limits: { indexSnapshotRecordsMin: 1 } },
+    seed: 1,
   },
   'an index snapshot loses the sign of a lease id': {
     file: 'mvcc/index-snapshot',
     from: 'BigInt(attached[at + 1]) << 32n',
     to: 'BigInt(attached[at + 1] >>> 0) << 32n',
     by: ANY_LOSS,
+    seed: 1,
   },
   'only the newest checkpoint holds back compaction': {
     file: 'lab/checkpoints',
     from: '...[...this.#checkpoints.values()].map(',
     to: '...[...this.#checkpoints.values()].slice(-1).map(',
     by: ['invariant'],
+    seed: 1,
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
     file: 'lab/checkpoints',
@@ -428,5 +489,6 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['hashes'],
     plan: repeated('twin checkpoints'),
+    seed: 1,
   },
 };
