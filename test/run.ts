@@ -27,9 +27,6 @@ for (const path of paths) {
   process.exit(2);
 }
 
-// Avoid loading these certificates in hundreds of processes. Only integration tests run npm, which may need them.
-if (!values.integration) delete process.env.NODE_EXTRA_CA_CERTS;
-
 const report = new Report();
 const selected = suite.filter(({ name }) => paths.length === 0 || paths.some(path => isWithin(name, path)));
 await runJobs(selected, report);

@@ -329,8 +329,9 @@ test('tests use the shared helpers for waits and temporary directories', () => {
     [/^\s*while \(.*\bawait\b.*\)(;| await (delay|sleep|pause)\(\w+\);)$/, 'use eventually'],
     [/\bmkdtemp(Sync)?\(/, 'use temporaryDirectory'],
   ];
-  // These programs run outside the checkout, or create a cache in it.
-  const exempt = /^test\/(tidy\.test|support\/(directory|peers))\.ts$|^test\/platform\/(tour\/|tools)/;
+  // These programs run outside the checkout, create a cache in it, or keep the files of a failure.
+  const exempt =
+    /^test\/(tidy\.test|support\/(directory|peers))\.ts$|^test\/platform\/(tour\/|tools)|^test\/crash\/(cycles|long-log-cuts|long-fsync-error)/;
   const found = files
     .filter(({ path }) => path.startsWith('test/') && !exempt.test(path))
     .flatMap(({ path, lines }) =>

@@ -3,7 +3,7 @@
  *
  * A successful scrape proves little, because the main thread responds for a paused or partitioned member. kvorum's own
  * gauges only ever subtract from etcd's, so the tiles also work for an etcd cluster. `KvorumNoQuorum` in alerts.yml
- * counts the same way, and test/dashboards/health.test.ts holds both to the same scenarios.
+ * counts the same way, and test/dashboards/long-health.test.ts holds both to the same scenarios.
  */
 import { type Line, type States, tile } from './builders.js';
 import { metric, ofCluster, orZero } from './promql.js';

@@ -53,14 +53,6 @@ export function againstEveryTarget(cases: Readonly<Record<string, Case>>): void 
   runAgainst(Object.entries(targets), cases);
 }
 
-/** Like `againstEveryTarget`, but without the in-process client, for services that exist only over the network. */
-export function againstEveryServer(cases: Readonly<Record<string, Case>>): void {
-  runAgainst(
-    Object.entries(targets).filter(([, { isInProcess }]) => !isInProcess),
-    cases,
-  );
-}
-
 /** Replaces the targets of the test files that are loaded afterward. */
 export function setTargets(others: Readonly<Record<string, TargetSettings>>): void {
   targets = others;

@@ -9,11 +9,11 @@ import type { Block } from './pages.js';
 /** The allowed values of `not-run`, with their reasons. */
 export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   ci: 'a recipe for a CI service',
-  damage: 'needs damaged members; test/cli/member-rebuild.test.ts runs these commands',
+  damage: 'needs damaged members; test/cli/long-member.test.ts runs these commands',
   docker: 'needs a Docker daemon',
   download: 'downloads from the internet; test/cli/kubernetes/install.test.ts runs this command against a local server',
   file: 'a file, which another test reads',
-  foreground: 'runs until it is interrupted; test/cli/dashboards/up.test.ts runs this command',
+  foreground: 'runs until it is interrupted; test/cli/dashboards/long-up.test.ts runs this command',
   long: 'a benchmark that takes minutes',
   machines: 'needs etcd on separate machines',
   packing: 'changes the checkout and a project next to it',

@@ -64,7 +64,7 @@ export async function runFile(
   const startMs = performance.now();
   const args = [`--test-reporter=${REPORTER}`, FILE_MAIN, eventLog, job.file];
   const child = spawn(job.node ?? process.execPath, args, {
-    env: { ...inheritedVariables(), ...job.variables },
+    env: { ...inheritedVariables(), ...(!mayDownload(job) && { NODE_EXTRA_CA_CERTS: undefined }), ...job.variables },
     stdio: ['ignore', output, output],
     detached: IS_POSIX,
   });
@@ -94,6 +94,11 @@ export async function runFile(
   const result = { job, wallMs, status: code ?? signal, events, output: readFileSync(outputFile, 'utf8') };
   removeDirectory(directory);
   return result;
+}
+
+/** Only npm may need the user's extra certificates. Loading them triples the CPU time of a start of Node.js. */
+function mayDownload({ name }: Job): boolean {
+  return /^(package|docs)\/long/.test(name);
 }
 
 function killGroup(pid: number): void {

@@ -20,7 +20,17 @@ const CONCURRENT_FILES_MAX = 16;
 
 const UNIT_FOLDERS = JSON.parse(readFileSync(join(packageRoot, 'test', 'unit-folders.json'), 'utf8')) as string[];
 /** The folders and files that compute without a pause: unit tests, simulations, compilers and installations. */
-export const CPU_BOUND = [...UNIT_FOLDERS, 'tidy', 'simulator', 'package'];
+export const CPU_BOUND = [
+  ...UNIT_FOLDERS,
+  'tidy',
+  'simulator',
+  'package',
+  'docs/long-go',
+  'snapshot/random-converters',
+  'crash/long-faulty-disk',
+  'crash/long-first-starts',
+  'crash/long-log-cuts',
+];
 
 /** Runs the jobs, and adds each result to the report as it arrives. No job starts once `isTimeOver` returns true. */
 export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver = () => false): Promise<void> {

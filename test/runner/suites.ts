@@ -9,9 +9,10 @@ import type { Job } from './run-file.js';
 const ONE_THREAD_FILES = ['host/cluster/cluster', 'host/cluster/membership', 'host/lab/checkpoints', 'client/failover'];
 /** The soak repeats these, too. */
 const MORE_ONE_THREAD_FILES = [
-  ...['backups', 'long-catch-up', 'partitions'].map(name => `host/cluster/${name}`),
-  ...['clock', 'disks', 'fork'].map(name => `host/lab/${name}`),
+  ...['backups', 'long-catch-up', 'long-restarts', 'partitions'].map(name => `host/cluster/${name}`),
+  ...['clock', 'disks', 'fork', 'long-checkpoints'].map(name => `host/lab/${name}`),
   ...['auth/cluster', 'leases/leases', 'maintenance/maintenance', 'member/snapshots'].map(name => `host/${name}`),
+  ...['leases/long-real-time', 'maintenance/long-background', 'member/long-snapshots'].map(name => `host/${name}`),
   'client/lock',
   'client/watch',
 ];
