@@ -15,7 +15,10 @@ import { isWithin, recordDurations, runJobs } from './runner/schedule.js';
 import { listDefaultJobs, listIntegrationJobs } from './runner/suites.js';
 
 const { values, positionals } = parseArgs({
-  options: { integration: { type: 'boolean' }, record: { type: 'boolean' } },
+  options: {
+    integration: { type: 'boolean', default: false },
+    record: { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 });
 

@@ -326,14 +326,19 @@ test('test files that use seeds have a name that the integration suite selects',
 
 test('tests use the shared helpers for waits and temporary directories', () => {
   const bans: readonly [RegExp, string][] = [
-    [/^\s*while \(.*\bawait\b.*\)(;| await (delay|sleep|pause)\(\w+\);)$/, 'use eventually'],
+    [/^\s*while \(.*\) await (delay|sleep|pause)\(\w+\);$/, 'use eventually'],
+    // An empty loop around `await`: the parenthesis after `while` closes at the end of the line.
+    [/^\s*while (?=.*\bawait\b)\((?:[^()]|\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\))*\);$/, 'use eventually'],
     [/\bmkdtemp(Sync)?\(/, 'use temporaryDirectory'],
   ];
   // These programs run outside the checkout, create a cache in it, or keep the files of a failure.
-  const exempt =
-    /^test\/(tidy\.test|support\/(directory|peers))\.ts$|^test\/platform\/(tour\/|tools)|^test\/crash\/(cycles|long-log-cuts|long-fsync-error)/;
+  const exempt = [
+    /^test\/(tidy\.test|support\/(directory|peers))\.ts$/,
+    /^test\/platform\/(tour\/|tools)/,
+    /^test\/crash\/(cycles|long-log-cuts|long-fsync-error)/,
+  ];
   const found = files
-    .filter(({ path }) => path.startsWith('test/') && !exempt.test(path))
+    .filter(({ path }) => path.startsWith('test/') && !exempt.some(pattern => pattern.test(path)))
     .flatMap(({ path, lines }) =>
       lines.flatMap((line, at) =>
         bans.filter(([ban]) => ban.test(line)).map(([, remedy]) => `${path}:${at + 1}: ${remedy}`),

@@ -55,7 +55,10 @@ class Clients {
   async #loop(at: number, url: string, prng: Prng): Promise<void> {
     while (!this.#isStopped) {
       const client = await GrpcClient.connect(url).catch(() => undefined);
-      while (client !== undefined && !this.#isStopped && (await this.#call(at, client, prng))) await delay(5);
+      while (client !== undefined && !this.#isStopped) {
+        if (!(await this.#call(at, client, prng))) break;
+        await delay(5);
+      }
       client?.close();
       await delay(20);
     }

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { HEAD_CHUNK_BYTES, LONG_HEAD_CHUNK_BYTES, ThrottledSocket } from '../../src/http2/throttled-socket.js';
+import { eventually } from '../support/wait.js';
 import { connectedPair } from './socket-pair.js';
 
 /** Returns a client socket and the throttled server side of the connection. */
@@ -69,7 +70,10 @@ test('ThrottledSocket pauses at the pending request limit and uses larger chunks
     received += 1;
     throttled.requestStarted({ complete: true }, 0);
   });
-  while (received < 8) await once(throttled, 'data');
+  await eventually(
+    () => received,
+    count => count >= 8,
+  );
   await roundTrips(t);
   assert.equal(received, 8);
   const next = once(throttled, 'data');
@@ -82,7 +86,10 @@ test('ThrottledSocket pauses at the pending request limit and uses larger chunks
   throttled.on('data', (chunk: Buffer) => bytes.push(chunk));
   throttled.responseFinished();
   throttled.responseFinished();
-  while (Buffer.concat(bytes).length < 91 * HEAD_CHUNK_BYTES) await once(throttled, 'data');
+  await eventually(
+    () => Buffer.concat(bytes).length,
+    length => length >= 91 * HEAD_CHUNK_BYTES,
+  );
   assert.ok(bytes.some(({ length }) => length > HEAD_CHUNK_BYTES));
 });
 

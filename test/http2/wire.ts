@@ -3,7 +3,6 @@
  * against a server that responds as soon as it has the request head.
  */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { createServer } from 'node:tls';
@@ -74,7 +73,7 @@ async function listen(t: TestContext, isSecure: boolean, limits: Partial<Http2Li
 async function write(client: Attacker, ...parts: readonly Uint8Array[]): Promise<void> {
   for (const part of parts) {
     if (client.closed) return;
-    if (!client.write(part)) await Promise.race([once(client.socket, 'drain'), client.end()]);
+    if (!client.write(part)) await client.drained();
     await new Promise(setImmediate);
   }
 }

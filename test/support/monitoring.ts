@@ -4,16 +4,23 @@
  *     const monitoring = await startMonitoring(t, { dev: cluster.members });
  *     await monitoring.waitFor(({ tiles, alerts }) => tiles.Status?.color === 'red' && alerts.KvorumNoQuorum === 'firing');
  */
-import { setTimeout as delay } from 'node:timers/promises';
+
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { displayValue, type Panel, readHealthTiles, substituteVariables, type Tile, type Variables } from './dashboards.js';
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  displayValue,
+  type Panel,
+  readHealthTiles,
+  substituteVariables,
+  type Tile,
+  type Variables,
+} from './dashboards.js';
 import { temporaryDirectory } from './directory.js';
 import { packageRoot } from './package-root.js';
 import { type Alert, Prometheus } from './prometheus.js';
 import { eventually } from './wait.js';
-
 
 /** The interval is also the scrape timeout. On a busy test machine, the shipped second is too short for any scrape. */
 const SCRAPE_SECONDS = 3;
@@ -61,7 +68,7 @@ export class Monitoring {
   /** Resolves with the first view that satisfies `condition`. After a hang, rejects with the last view. */
   waitFor(condition: (view: HealthView) => boolean, variables: Variables = {}): Promise<HealthView> {
     // The view changes only with a scrape, and each read is seven queries.
-return eventually(() => delay(READ_PAUSE_MS).then(() => this.read(variables)), condition);
+    return eventually(() => delay(READ_PAUSE_MS).then(() => this.read(variables)), condition);
   }
 }
 

@@ -97,7 +97,7 @@ export class Attacker {
   /** Writes up to `timesMax` times, until the server closes the connection. Waits while the socket is full. */
   async flood(timesMax: number, bytesOf: (turn: number) => Uint8Array): Promise<void> {
     for (let turn = 0; turn < timesMax && !this.#closed; turn++) {
-      if (!this.write(bytesOf(turn))) await this.#drained();
+      if (!this.write(bytesOf(turn))) await this.drained();
       await nextRound(); // a socket that takes everything at once would leave no time to read
     }
   }
@@ -139,7 +139,8 @@ export class Attacker {
     this.socket.destroy();
   }
 
-  async #drained(): Promise<void> {
+  /** Resolves when the socket has sent its queued bytes, or the connection closes. */
+  async drained(): Promise<void> {
     await new Promise<void>(resolve => {
       const done = (): void => {
         this.socket.off('drain', done);

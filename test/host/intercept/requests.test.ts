@@ -180,7 +180,8 @@ test('an in-process retry loop yields to the event loop, so the rule can be remo
   const rule = cluster.inject({ error: 'no-leader', times: 10_000 });
   setImmediate(() => rule.remove());
   // The rule's `times` bounds this loop, which must not pause.
-  while ((await call('Put', { key: bytes('k') })).code !== 0);
+  let code = -1;
+  while (code !== 0) ({ code } = await call('Put', { key: bytes('k') }));
   assert.ok(rule.count < 10_000);
 });
 
