@@ -11,7 +11,7 @@
  */
 import { parseArgs } from 'node:util';
 import { Report } from './runner/report.js';
-import { isWithin, recordDurations, runJobs } from './runner/schedule.js';
+import { recordDurations, runJobs } from './runner/schedule.js';
 import { listDefaultJobs, listIntegrationJobs } from './runner/suites.js';
 
 const { values, positionals } = parseArgs({
@@ -22,6 +22,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 
+const isWithin = (name: string, path: string): boolean => name === path || name.startsWith(`${path}/`);
 const suite = values.integration ? listIntegrationJobs(process.env.SEEDS) : listDefaultJobs();
 const paths = positionals.map(path => path.replaceAll('\\', '/').replace(/^test\/|\/$|\.test\.ts$/g, ''));
 for (const path of paths) {

@@ -1,15 +1,15 @@
 /** Runs one test file in a process of its own. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { inheritedVariables } from '../support/command.js';
 import { removeDirectory, temporaryDirectory } from '../support/directory.js';
-import { FILE_TIMEOUT_MS } from '../support/timeouts.js';
 import { describeProcesses } from './diagnostics.js';
 import { type FileEvent, readEvents } from './events.js';
+import { startWatchdog } from './watchdog.js';
 
 /** A test file, and the way to run it. */
 export interface Job {
@@ -34,8 +34,8 @@ export interface JobResult {
 }
 
 export interface RunFileOptions {
-  /** Aborted when the file counts as hung. By default, that is after `FILE_TIMEOUT_MS`. */
-  readonly deadline?: AbortSignal;
+  /** Decides when the file counts as hung. */
+  readonly watchdog?: typeof startWatchdog;
   /** The time that a hung process has for its diagnostic report, which it cannot write if a thread is blocked. */
   readonly reportTimeoutMs?: number;
 }
@@ -56,7 +56,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
 /** Runs a job. Its process writes to files, because a stray child would keep a pipe open. */
 export async function runFile(
   job: Job,
-  { deadline = AbortSignal.timeout(FILE_TIMEOUT_MS), reportTimeoutMs = 15_000 }: RunFileOptions = {},
+  { watchdog = startWatchdog, reportTimeoutMs = 15_000 }: RunFileOptions = {},
 ): Promise<JobResult> {
   const directory = temporaryDirectory();
   const [eventLog, outputFile] = [join(directory, 'events'), join(directory, 'output')];
@@ -74,7 +74,8 @@ export async function runFile(
   runningPids.add(pid);
   const hangEvents: FileEvent[] = [];
   let killTimer: NodeJS.Timeout | undefined;
-  const onDeadline = (): void => {
+  const readProgress = (): number => statSync(eventLog, { throwIfNoEntry: false })?.size ?? 0;
+  const onHang = (): void => {
     hangEvents.push({ type: 'hang', text: describeProcesses(pid) });
     child.kill(IS_POSIX ? 'SIGUSR2' : 'SIGKILL');
     killTimer = setTimeout(() => {
@@ -82,9 +83,9 @@ export async function runFile(
       killGroup(pid);
     }, reportTimeoutMs);
   };
-  deadline.addEventListener('abort', onDeadline);
+  const stopWatchdog = watchdog(readProgress, onHang);
   const [code, signal] = (await once(child, 'exit')) as [number | null, string];
-  deadline.removeEventListener('abort', onDeadline);
+  stopWatchdog();
   clearTimeout(killTimer);
   runningPids.delete(pid);
   // A failed file may not have stopped its servers.

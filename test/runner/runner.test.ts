@@ -10,7 +10,7 @@ import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 import { Report } from './report.js';
 import { type RunFileOptions, runFile } from './run-file.js';
-import { CPU_BOUND, isWithin } from './schedule.js';
+import { CPU_BOUND } from './schedule.js';
 import { listDefaultJobs, listIntegrationJobs, listSoakOnlyJobs, listTestFiles } from './suites.js';
 
 /** Runs a test file with this source, and returns the report's text and verdict. */
@@ -27,10 +27,14 @@ async function runSource(t: TestContext, source: string, options?: RunFileOption
 async function runHungSource(t: TestContext, source: string, reportTimeoutMs: number) {
   const marker = join(temporaryDirectory(t), 'hangs');
   const prelude = `import fs from 'node:fs'; const hangs = () => fs.writeFileSync(${JSON.stringify(marker)}, '');\n`;
-  const deadline = new AbortController();
-  const run = runSource(t, prelude + source, { deadline: deadline.signal, reportTimeoutMs });
+  let reportHang: (() => void) | undefined;
+  const watchdog: RunFileOptions['watchdog'] = (_, onHang) => {
+    reportHang = onHang;
+    return () => {};
+  };
+  const run = runSource(t, prelude + source, { watchdog, reportTimeoutMs });
   await eventually(() => existsSync(marker));
-  deadline.abort();
+  reportHang?.();
   return await run;
 }
 
@@ -102,7 +106,7 @@ test('every file that the runner names exists, and every test file is in a suite
   const jobs = [...listDefaultJobs(), ...listIntegrationJobs(), ...listSoakOnlyJobs()];
   assert.deepEqual([...new Set(jobs.map(({ name }) => name))].sort(), files);
   assert.deepEqual(
-    CPU_BOUND.filter(path => !files.some(name => isWithin(name, path))),
+    CPU_BOUND.filter(prefix => !files.some(name => name.startsWith(prefix))),
     [],
   );
 });

@@ -14,18 +14,24 @@ type Durations = Record<string, readonly [wall: number, cpu: number]>;
 
 const DURATIONS_FILE = join(packageRoot, 'test', 'runner', 'durations.json');
 const RECORDED_WALL_MS_MIN = 4_000;
-const WAITING_FILES_PER_CORE = 3;
+const WAITING_FILES_PER_CORE = 2;
 /** The files share one disk, whatever the number of cores. */
 const CONCURRENT_FILES_MAX = 16;
 
 const UNIT_FOLDERS = JSON.parse(readFileSync(join(packageRoot, 'test', 'unit-folders.json'), 'utf8')) as string[];
-/** The folders and files that compute without a pause: unit tests, simulations, compilers and installations. */
+/** Name prefixes of the files that compute without a pause: unit tests, simulations, compilers, installations and load. */
 export const CPU_BOUND = [
   ...UNIT_FOLDERS,
   'tidy',
   'simulator',
   'package',
+  'docs/long-blocks',
   'docs/long-go',
+  'cli/long-bench',
+  'host/endpoint/long-large-puts',
+  'host/grpc/long-one-connection',
+  'interop/long-etcdctl-check',
+  'kubernetes/long-load',
   'snapshot/random-converters',
   'crash/long-faulty-disk',
   'crash/long-first-starts',
@@ -38,7 +44,7 @@ export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver =
   const wallOf = (job: Job): number => durations[keyOf(job)]?.[0] ?? 0;
   // Slow files start first, so that none of them is left running alone at the end.
   const ordered = jobs.toSorted((a, b) => wallOf(b) - wallOf(a));
-  const isCpuBound = (job: Job): boolean => CPU_BOUND.some(path => isWithin(job.name, path));
+  const isCpuBound = (job: Job): boolean => CPU_BOUND.some(prefix => job.name.startsWith(prefix));
   const computing = ordered.filter(isCpuBound);
   const waiting = ordered.filter(job => !isCpuBound(job));
   const run = async (queue: Job[], filesPerCore: number): Promise<void> => {
@@ -50,11 +56,6 @@ export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver =
   };
   await run(computing, 1);
   await run(waiting, WAITING_FILES_PER_CORE);
-}
-
-/** Returns whether the test file `name` is `path`, or is in that folder. */
-export function isWithin(name: string, path: string): boolean {
-  return name === path || name.startsWith(`${path}/`);
 }
 
 /** Updates the recorded durations with these results, and drops the jobs that are not in `allJobs`. */

@@ -12,8 +12,8 @@ export const HANG_TIMEOUT_MS = Math.ceil(60_000 * scale);
 /** The same timeout for a step that computes for long, such as an installation, a compiler or a load test. */
 export const SLOW_STEP_TIMEOUT_MS = 4 * HANG_TIMEOUT_MS;
 
-/** Timeout for a whole test file. With the time for its report, a hung file fails within five minutes. */
-export const FILE_TIMEOUT_MS = 4.5 * HANG_TIMEOUT_MS;
+/** Timeout for a file in which no test starts or ends. With the time for its report, it fails within five minutes. */
+export const NO_PROGRESS_TIMEOUT_MS = 4.5 * HANG_TIMEOUT_MS;
 
 /** `HANG_TIMEOUT_MS` for etcdctl. Its dial timeout, two seconds by default, includes the login. */
 export const ETCDCTL_TIMEOUT_FLAGS = [`--dial-timeout=${HANG_TIMEOUT_MS}ms`, `--command-timeout=${HANG_TIMEOUT_MS}ms`];
