@@ -35,7 +35,8 @@ const isStandalone = (block: Block): boolean =>
 
 test('the code blocks of the documentation run as written', { concurrency: 2 }, async context => {
   const sandbox = Sandbox.open();
-  const cluster = await startTestCluster(context);
+  // Blocks partition the leader, so the cluster has the election timeout that a reader's has.
+  const cluster = await startTestCluster(context, { electionTimeoutMs: 1_000 });
   Object.assign(globalThis, { cluster });
   const ports = portsOf(cluster.endpoints);
   const shared = sandbox.checkout();
