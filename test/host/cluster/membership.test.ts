@@ -241,13 +241,9 @@ test('concurrent addMember calls succeed', async t => {
 test('with strictReconfigCheck and a member down, adding a member or removing a running one is rejected', async t => {
   const cluster = await start(t, { strictReconfigCheck: true });
   const client = cluster.client();
-  await assert.rejects(
-    client.memberAdd(['http://127.0.0.1:1']),
-    /etcdserver: unhealthy cluster/,
-    'not connected for 5 s',
-  );
   const victim = cluster.members.find(member => member !== cluster.leader()) as ClusterMember;
   await victim.kill();
+  await assert.rejects(client.memberAdd(['http://127.0.0.1:1']), /etcdserver: unhealthy cluster/);
   const other = cluster.members.find(member => member !== cluster.leader() && member !== victim) as ClusterMember;
   await assert.rejects(client.memberRemove(BigInt(`0x${other.id}`)), /etcdserver: unhealthy cluster/);
   await assert.rejects(cluster.addMember({ timeoutMs: 2_000 }), /etcdserver: unhealthy cluster/);
