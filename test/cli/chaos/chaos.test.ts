@@ -9,6 +9,7 @@ import { formatTimeline } from '../../../src/cli/chaos/timeline.js';
 import { execCommand } from '../../../src/cli/exec.js';
 import { connect } from '../../../src/client/connect.js';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
+import { GrpcCode } from '../../../src/wire/errors.js';
 import { followerOf, withTestDefaults } from '../../support/cluster.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventuallyResolves } from '../../support/wait.js';
@@ -78,6 +79,26 @@ test('a member is taken down only while the others form a majority, and it comes
   await followerOf(cluster).stop();
   for (const fault of outages) await injectClusterFault(context, fault);
   assert.deepEqual(context.notes, []);
+});
+
+test('watch events are held during slow-watches and compact, and only compact discards the history', async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const client = cluster.client();
+  const { revision } = await client.put('key', 'old');
+  await client.put('key', 'new');
+  const ruleCounts: number[] = [];
+  const note = (): void => void ruleCounts.push(cluster.rules.length);
+  const context = { ...(await contextOf(cluster)), note, noteFault: note };
+  const inject = async (kind: 'slow-watches' | 'compact'): Promise<number[]> => {
+    await injectClusterFault(context, { kind, gapMs: 0, durationMs: 1, member: 0 });
+    assert.deepEqual(cluster.rules, []);
+    return ruleCounts.splice(0);
+  };
+  assert.deepEqual(await inject('slow-watches'), [0, 1]);
+  assert.equal((await client.get('key', { revision }))?.value, 'old');
+  assert.deepEqual(await inject('compact'), [0, 1, 1], 'the delay, the compaction and the disconnect');
+  await assert.rejects(client.get('key', { revision }), { code: GrpcCode.OutOfRange });
+  assert.deepEqual(await inject('compact'), [0, 1], 'nothing is left to compact');
 });
 
 test('the timeline omits successful requests that are far from a fault', async () => {
