@@ -61,6 +61,17 @@ test('every call is an error while no endpoint is reachable', async t => {
   assert.match(errors[0]?.message ?? '', /ECONNREFUSED/);
 });
 
+test('a call without a response is an error after the response timeout', async t => {
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, 'now', () => now() + skippedMs);
+  const { endpoint } = await serve(t, () => {
+    skippedMs += 16_000;
+  });
+  const { requests, errors } = await put([endpoint], { requests: 1, outstanding: 1 });
+  assert.deepEqual([requests, errors.map(({ status, count }) => [status, count])], [0, [[4, 1]]]);
+});
+
 test('at a fixed rate, a stall counts for the calls that it kept from being sent', async t => {
   // The only slot is taken for longer than the run, in which 100 calls are due.
   const { endpoint } = await serve(t, (stream, call) => setTimeout(() => respondWith([0])(stream, call), 600));
