@@ -47,8 +47,10 @@ test('exec terminates the command and removes the data after kill -9', needsPosi
   );
 });
 
-test('exec reports an unknown or missing command in one line', async () => {
-  const missing = await runKvorum(['exec', '--members', '1', '--', 'no-such-command']);
+test('exec reports an unknown or missing command in one line', async t => {
+  // With an unreadable directory on the PATH, the system reports EACCES instead.
+  const env = { PATH: temporaryDirectory(t) };
+  const missing = await runKvorum(['exec', '--members', '1', '--', 'no-such-command'], { env });
   assert.deepEqual([missing.code, missing.stderr], [127, 'kvorum: cannot run no-such-command: command not found\n']);
   const none = await runKvorum(['exec', '--members', '1']);
   assert.deepEqual(
