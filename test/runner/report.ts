@@ -48,7 +48,7 @@ export class Report {
 }
 
 /** Returns the CPU time of a file, or 0 if its process was killed. */
-export function cpuMsOf(result: JobResult): number {
+function cpuMsOf(result: JobResult): number {
   return select(result, 'exit')[0]?.cpuMs ?? 0;
 }
 

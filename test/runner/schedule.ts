@@ -6,11 +6,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../support/package-root.js';
-import { cpuMsOf, type Report } from './report.js';
+import type { Report } from './report.js';
 import { type Job, type JobResult, runFile } from './run-file.js';
 
-/** For each slow job, its wall time and CPU time in seconds. Only the start order depends on it. */
-type Durations = Record<string, readonly [wall: number, cpu: number]>;
+/** For each slow job, its wall time in seconds. Only the start order depends on it. */
+type Durations = Record<string, number>;
 
 const DURATIONS_FILE = join(packageRoot, 'test', 'runner', 'durations.json');
 const RECORDED_WALL_MS_MIN = 4_000;
@@ -41,7 +41,7 @@ export const CPU_BOUND = [
 /** Runs the jobs, and adds each result to the report as it arrives. No job starts once `isTimeOver` returns true. */
 export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver = () => false): Promise<void> {
   const durations = readDurations();
-  const wallOf = (job: Job): number => durations[keyOf(job)]?.[0] ?? 0;
+  const wallOf = (job: Job): number => durations[keyOf(job)] ?? 0;
   // Slow files start first, so that none of them is left running alone at the end.
   const ordered = jobs.toSorted((a, b) => wallOf(b) - wallOf(a));
   const isCpuBound = (job: Job): boolean => CPU_BOUND.some(prefix => job.name.startsWith(prefix));
@@ -61,14 +61,13 @@ export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver =
 /** Updates the recorded durations with these results, and drops the jobs that are not in `allJobs`. */
 export function recordDurations(results: readonly JobResult[], allJobs: readonly Job[]): void {
   const durations = readDurations();
-  for (const result of results) {
-    const seconds = [Math.round(result.wallMs / 1_000), Math.round(cpuMsOf(result) / 1_000)] as const;
-    if (result.wallMs >= RECORDED_WALL_MS_MIN) durations[keyOf(result.job)] = seconds;
-    else delete durations[keyOf(result.job)];
+  for (const { job, wallMs } of results) {
+    if (wallMs >= RECORDED_WALL_MS_MIN) durations[keyOf(job)] = Math.round(wallMs / 1_000);
+    else delete durations[keyOf(job)];
   }
   const keys = allJobs.map(keyOf).filter(key => key in durations);
-  const lines = keys.sort().map(key => `  ${JSON.stringify(key)}: [${durations[key]?.join(', ')}]`);
-  writeFileSync(DURATIONS_FILE, `{\n${lines.join(',\n')}\n}\n`);
+  const kept = Object.fromEntries(keys.sort().map(key => [key, durations[key]]));
+  writeFileSync(DURATIONS_FILE, `${JSON.stringify(kept, undefined, 2)}\n`);
 }
 
 function readDurations(): Durations {
