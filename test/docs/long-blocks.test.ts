@@ -35,7 +35,7 @@ const isStandalone = (block: Block): boolean =>
 
 test('the code blocks of the documentation run as written', { concurrency: 2 }, async context => {
   const sandbox = Sandbox.open();
-  // Blocks partition the leader, so the cluster has the election timeout that a reader's has.
+  // Blocks partition the leader, so the cluster needs the default election timeout.
   const cluster = await startTestCluster(context, { electionTimeoutMs: 1_000 });
   Object.assign(globalThis, { cluster });
   const ports = portsOf(cluster.endpoints);
