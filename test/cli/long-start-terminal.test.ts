@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { findRunningCluster } from '../../src/cli/running-cluster.js';
-import { reservePort } from '../../src/host/endpoint/ports.js';
+import { reservePort } from '../../src/runtime/port-reservation.js';
 import { KVORUM, KVORUM_ETCD, runCommand, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requirePeer } from '../support/peers.js';

@@ -16,7 +16,8 @@ import { findRunningCluster, findTarget, listEndpoints } from '../../src/cli/run
 import { connectTo } from '../../src/cli/server.js';
 import { snapshotCommand } from '../../src/cli/snapshot.js';
 import { LAB_ADDRESS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
-import { freePorts, reservePort } from '../../src/host/endpoint/ports.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
+import { reservePort } from '../../src/runtime/port-reservation.js';
 import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
 import { certificates } from '../support/certificates.js';
 import { followerOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClosedError, type Cluster, type ClusterMember, connect, GrpcCode } from 'kvorum';
-import { freePorts } from '../../src/host/endpoint/ports.js';
+import { freePorts, isPortFree } from '../../src/host/endpoint/ports.js';
 import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
@@ -140,6 +140,18 @@ test('a replacement has the same ports, and the data of setup and of the before 
       await assertClean(etcd, ['seed', 'before']);
     });
   }
+});
+
+test('the ports of a closed cluster stay reserved for its replacement until the after hook', async t => {
+  const { etcd, hooks, nextTest } = await startedFixture(t, { members: 1 });
+  const port = Number(new URL(etcd.endpoints[0]!).port);
+  for (let round = 0; round < 2; round += 1) {
+    await etcd.cluster.close();
+    assert.equal(await isPortFree(port), false);
+    await nextTest();
+  }
+  await hooks.after();
+  assert.equal(await isPortFree(port), true);
 });
 
 test('setup runs once for each cluster', async t => {

@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
+import type { PortReservation } from '../../runtime/port-reservation.js';
 import { parseClientUrl, urlOf } from '../config/listen-address.js';
 import { describeFileError } from '../data/files.js';
 import { identifyThisProcess } from '../data/process-identity.js';
@@ -13,7 +14,7 @@ import {
   type RunningRecord,
   writePrivateFile,
 } from '../data/running-record.js';
-import { type PortReservation, reserveAnyPort } from '../endpoint/ports.js';
+import { reserveAnyPort } from '../endpoint/ports.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 

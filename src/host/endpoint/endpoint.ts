@@ -11,6 +11,7 @@
 import type { Socket } from 'node:net';
 import { assert } from '../../base/assert.js';
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
+import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import { GRPC_OVERHEAD_BYTES, type MemberSettings } from '../../transport/control.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { isLoopback, reachableHost } from '../config/connection-limits.js';
@@ -31,7 +32,6 @@ import { ExtraAddress } from './extra-address.js';
 import { listenAt } from './listening.js';
 import { MetricsListener } from './metrics-listener.js';
 import { PlainHttp } from './plain-http.js';
-import { type PortReservation, reservePort } from './ports.js';
 import { proxiedCall } from './proxied-call.js';
 import { memberService, type ServingCluster } from './router.js';
 import { Sources } from './sources.js';

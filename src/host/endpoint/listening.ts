@@ -8,10 +8,11 @@ import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { platform } from '../../runtime/platform.js';
+import { isExcludedPort } from '../../runtime/port-reservation.js';
 import { formatAddress, type ListenAddress, type UrlOption } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
 import { StartError } from '../start-error.js';
-import { isExcludedPort, tryRandomPort } from './ports.js';
+import { tryRandomPort } from './ports.js';
 import { checkWildcardPort } from './wildcard-ports.js';
 
 const FREE_PORT_ATTEMPTS = 20;

@@ -2,47 +2,17 @@
  * Chooses free ports, so that a server that is down for a while finds its port free when it returns.
  *
  * Two things could take the port meanwhile. Outgoing connections cannot, because ports are chosen below their range.
- * Other clusters, such as those of parallel tests, skip ports that are reserved. A reservation is a UDP socket of
- * 127.0.0.1 with the same number: every process sees it, it ends with its process, and TCP clients are still refused.
+ * Other clusters, such as those of parallel tests, skip ports that are reserved.
  */
 import { randomInt } from 'node:crypto';
-import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { platform } from '../../runtime/platform.js';
+import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import { checkWildcardPort } from './wildcard-ports.js';
 
 const CHOSEN_PORTS = { from: 10_240, to: 32_768 } as const;
 /** Windows reports a ban on UDP like an excluded port. */
 const RESERVE_ATTEMPTS_MAX = 100;
-
-/** Does not keep the process alive. */
-export interface PortReservation {
-  readonly port: number;
-  /** False where UDP is forbidden. Other processes then do not see the reservation. */
-  readonly isBound: boolean;
-  release(): void;
-}
-
-/** Whether an error of `bind` means that the system withholds the port, as Windows does with Hyper-V's ranges. */
-export function isExcludedPort(error: unknown): boolean {
-  return platform.excludesPortRanges && (error as NodeJS.ErrnoException).code === 'EACCES';
-}
-
-/** Reserves `port`. Resolves with undefined if it is reserved already or excluded; never rejects. */
-export function reservePort(port: number): Promise<PortReservation | undefined> {
-  return new Promise(resolve => {
-    const socket = createSocket('udp4').unref();
-    const reservation = { port, isBound: true, release: () => void socket.close() };
-    socket.on('error', (error: NodeJS.ErrnoException) => {
-      // Where UDP is forbidden, ports are chosen without reservations.
-      if (error.code !== 'EADDRINUSE' && !isExcludedPort(error)) return resolve({ ...reservation, isBound: false });
-      reservation.release();
-      resolve(undefined);
-    });
-    socket.bind({ address: '127.0.0.1', port, exclusive: true }, () => resolve(reservation));
-  });
-}
 
 /** Whether `port` is known not to be reserved. */
 export async function isPortFree(port: number): Promise<boolean> {

@@ -59,9 +59,14 @@ export function withTemporaryData(options: ClusterOptions, path: string | undefi
   return path === undefined ? rest : { ...rest, fromSnapshot: path };
 }
 
+/** Returns the port of an endpoint, or 0 for a unix socket. */
+export function portOf(url: string): number {
+  return Number(/:(\d+)$/.exec(url)?.[1] ?? 0);
+}
+
 /** Returns the options for a cluster that replaces the one that listened on `endpoints`. */
 export function withSamePorts(options: ClusterOptions, endpoints: readonly string[]): ClusterOptions {
-  const ports = endpoints.map(url => Number(/:(\d+)$/.exec(url)?.[1] ?? 0));
+  const ports = endpoints.map(portOf);
   const pin = (url: string, at: number): string => url.replace(/:0+\/?$/, `:${ports[at]}`);
   const { founders, initialMembers = founders, ...rest } = options;
   const urls = options.listenClientUrls;

@@ -8,9 +8,10 @@
  */
 import { type ClusterOptions, KvorumError } from 'kvorum';
 import type { Kubernetes } from 'kvorum/kubernetes';
+import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import type { FixtureOptions, KubernetesFixtureOptions } from '../types.js';
 import { type Baseline, withSnapshotFile } from './baseline.js';
-import { checkOptions, withFreePorts, withSamePorts, withTemporaryData } from './options.js';
+import { checkOptions, portOf, withFreePorts, withSamePorts, withTemporaryData } from './options.js';
 import { RunningCluster } from './running-cluster.js';
 
 /** A place for one cluster at a time. */
@@ -18,6 +19,8 @@ export interface Slot {
   running?: RunningCluster | undefined;
   /** The endpoints that a replacement takes over. */
   endpoints?: readonly string[];
+  /** Keep the clusters of other test files off those ports between a cluster's close and its replacement's start. */
+  readonly reservations: PortReservation[];
   isBusy: boolean;
 }
 
@@ -34,7 +37,7 @@ export class ClusterPool {
   /** The state after `setup`. */
   readonly initial: Baseline = {};
   /** The slot of sequential tests. */
-  readonly primary: Slot = { isBusy: false };
+  readonly primary: Slot = { reservations: [], isBusy: false };
   /** Whether every session has Kubernetes from its beginning. */
   startsKubernetes: boolean;
   /** Settles when the slots are free that tests were still waiting for at their end. */
@@ -74,7 +77,7 @@ export class ClusterPool {
   reserve(baseline: Baseline, preferred: Slot | undefined): Slot {
     const idle = this.#slots.filter(slot => !slot.isBusy && (slot !== this.primary || preferred !== undefined));
     const found = idle.find(slot => slot === preferred) ?? idle.find(slot => slot.running?.has(baseline)) ?? idle[0];
-    const slot = found ?? { isBusy: true };
+    const slot = found ?? { reservations: [], isBusy: true };
     if (found === undefined) this.#slots.push(slot);
     slot.isBusy = true;
     return slot;
@@ -130,6 +133,7 @@ export class ClusterPool {
   async #vacate(slot: Slot): Promise<void> {
     const { running } = slot;
     slot.running = undefined;
+    for (const reservation of slot.reservations.splice(0)) reservation.release();
     await running?.close();
   }
 
@@ -170,6 +174,7 @@ export class ClusterPool {
     const running = await RunningCluster.start(options, controlPlane);
     try {
       const { cluster } = running;
+      slot.reservations.push(...(await reservePorts(cluster.endpoints)));
       const isNew = baseline.snapshot === undefined;
       if (isNew) await this.#setup?.({ cluster, client: cluster.client(), endpoints: cluster.endpoints });
       if (isNew) await setupKubernetes?.({ kubernetes: running.kubernetes as Kubernetes });
@@ -181,4 +186,10 @@ export class ClusterPool {
       throw error;
     }
   }
+}
+
+/** Reserves those ports of `endpoints` that are not reserved yet. */
+async function reservePorts(endpoints: readonly string[]): Promise<PortReservation[]> {
+  const ports = endpoints.map(portOf).filter(port => port !== 0);
+  return (await Promise.all(ports.map(reservePort))).filter(reservation => reservation !== undefined);
 }

@@ -16,7 +16,7 @@ import { connect, startCluster } from 'kvorum';
 import { reachableHost } from '../../../src/host/config/connection-limits.js';
 import { parseClientUrl, urlOf } from '../../../src/host/config/listen-address.js';
 import { listenAt } from '../../../src/host/endpoint/listening.js';
-import { freePorts, reservePort } from '../../../src/host/endpoint/ports.js';
+import { freePorts, isPortFree } from '../../../src/host/endpoint/ports.js';
 import { certificates } from '../../support/certificates.js';
 import { withTestDefaults } from '../../support/cluster.js';
 import { startCommand } from '../../support/command.js';
@@ -140,24 +140,18 @@ test("every port uses etcd's TCP keepalive delay", needsLinux('reads /proc'), as
   for (const url of urls) await assertKeepAliveDelay(t, url);
 });
 
-async function isReserved(port: number): Promise<boolean> {
-  const reservation = await reservePort(port);
-  reservation?.release();
-  return reservation === undefined;
-}
-
 for (const end of ['kill', 'stop'] as const) {
   test(`after ${end}() a member's ports refuse clients, and are reserved until the cluster closes`, async () => {
     await using cluster = await startCluster({ members: 1, listenMetricsUrls: ['http://127.0.0.1:0'] });
     const member = cluster.members[0]!;
     const ports = [member.endpoint, member.metricsUrl!].map(url => Number(new URL(url).port));
     await member[end]();
-    assert.deepEqual(await Promise.all(ports.map(isReserved)), [true, true]);
+    assert.deepEqual(await Promise.all(ports.map(isPortFree)), [false, false]);
     await assert.rejects(once(connectTcp(ports[0]!, '127.0.0.1'), 'connect'), { code: 'ECONNREFUSED' });
     await member.start();
     await cluster.client().put('back', 'again');
     await cluster.close();
-    assert.deepEqual(await Promise.all(ports.map(isReserved)), [false, false]);
+    assert.deepEqual(await Promise.all(ports.map(isPortFree)), [true, true]);
   });
 }
 
