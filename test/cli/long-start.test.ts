@@ -28,8 +28,11 @@ test(
     call.on('error', () => undefined);
     call.write(Buffer.alloc(5));
     await withDeadline(once(call, 'data'), 'the first health status');
+    const closing = once(session, 'goaway');
     command.kill('SIGTERM');
-    await delay(300);
+    await withDeadline(closing, 'the beginning of the shutdown');
+    // Signals within 200 ms count as one.
+    await delay(250);
     assert.ok(command.isRunning, 'the open call gets its grace');
     assert.equal((await command.stop('SIGTERM')).code, 143);
   },

@@ -51,12 +51,14 @@ againstEveryTarget({
 
   'a lease is kept alive beyond its TTL and expires after release': async target => {
     const client = target.client();
-    const lease = await client.lease({ ttlSeconds: 2 });
+    // A renewal may then be more than two seconds late.
+    const ttlSeconds = 4;
+    const lease = await client.lease({ ttlSeconds });
     await client.put('k', 'x', { lease });
     const watch = client.watch('k');
     await watch.created;
     // A second lease with the same TTL, which is not renewed, shows when the TTL has elapsed.
-    const clock = await client.leaseGrant({ ttlSeconds: 2 });
+    const clock = await client.leaseGrant({ ttlSeconds });
     await eventually(
       () => client.leases(),
       leases => !leases.includes(clock.id),

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { type TestContext, test } from 'node:test';
-import { connect, GrpcCode, type TlsOptions } from 'kvorum';
+import { GrpcCode, type TlsOptions } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { certificates } from '../support/certificates.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -12,7 +12,7 @@ import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { runAuthCases } from './auth-cases.js';
 import { runDownloadCases } from './download-cases.js';
 import { runLearnerCases, type ServerWithLearner } from './learner-cases.js';
-import { connectTestClient, startTestEtcd } from './servers.js';
+import { assertConnectionFails, connectTestClient, startTestEtcd } from './servers.js';
 import { type RestorableServer, runContinuityCases } from './watch-continuity-cases.js';
 import { runSharingCases, STREAMS_MAX } from './watch-sharing-cases.js';
 
@@ -101,20 +101,17 @@ test('etcd 3.4: mutual TLS requires a trusted CA, a matching server name and a c
   ];
   const etcd = await startTestEtcd(t, { version: '3.4', members: 1, tls: flags });
   if (etcd === undefined) return;
-  const attempt = async (tls: TlsOptions | undefined, connectTimeoutMs = 3_000) => {
-    using client = connect({ endpoints: `https://${etcd.endpoints[0]}`, ...(tls && { tls }), connectTimeoutMs });
-    return (await client.put('a', 'b')).revision;
-  };
+  const open = (tls: TlsOptions | undefined, connectTimeoutMs = 500) =>
+    connectTestClient(t, [`https://${etcd.endpoints[0]}`], { ...(tls && { tls }), connectTimeoutMs });
   const { cert, key } = of.client;
   const serverName = 'elsewhere.test';
   const full = { ca: ca.cert, cert: Buffer.from(cert), key, serverName };
-  assert.equal(await attempt(full, HANG_TIMEOUT_MS), 2);
-  const unavailable = (message: RegExp) => ({ code: GrpcCode.Unavailable, message });
-  const untrusted = unavailable(/unable to verify the first certificate/);
+  assert.equal((await open(full, HANG_TIMEOUT_MS).put('a', 'b')).revision, 2);
+  const untrusted = /unable to verify the first certificate/;
   await Promise.all([
-    assert.rejects(attempt({ ...full, serverName: 'other.test' }), unavailable(/other\.test/)),
-    assert.rejects(attempt({ ca: ca.cert, serverName }), unavailable(/./)),
-    assert.rejects(attempt({ cert, key, serverName }), untrusted),
-    assert.rejects(attempt(undefined), untrusted),
+    assertConnectionFails(open({ ...full, serverName: 'other.test' }), /other\.test/),
+    assertConnectionFails(open({ ca: ca.cert, serverName }, 3_000), /./),
+    assertConnectionFails(open({ cert, key, serverName }), untrusted),
+    assertConnectionFails(open(undefined), untrusted),
   ]);
 });

@@ -14,6 +14,7 @@ import { readOutput } from '../support/command.js';
 import { needsLinux } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
+import { assertConnectionFails } from './servers.js';
 
 const identity = (bytes: Buffer): Buffer => bytes;
 type Handler = (respond: grpc.sendUnaryData<Buffer>) => void;
@@ -120,10 +121,10 @@ test('only reads are retried after Unavailable, and other errors are never retri
 test('a call fails with Unavailable and lists the endpoints if none is reachable within connectTimeoutMs', async () => {
   const ports = await freePorts(2);
   using client = connect({ endpoints: ports.map(port => `127.0.0.1:${port}`), connectTimeoutMs: 100 });
-  await assert.rejects(client.put('a', 'b'), {
-    code: GrpcCode.Unavailable,
-    message: new RegExp(`^no connection to 127.0.0.1:${ports[0]}, 127.0.0.1:${ports[1]}: connect ECONNREFUSED \\S+$`),
-  });
+  const cause = new RegExp(
+    `^no connection to 127.0.0.1:${ports[0]}, 127.0.0.1:${ports[1]}: connect ECONNREFUSED \\S+$`,
+  );
+  await assertConnectionFails(client, cause);
 });
 
 test('a write waits for the first connection', async () => {

@@ -1,9 +1,18 @@
 /** Servers and remote clients that end with their test, for cases that need more control than targets.ts gives. */
+import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { type ConnectOptions, connect, type EtcdClient, type Watch, type WatchEvent } from 'kvorum';
+import {
+  type ConnectOptions,
+  connect,
+  type EtcdClient,
+  type EtcdError,
+  GrpcCode,
+  type Watch,
+  type WatchEvent,
+} from 'kvorum';
 import { type EtcdCluster, requireEtcd, type StartEtcdOptions, startEtcd } from '../support/etcd.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
-import { withDeadline } from '../support/wait.js';
+import { eventually, withDeadline } from '../support/wait.js';
 
 /** Starts etcd until the test ends. Resolves with undefined if it has marked the test as skipped. */
 export async function startTestEtcd(t: TestContext, options: StartEtcdOptions): Promise<EtcdCluster | undefined> {
@@ -22,6 +31,17 @@ export function connectTestClient(
   const client = connect({ endpoints, connectTimeoutMs: HANG_TIMEOUT_MS, ...options });
   t.after(() => client.close());
   return client;
+}
+
+/** Waits until a write fails with `cause`. The first ones may time out before the attempt to connect has failed. */
+export async function assertConnectionFails(client: EtcdClient, cause: RegExp): Promise<void> {
+  const write = () =>
+    client.put('a', 'b').then(
+      () => assert.fail('the write succeeded'),
+      (error: EtcdError) => error,
+    );
+  const error = await eventually(write, ({ message }) => cause.test(message));
+  assert.equal(error.code, GrpcCode.Unavailable);
 }
 
 /** Returns the next event of a watch and leaves the watch open. The rest of the event's batch is discarded. */

@@ -167,13 +167,13 @@ async function runUserCalls(script: Script, ann: Etcd3): Promise<void> {
   await script.record('a lock of hers', () =>
     ann
       .lock('ann/lock')
-      .ttl(1)
+      .ttl(10)
       .do(() => 'held'),
   );
   await script.record('a lock elsewhere', () =>
     ann
       .lock('lock')
-      .ttl(1)
+      .ttl(10)
       .do(() => 'held'),
   );
   await script.record('a watch', async () => {

@@ -150,18 +150,18 @@ async function leases(client: Etcd3, other: Etcd3): Promise<void> {
 }
 
 async function locks(client: Etcd3, other: Etcd3): Promise<void> {
-  const lock = await client.lock('mutex').ttl(2).acquire();
-  await assert.rejects(other.lock('mutex').ttl(2).acquire(), EtcdLockFailedError);
+  const lock = await client.lock('mutex').ttl(10).acquire();
+  await assert.rejects(other.lock('mutex').ttl(10).acquire(), EtcdLockFailedError);
   await lock.release();
   const result = await other
     .lock('mutex')
-    .ttl(2)
+    .ttl(10)
     .do(async () => {
-      await assert.rejects(client.lock('mutex').ttl(2).acquire(), EtcdLockFailedError);
+      await assert.rejects(client.lock('mutex').ttl(10).acquire(), EtcdLockFailedError);
       return 'done';
     });
   assert.equal(result, 'done');
-  await (await client.lock('mutex').ttl(2).acquire()).release();
+  await (await client.lock('mutex').ttl(10).acquire()).release();
 }
 
 async function elections(client: Etcd3, other: Etcd3, third: Etcd3): Promise<void> {

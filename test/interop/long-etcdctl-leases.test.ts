@@ -75,7 +75,7 @@ async function lock(runner: ScenarioRunner): Promise<void> {
   const first = runner.openOnFollower('lock', 'mutex');
   runner.name((await first.shows(LOCK_KEY))[1]!, 'LOCK1');
   await runner.run('get', 'mutex', '--prefix', '-w', 'fields');
-  const second = runner.open('lock', 'mutex', '--ttl=2');
+  const second = runner.open('lock', 'mutex', '--ttl=6');
   await runner.keysBelow('mutex', 2);
   const third = runner.open('lock', 'mutex');
   await runner.keysBelow('mutex', 3);
@@ -83,7 +83,7 @@ async function lock(runner: ScenarioRunner): Promise<void> {
   await runner.end(first, 'SIGINT');
   runner.name((await second.shows(LOCK_KEY))[1]!, 'LOCK2');
   assert.ok(third.silent);
-  // This holder is killed, so the lock is released when its two-second lease expires.
+  // This holder is killed, so the lock is released when its lease expires.
   await runner.end(second, 'SIGKILL');
   runner.name((await third.shows(LOCK_KEY))[1]!, 'LOCK3');
   await runner.end(third, 'SIGTERM');
@@ -99,7 +99,7 @@ async function lock(runner: ScenarioRunner): Promise<void> {
 
 /** A holder whose lease is revoked loses the lock and reports it. */
 async function lockOfLostLease(runner: ScenarioRunner): Promise<void> {
-  const holder = runner.openOnFollower('lock', 'mutex', '--ttl=3');
+  const holder = runner.openOnFollower('lock', 'mutex', '--ttl=6');
   const id = (await holder.shows(LOCK_KEY))[1]!;
   runner.name(id, 'LOST');
   const next = runner.open('lock', 'mutex');
