@@ -4,7 +4,7 @@ import type { TestContext } from 'node:test';
 import { GrpcCode } from 'kvorum';
 import { startRelay } from '../support/relay.js';
 import { eventually } from '../support/wait.js';
-import { connectTestClient, nextEvent } from './servers.js';
+import { connectTestClient, nextEvent, waitForWriteError } from './servers.js';
 
 export interface ServerWithLearner {
   readonly voter: string;
@@ -30,15 +30,7 @@ export async function runLearnerCases(t: TestContext, { voter, learner }: Server
     const rejection = { message: 'etcdserver: rpc not supported for learner' };
     await assert.rejects(connectTestClient(t, learner).put('a', '2'), rejection);
     const client = connectTestClient(t, [learner, learner], { connectTimeoutMs: 0 });
-    // The first attempts may find no connection yet.
-    await eventually(
-      () =>
-        client.put('a', '2').then(
-          () => assert.fail('the write succeeded'),
-          (error: Error) => error.message,
-        ),
-      message => message === rejection.message,
-    );
+    await waitForWriteError(client, message => message === rejection.message);
   });
 
   await t.test('a watch waits for its voter while only the learner is reachable', async t => {

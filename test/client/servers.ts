@@ -33,14 +33,19 @@ export function connectTestClient(
   return client;
 }
 
-/** Waits until a write fails with `cause`. The first ones may time out before the attempt to connect has failed. */
-export async function assertConnectionFails(client: EtcdClient, cause: RegExp): Promise<void> {
+/** Writes until the error has the wanted message, and returns it. The first writes may time out while connecting. */
+export function waitForWriteError(client: EtcdClient, isWanted: (message: string) => boolean): Promise<EtcdError> {
   const write = () =>
     client.put('a', 'b').then(
       () => assert.fail('the write succeeded'),
       (error: EtcdError) => error,
     );
-  const error = await eventually(write, ({ message }) => cause.test(message));
+  return eventually(write, ({ message }) => isWanted(message));
+}
+
+/** Waits until a write fails with Unavailable and a message that matches `cause`. */
+export async function assertConnectionFails(client: EtcdClient, cause: RegExp): Promise<void> {
+  const error = await waitForWriteError(client, message => cause.test(message));
   assert.equal(error.code, GrpcCode.Unavailable);
 }
 
