@@ -21,13 +21,13 @@ export { SERVER_CONTEXT } from './host/member/call.js';
 export { MemberPort, type PortEvents } from './host/member/port.js';
 export { describeValue } from './host/option-types.js';
 export { checkOutputPath, recognizeText } from './host/output/files.js';
-export { keepAliveUntil } from './host/process.js';
 export { proxiedChannel } from './host/proxy/channel.js';
 export { checkProxyName, ProxyLink } from './host/proxy/link.js';
 export { explainFileError, invalidOption, StartError } from './host/start-error.js';
 export { runTask } from './host/tasks.js';
 export { loadBuiltIn } from './runtime/built-in.js';
 export { type Clock, defer, nextRound, sleep, TIMER_MS_MAX } from './runtime/clock.js';
+export { keepAliveUntil } from './runtime/hold-process.js';
 export { keepNodeTicksRunning } from './runtime/next-tick.js';
 export { realClock } from './runtime/real-clock.js';
 // Under jest the bundles are in different realms, and a port only recognizes shared memory of its own.

@@ -1,9 +1,8 @@
 /**
- * The process lifecycle of clusters: what keeps the process alive, and the cleanup on exit.
+ * The process lifecycle of clusters: their cleanup on exit.
  *
  * A cluster's threads, sockets and timers do not keep the process alive, so a test that fails without closing its
- * cluster still exits. A pending call, start or close does keep it alive. Node has no handle for a pending promise, so
- * one timer represents all of them and is ref'd while there are any.
+ * cluster still exits. A pending call, start or close does keep it alive (runtime/hold-process.ts).
  *
  * A process may exit while clusters are open: it has nothing left to do, calls process.exit, or has an uncaught error.
  * The clusters then stop as if killed; acknowledged writes are on disk. The process only waits until every member
@@ -12,42 +11,12 @@
 import { getEnvironmentData } from 'node:worker_threads';
 import { describeAddonFailure } from '../loader/addon-failure.js';
 import loadLmdbAddon, { LMDB_ADDON_KEY } from '../loader/lmdb-addon.js';
-import { TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
-import { keepNodeTicksRunning } from '../runtime/next-tick.js';
-import { realClock } from '../runtime/real-clock.js';
 import { STORE_GATE_KEY, StoreGate } from '../transport/store-gate.js';
 import { StartError } from './start-error.js';
 
 /** A member's turn takes milliseconds. One that takes this long is blocked by an unresponsive disk. */
 const EXIT_TIMEOUT_MS = 10_000;
 const CLEANUP_ATTEMPTS_MAX = 10;
-
-let holdCount = 0;
-let handle: Timer | undefined;
-
-/** Keeps the process alive until `releaseProcess` has been called as many times. */
-export function holdProcess(): void {
-  keepNodeTicksRunning();
-  holdCount += 1;
-  if (holdCount > 1) return;
-  handle ??= realClock.setInterval(() => {}, TIMER_MS_MAX);
-  handle.ref();
-}
-
-export function releaseProcess(): void {
-  holdCount -= 1;
-  if (holdCount === 0) handle?.unref();
-}
-
-/** Returns `work`, and keeps the process alive until it settles. */
-export async function keepAliveUntil<Value>(work: Promise<Value>): Promise<Value> {
-  holdProcess();
-  try {
-    return await work;
-  } finally {
-    releaseProcess();
-  }
-}
 
 /** The gate that threads pass when they use a store. */
 const stores = StoreGate.forThreads();

@@ -1,7 +1,7 @@
 /** A minimal client of the Kubernetes API: JSON over HTTP/2. Only a pending request keeps the process alive. */
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
-import { keepAliveUntil } from '../host/process.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
+import { keepAliveUntil } from '../runtime/hold-process.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 
 export type HttpMethod = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';

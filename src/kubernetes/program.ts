@@ -4,9 +4,9 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import { basename, parse } from 'node:path';
 import type { Writable } from 'node:stream';
 import { escapeLine } from '../base/escape.js';
-import { keepAliveUntil } from '../host/process.js';
 import { StartError } from '../host/start-error.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
+import { keepAliveUntil } from '../runtime/hold-process.js';
 import { platform } from '../runtime/platform.js';
 
 /** Command-line flags by name, without the dashes. A flag whose value is undefined is left out. */

@@ -6,12 +6,12 @@
 import { type CallOptions, EtcdError } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
+import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import { keepAliveUntil } from '../process.js';
 import { StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
 import type { MemberSupervisor } from './supervisor.js';

@@ -15,6 +15,7 @@
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import { sleep } from '../../runtime/clock.js';
+import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
 import { isDamagedFilesError } from '../../transport/damaged-files.js';
@@ -27,7 +28,6 @@ import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { OptionTypes } from '../option-types.js';
-import { keepAliveUntil } from '../process.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { checkNoArgument, checkOptionsArgument } from './arguments.js';
 import { SerialQueue } from './serial-queue.js';

@@ -13,6 +13,7 @@ import {
 } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
 import { type Clock, defer, nextRound, sleep } from '../../runtime/clock.js';
+import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
@@ -26,7 +27,6 @@ import { interceptChannel, type Route } from '../intercept/channel.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, callMember, createEtcdError, isError, type RequestPort } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
-import { keepAliveUntil } from '../process.js';
 
 /** The settings of an in-process client. */
 export interface InProcessSettings {

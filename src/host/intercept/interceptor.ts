@@ -5,9 +5,9 @@
  *     intercepts(info) ? intercept(call, ..., service) : service(call)
  */
 import type { Clock } from '../../runtime/clock.js';
+import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { METHODS, Method, type MethodInfo } from '../../wire/methods.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
-import { keepAliveUntil } from '../process.js';
 import { StartError } from '../start-error.js';
 import { InterceptedKeepAlives } from './keep-alive-stream.js';
 import { checkTraceOptions, proxyName, resolveRuleOptions } from './options.js';

@@ -1,8 +1,8 @@
 /** The rules and traces of one cluster. */
 import { escapeBytes } from '../../base/escape.js';
 import type { Clock } from '../../runtime/clock.js';
+import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import type { ErrorStatus } from '../../wire/errors.js';
-import type { keepAliveUntil } from '../process.js';
 import { Bag, type BagItem } from './bag.js';
 import type { RequestSummary, ResponseSummary } from './request.js';
 import { InjectedRule } from './rule.js';

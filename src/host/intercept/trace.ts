@@ -1,5 +1,5 @@
 /** One trace: a bounded queue of the records that its reader has not taken yet. */
-import type { keepAliveUntil } from '../process.js';
+import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import { Matcher } from './matcher.js';
 import type { RequestSummary } from './request.js';
 import type { PendingRequest, Trace, TraceOptions, TraceRecord } from './types.js';

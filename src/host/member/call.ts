@@ -4,11 +4,11 @@
  */
 import { type CallOptions, EtcdError } from '../../client/channel.js';
 import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
+import { holdProcess, releaseProcess } from '../../runtime/hold-process.js';
 import { allowManyListeners } from '../../runtime/signals.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
 import type { CallProxy } from '../grpc/call.js';
-import { holdProcess, releaseProcess } from '../process.js';
 import type { MemberPort, Waiter } from './port.js';
 
 /** The identity and the options with which the host sends a request. */
