@@ -4,6 +4,7 @@
  */
 import type { EtcdClient } from '../client/client.js';
 import { type ConnectOptions, connect } from '../client/connect.js';
+import { endpointsOf } from '../client/connect-options.js';
 import { invalidOption } from '../host/start-error.js';
 import { readVariable } from './arguments.js';
 import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
@@ -56,9 +57,8 @@ export function parseEndpoints(
   environment: NodeJS.ProcessEnv,
   defaultEndpoints: string,
 ): readonly string[] {
-  return (given ?? readVariable(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints)
-    .split(',')
-    .map(endpoint => endpoint.trim());
+  const endpoints = given ?? readVariable(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints;
+  return endpointsOf({ endpoints }).map(endpoint => endpoint.trim());
 }
 
 function toOptionalString(value: string | boolean | undefined): string | undefined {

@@ -6,10 +6,10 @@
  */
 
 import { EMPTY_BYTES } from '../base/bytes.js';
-import type { Method } from '../wire/methods.js';
+import { Method } from '../wire/methods.js';
 import { CALL_OPTIONS, checkOptions, type OptionRules } from './arguments.js';
 import { type CallOptions, type Channel, EtcdError } from './channel.js';
-import { fromDecodeError } from './errors.js';
+import { fromDecodeError, fromReadError } from './errors.js';
 
 /** Encodes the request of a call and decodes its response. */
 export interface CallCodec<Result> {
@@ -38,7 +38,8 @@ export async function call<Result>(
     checkOptions(options, rules);
     return decode(await channel.unary(method, encode(), options));
   } catch (error) {
-    throw setCallerStack(error, options, call);
+    const isRead = method === Method.KvRange || method === Method.KvTxn;
+    throw setCallerStack(isRead ? fromReadError(error) : error, options, call);
   }
 }
 

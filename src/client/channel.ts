@@ -73,6 +73,12 @@ export interface ClientStream {
   pause(): void;
   /** Resumes the flow of responses after {@link ClientStream.pause}. */
   resume(): void;
+  /**
+   * Sets whether the open stream keeps the process alive, as it does at first. Absent if it never does.
+   *
+   * @internal
+   */
+  setRef?(holdsProcess: boolean): void;
 }
 
 /** The options of {@link Channel.stream}. */
@@ -84,7 +90,7 @@ export interface StreamOptions {
    */
   readonly requireLeader?: boolean;
   /**
-   * Prefers the next endpoint to the current one, which has stopped responding. A channel with one endpoint ignores it.
+   * Leaves the current server, which has stopped responding, for the next endpoint or a new connection.
    *
    * @default false
    */
@@ -144,7 +150,7 @@ export interface Channel {
    */
   reportTimeout?(stream: ClientStream): void;
   /**
-   * Keeps the process alive while a caller waits for a stream. Absent on channels whose connections keep the process
+   * Keeps the process alive while a caller waits for a stream. Absent on channels whose open streams keep the process
    * alive. If it is present, the timers that belong to streams must be unreferenced.
    *
    * @param work - The promise that the caller waits for.

@@ -2,11 +2,11 @@
 
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
+import { type Alarm, disarmAll, listAlarms } from './alarms.js';
 import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
 import { Auth, Roles, Users } from './auth.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
-import type { CallOptions, Channel } from './channel.js';
-import { withJson } from './display.js';
+import { type CallOptions, type Channel, clockOf } from './channel.js';
 import { Election } from './election.js';
 import { LeaseKeeper } from './keep-alive.js';
 import {
@@ -37,8 +37,12 @@ import {
   type TimeToLiveOptions,
 } from './lease.js';
 import { Lock, type LockOptions } from './lock.js';
+import { checkPeerUrls, decodeStatus, type Member, type MemberStatus, toMember } from './members.js';
+import { Mirror } from './mirror.js';
+import { Namespace } from './namespace.js';
+import { QueueKeys } from './queue-keys.js';
 import { type RangeStreamOptions, streamRange } from './range-stream.js';
-import type { Bytes, Range } from './ranges.js';
+import { type Bytes, type Range, toBytes } from './ranges.js';
 import {
   type DeleteResult,
   decodeDeleteResult,
@@ -48,25 +52,38 @@ import {
   type PutResult,
   type RangeResult,
 } from './results.js';
-import { ARRAY, ID, NON_NEGATIVE_INTEGER, STRING } from './rules.js';
+import { ID, NON_NEGATIVE_INTEGER } from './rules.js';
+import type { QueueContext } from './session.js';
 import { readSnapshot, type SnapshotChunk } from './snapshot.js';
-import { decodeTxnResult, encodeTxn, type Transaction, type TxnResult } from './transaction.js';
+import { runStm, type StmTransaction } from './stm.js';
+import {
+  decodeTxnResult,
+  type ExactTransaction,
+  encodeTxn,
+  type Transaction,
+  type TxnResult,
+  type TxnResultOf,
+} from './transaction.js';
 import { Watch, type WatchOptions } from './watch.js';
 
 export { GrpcCode } from '../wire/errors.js';
+export type { Alarm } from './alarms.js';
 export type { Auth, AuthStatus, Permission, PermissionType, Roles, Users } from './auth.js';
 export { type CallOptions, type Channel, EtcdError } from './channel.js';
 export type { CampaignOptions, Election, Leadership } from './election.js';
-export { ClosedError, ClusterChangedError, CompactedError, LeaseLostError } from './errors.js';
+export { ClosedError, ClusterChangedError, CompactedError, LeaseLostError, UnknownOutcomeError } from './errors.js';
 export type { DeleteOptions, GetOptions, LeaseRef, PutOptions, RangeOptions } from './kv-requests.js';
 export type { Lease, LeaseGrant, LeaseOptions, LeaseTimeToLive, TimeToLiveOptions } from './lease.js';
 export type { Lock, LockOptions } from './lock.js';
+export type { Member, MemberStatus } from './members.js';
+export type { Mirror, MirrorChange } from './mirror.js';
 export { OwnershipLostError } from './ownership.js';
 export type { RangeStreamOptions } from './range-stream.js';
 export type { Bytes, Range } from './ranges.js';
 export { type DeleteResult, KeyValue, type PutResult, type RangeResult, type ResponseHeader } from './results.js';
 export type { SnapshotChunk, SnapshotPiece } from './snapshot.js';
-export type { Comparison, Operation, OperationResult, Transaction, TxnResult } from './transaction.js';
+export type { StmPutOptions, StmTransaction } from './stm.js';
+export type { Comparison, Operation, OperationResult, Transaction, TxnResult, TxnResultOf } from './transaction.js';
 export type { Watch, WatchBatch, WatchOptions } from './watch.js';
 export type { WatchEvent } from './watch-messages.js';
 
@@ -100,52 +117,6 @@ export interface MemberAddOptions extends CallOptions {
   readonly learner?: boolean;
 }
 
-/** The status of one member, as that member reports it. */
-export interface MemberStatus {
-  /** The id of the cluster. */
-  readonly clusterId: bigint;
-  /** The id of the member that responded. */
-  readonly memberId: bigint;
-  /** The id of the leader, or `0n` if the member has no leader. */
-  readonly leader: bigint;
-  /** True if the member is a learner. */
-  readonly isLearner: boolean;
-  /** The etcd version that the server reports, such as `3.7.1`. */
-  readonly version: string;
-  /** The version of the storage schema. Empty for etcd before 3.6. */
-  readonly storageVersion: string;
-  /** The current revision of the member's store. */
-  readonly revision: number;
-  /** The member's current Raft term. */
-  readonly raftTerm: number;
-  /** The member's Raft commit index. */
-  readonly raftIndex: number;
-  /** The index of the last log entry that the member has applied. */
-  readonly raftAppliedIndex: number;
-  /** The allocated size of the database, in bytes. */
-  readonly dbSizeBytes: number;
-  /** The part of the database that is in use, in bytes. */
-  readonly dbSizeInUseBytes: number;
-  /** The storage quota, in bytes. 0 for etcd before 3.6. */
-  readonly dbSizeQuotaBytes: number;
-  /** etcd's messages for active alarms and for a missing leader. */
-  readonly errors: readonly string[];
-}
-
-/** A member of the cluster. */
-export interface Member {
-  /** The member id. */
-  readonly id: bigint;
-  /** The member's name. Empty until the member has started for the first time. */
-  readonly name: string;
-  /** The URLs that the member advertises to its peers. */
-  readonly peerUrls: readonly string[];
-  /** The URLs that the member advertises to clients. */
-  readonly clientUrls: readonly string[];
-  /** True if the member is a learner, which does not vote. */
-  readonly isLearner: boolean;
-}
-
 const COMPACT_OPTIONS = optionRules<CompactOptions>({ physical: FLAG, ...CALL_RULES });
 const MEMBER_LIST_OPTIONS = optionRules<MemberListOptions>({ serializable: FLAG, ...CALL_RULES });
 const MEMBER_ADD_OPTIONS = optionRules<MemberAddOptions>({ learner: FLAG, ...CALL_RULES });
@@ -170,14 +141,35 @@ export class EtcdClient {
   readonly user: Users;
   /** Manages roles and their permissions. */
   readonly role: Roles;
-  readonly #keeper: LeaseKeeper;
+  #context: QueueContext;
 
   constructor(channel: Channel) {
     this.channel = channel;
     this.auth = new Auth(channel);
     this.user = new Users(channel);
     this.role = new Roles(channel);
-    this.#keeper = new LeaseKeeper(channel);
+    const [keeper, queueKeys] = [new LeaseKeeper(channel), new QueueKeys(channel)];
+    this.#context = { channel, namespace: Namespace.ROOT, keeper, queueKeys };
+  }
+
+  /**
+   * Returns a client whose keys, ranges, transactions, watches, locks and elections are confined to a prefix. It adds
+   * the prefix to the keys that it sends, and removes it from the keys that it returns. Revisions, leases, compaction,
+   * users and membership belong to the entire cluster.
+   *
+   * Both clients share one connection, so closing either closes both.
+   *
+   * @param prefix - The prefix, normally with a separator at its end. It follows the prefix of this client.
+   * @returns The client of the namespace.
+   * @throws `TypeError`, synchronously, for an invalid prefix.
+   * @example
+   * const tenant = client.namespace('tenants/7/');
+   * await tenant.put('plan', 'free'); // writes tenants/7/plan
+   */
+  namespace(prefix: Bytes): EtcdClient {
+    const client = new EtcdClient(this.channel);
+    client.#context = { ...this.#context, namespace: this.#context.namespace.nest(toBytes(prefix, 'prefix')) };
+    return client;
   }
 
   /**
@@ -192,9 +184,10 @@ export class EtcdClient {
    * await client.put('nodes/a', 'up', { lease });
    */
   put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
+    const { namespace } = this.#context;
     return call(this.channel, Method.KvPut, options, {
-      encode: () => encodePut(key, value, options),
-      decode: decodePutResult,
+      encode: () => encodePut(key, value, options, namespace),
+      decode: response => decodePutResult(response, namespace),
       options: PUT_OPTIONS,
     });
   }
@@ -205,14 +198,16 @@ export class EtcdClient {
    * @param key - The key. To read a range, use {@link EtcdClient.getAll}.
    * @param options - The revision to read at, and other options.
    * @returns The key-value pair, or undefined if the key does not exist.
-   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `options.revision` is compacted or in the future.
+   * @throws {@link CompactedError} if `options.revision` is compacted.
+   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `options.revision` is in the future.
    * @example
    * const value = (await client.get('greeting'))?.value;
    */
   get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
+    const { namespace } = this.#context;
     return call(this.channel, Method.KvRange, options, {
-      encode: () => encodeGet(key, options),
-      decode: response => decodeRangeResult(response).kvs[0],
+      encode: () => encodeGet(key, options, namespace),
+      decode: response => decodeRangeResult(response, namespace).kvs[0],
       options: GET_OPTIONS,
     });
   }
@@ -223,14 +218,16 @@ export class EtcdClient {
    * @param range - The key or range.
    * @param options - The limit, sort order, filters and other options.
    * @returns The key-value pairs and their count. The result is iterable.
-   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `options.revision` is compacted or in the future.
+   * @throws {@link CompactedError} if `options.revision` is compacted.
+   * @throws {@link EtcdError} with `GrpcCode.OutOfRange` if `options.revision` is in the future.
    * @example
    * for (const { key, value } of await client.getAll({ prefix: 'users/' })) console.log(key, value);
    */
   getAll(range: Range, options?: RangeOptions): Promise<RangeResult> {
+    const { namespace } = this.#context;
     return call(this.channel, Method.KvRange, options, {
-      encode: () => encodeRange(range, options),
-      decode: decodeRangeResult,
+      encode: () => encodeRange(range, options, namespace),
+      decode: response => decodeRangeResult(response, namespace),
       options: RANGE_OPTIONS,
     });
   }
@@ -247,7 +244,7 @@ export class EtcdClient {
    * for await (const { key } of client.stream({ prefix: 'users/' })) console.log(key);
    */
   stream(range: Range, options?: RangeStreamOptions): AsyncGenerator<KeyValue, void> {
-    return streamRange(this.channel, range, options);
+    return streamRange(this.channel, this.#context.namespace, range, options);
   }
 
   /**
@@ -260,9 +257,10 @@ export class EtcdClient {
    * const { deleted } = await client.delete({ prefix: 'users/' });
    */
   delete(range: Range, options?: DeleteOptions): Promise<DeleteResult> {
+    const { namespace } = this.#context;
     return call(this.channel, Method.KvDeleteRange, options, {
-      encode: () => encodeDelete(range, options),
-      decode: decodeDeleteResult,
+      encode: () => encodeDelete(range, options, namespace),
+      decode: response => decodeDeleteResult(response, namespace),
       options: DELETE_OPTIONS,
     });
   }
@@ -272,7 +270,8 @@ export class EtcdClient {
    *
    * @param transaction - The comparisons and the operations of both branches.
    * @param options - Abort signal and timeout.
-   * @returns Whether the comparisons succeeded, and the results of the branch that ran.
+   * @returns Whether the comparisons succeeded, and the results of the branch that ran. After a check of
+   * `succeeded`, each result has the type of its operation.
    * @example
    * const { succeeded } = await client.txn({
    *   compare: [{ key: 'leader', version: 0 }], // the key does not exist
@@ -280,11 +279,57 @@ export class EtcdClient {
    *   failure: [{ get: 'leader' }],
    * });
    */
+  txn<const Txn extends Transaction>(
+    transaction: Txn & ExactTransaction<Txn>,
+    options?: CallOptions,
+  ): Promise<TxnResultOf<Txn>>;
+  /**
+   * Runs a transaction whose operations the compiler does not know.
+   *
+   * @param transaction - The comparisons and the operations of both branches.
+   * @param options - Abort signal and timeout.
+   * @returns Whether the comparisons succeeded, and the results of the branch that ran.
+   */
+  txn(transaction: Transaction, options?: CallOptions): Promise<TxnResult>;
   txn(transaction: Transaction, options?: CallOptions): Promise<TxnResult> {
+    const { namespace } = this.#context;
     return call(this.channel, Method.KvTxn, options, {
-      encode: () => encodeTxn(transaction),
-      decode: decodeTxnResult,
+      encode: () => encodeTxn(transaction, namespace),
+      decode: response => decodeTxnResult(response, namespace),
     });
+  }
+
+  /**
+   * Runs `callback` as a serializable transaction. Its writes are applied atomically if none of the keys that it has
+   * read has changed; otherwise it runs again. It should therefore have no other side effects.
+   *
+   * @param callback - Reads and writes through its argument. If it throws, nothing is written.
+   * @param options - Abort signal and timeout, for all attempts together.
+   * @returns The result of the callback's last run.
+   * @throws {@link UnknownOutcomeError} if the commit may have been applied. After any other error it has not.
+   * @example
+   * const count = await client.stm(async tx => {
+   *   const next = Number((await tx.get('counter'))?.value ?? 0) + 1;
+   *   tx.put('counter', String(next));
+   *   return next;
+   * });
+   */
+  stm<Result>(callback: (tx: StmTransaction) => Result | PromiseLike<Result>, options?: CallOptions): Promise<Result> {
+    return runStm(this, clockOf(this.channel), callback, options);
+  }
+
+  /**
+   * Loads a range into a read-only local map that follows the store.
+   *
+   * @param range - The key or range.
+   * @param options - Abort signal and timeout of the first load.
+   * @returns The mirror. Close it when it is no longer needed.
+   * @example
+   * using services = await client.mirror({ prefix: 'services/' });
+   * for (const [key, { value }] of services) console.log(key, value);
+   */
+  mirror(range: Range, options?: CallOptions): Promise<Mirror> {
+    return withCallerStack(Mirror.open(this, clockOf(this.channel), range, options), options);
   }
 
   /**
@@ -298,7 +343,7 @@ export class EtcdClient {
    * for await (const { type, kv } of client.watch({ prefix: 'users/' })) console.log(type, kv.key);
    */
   watch(range: Range, options: WatchOptions = {}): Watch {
-    return new Watch(this.channel, range, options);
+    return new Watch(this.channel, range, options, this.#context.namespace);
   }
 
   /**
@@ -311,7 +356,7 @@ export class EtcdClient {
    * await using lease = await client.lease({ ttlSeconds: 10 });
    */
   lease(options: LeaseOptions): Promise<Lease> {
-    return withCallerStack(Lease.grant(this.channel, this.#keeper, options), options);
+    return withCallerStack(Lease.grant(this.#context, options), options);
   }
 
   /**
@@ -344,7 +389,7 @@ export class EtcdClient {
    * @returns The remaining and granted TTL, or undefined if the lease does not exist.
    */
   leaseTimeToLive(lease: LeaseRef, options?: TimeToLiveOptions): Promise<LeaseTimeToLive | undefined> {
-    return leaseTimeToLive(this.channel, lease, options);
+    return leaseTimeToLive(this.#context, lease, options);
   }
 
   /**
@@ -369,7 +414,21 @@ export class EtcdClient {
    * await using lock = await client.lock('jobs/nightly', { ttlSeconds: 10 });
    */
   lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
-    return withCallerStack(Lock.acquire(this, name, options), options);
+    return withCallerStack(Lock.acquire(this.#context, name, options), options);
+  }
+
+  /**
+   * Acquires the distributed lock `name` if it is free, without waiting for a holder.
+   *
+   * @param name - The name of the lock, which is the prefix of its keys.
+   * @param options - The lease or TTL, and the signal and timeout of the attempt.
+   * @returns The lock, or undefined if another caller holds it.
+   * @example
+   * await using lock = await client.tryLock('jobs/nightly');
+   * if (lock === undefined) console.log('another instance runs the job');
+   */
+  tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
+    return withCallerStack(Lock.tryAcquire(this.#context, name, options), options);
   }
 
   /**
@@ -384,7 +443,7 @@ export class EtcdClient {
   election(name: Bytes): Election;
   election(name: Bytes, options?: unknown): Election {
     if (options !== undefined) throw invalidArgument('election() takes only a name; pass the options to campaign()');
-    return new Election(this, name);
+    return new Election(this.#context, name);
   }
 
   /**
@@ -414,6 +473,53 @@ export class EtcdClient {
    */
   status(options?: CallOptions): Promise<MemberStatus> {
     return call(this.channel, Method.Status, options, { encode: encodeEmpty, decode: decodeStatus });
+  }
+
+  /**
+   * Lists the active alarms of all members.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The alarms.
+   */
+  alarms(options?: CallOptions): Promise<Alarm[]> {
+    return listAlarms(this.channel, options);
+  }
+
+  /**
+   * Clears all alarms, as `etcdctl alarm disarm` does. An alarm whose cause remains is raised again.
+   *
+   * @param options - Abort signal and timeout.
+   * @returns The alarms that were cleared.
+   * @example
+   * await client.compact((await client.status()).revision);
+   * await client.defragment();
+   * await client.disarm();
+   */
+  disarm(options?: CallOptions): Promise<Alarm[]> {
+    return withCallerStack(disarmAll(this.channel, options), options);
+  }
+
+  /**
+   * Returns the free space of the connected member's database to the file system. The other members are not affected.
+   *
+   * @param options - Abort signal and timeout.
+   */
+  defragment(options?: CallOptions): Promise<void> {
+    return call(this.channel, Method.Defragment, options, { encode: encodeEmpty, decode: ignoreResponse });
+  }
+
+  /**
+   * Transfers the leadership of the cluster. Only the leader accepts this call, so one of the endpoints must be its own.
+   *
+   * @param id - The member id of the new leader.
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} with `GrpcCode.FailedPrecondition` if no endpoint is the leader's, or `id` is not a voter.
+   */
+  moveLeader(id: bigint, options?: CallOptions): Promise<void> {
+    return call(this.channel, Method.MoveLeader, options, {
+      encode: () => encode('etcdserverpb.MoveLeaderRequest', { targetID: checkArgument(id, 'id', ID) }),
+      decode: ignoreResponse,
+    });
   }
 
   /**
@@ -527,35 +633,4 @@ export class EtcdClient {
 
 export function createClient(channel: Channel): EtcdClient {
   return new EtcdClient(channel);
-}
-
-function decodeStatus(response: Uint8Array): MemberStatus {
-  const { header, ...status } = decode('etcdserverpb.StatusResponse', response);
-  return withJson({
-    clusterId: header?.cluster_id ?? 0n,
-    memberId: header?.member_id ?? 0n,
-    leader: status.leader,
-    isLearner: status.isLearner,
-    version: status.version,
-    storageVersion: status.storageVersion,
-    revision: Number(header?.revision ?? 0n),
-    raftTerm: Number(status.raftTerm),
-    raftIndex: Number(status.raftIndex),
-    raftAppliedIndex: Number(status.raftAppliedIndex),
-    dbSizeBytes: Number(status.dbSize),
-    dbSizeInUseBytes: Number(status.dbSizeInUse),
-    dbSizeQuotaBytes: Number(status.dbSizeQuota),
-    errors: status.errors,
-  });
-}
-
-function checkPeerUrls(peerUrls: readonly string[]): readonly string[] {
-  return checkArgument(peerUrls, 'peerUrls', ARRAY).map((url, index) =>
-    checkArgument(url, `peerUrls[${index}]`, STRING),
-  );
-}
-
-function toMember(member: Message<'etcdserverpb.Member'>): Member {
-  const { ID: id, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner } = member;
-  return withJson({ id, name, peerUrls, clientUrls, isLearner });
 }

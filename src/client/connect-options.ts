@@ -32,6 +32,11 @@ export interface ConnectOptions {
    * @default 5000
    */
   readonly connectTimeoutMs?: number;
+  /**
+   * The timeout of each request that has no `timeoutMs` of its own; `timeoutMs: Infinity` exempts a call. It does not
+   * limit watches, streams, or the wait for a lock or leadership. By default there is none.
+   */
+  readonly timeoutMs?: number;
 }
 
 /** The options that only kvorum's commands use. */
@@ -62,6 +67,7 @@ const CONNECT_OPTIONS = optionRules<InternalConnectOptions>({
   username: STRING,
   password: STRING,
   connectTimeoutMs: orNull(DURATION),
+  timeoutMs: value => (value === 0 ? 'must be above 0; omit it for no timeout' : DURATION(value)),
   checkEndpoint: UNCHECKED,
 });
 
@@ -92,7 +98,9 @@ export function checkConnectOptions(options: ConnectOptions): void {
   }
 }
 
-/** Returns the endpoints as a list. */
+/** Returns the endpoints as a list, without the empty entries of stray commas. If all are empty, parsing rejects them. */
 export function endpointsOf({ endpoints }: ConnectOptions): readonly string[] {
-  return typeof endpoints === 'string' ? endpoints.split(',') : endpoints;
+  const entries = typeof endpoints === 'string' ? endpoints.split(',') : endpoints;
+  const given = entries.filter(endpoint => endpoint.trim() !== '');
+  return given.length > 0 ? given : entries;
 }

@@ -1,24 +1,18 @@
 /** Leader election, built on the same queue as locks (queue.ts). */
 
-import { compareBytes } from '../base/bytes.js';
-import { GrpcCode } from '../wire/errors.js';
+import { cloneBytes, compareBytes } from '../base/bytes.js';
+import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { CALL_OPTIONS, checkOptions } from './arguments.js';
 import { setCallerStack, withCallerStack } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
-import { acquireOwnership, Ownership, type OwnershipOptions } from './ownership.js';
-import {
-  campaign,
-  proclaim,
-  type QueueClient,
-  type QueueEntry,
-  queuePrefix,
-  readOwner,
-  type WireHeader,
-} from './queue.js';
+import { type Acquisition, acquireOwnership, Ownership, type OwnershipOptions, toStoreName } from './ownership.js';
+import { enter, proclaim, type QueueStore, queuePrefix, readOwner, retryingStore, type WireHeader } from './queue.js';
 import { type Bytes, toBytes } from './ranges.js';
-import { KeyValue, type ResponseHeader } from './results.js';
-import { Scope } from './scope.js';
-import type { Watch } from './watch.js';
+import { KeyValue, type ResponseHeader, toLocalKv } from './results.js';
+import { retryLimits } from './retry.js';
+import { orAborted, Scope } from './scope.js';
+import type { Enter, QueueContext } from './session.js';
+import { Watch } from './watch.js';
 
 /** The options of {@link Election.campaign}. */
 export type CampaignOptions = OwnershipOptions;
@@ -40,12 +34,13 @@ export interface ObservedLeader {
  * await leadership.resign();
  */
 export class Election {
-  readonly #client: QueueClient;
+  readonly #context: QueueContext;
   readonly #name: Uint8Array;
 
-  constructor(client: QueueClient, name: Bytes) {
-    this.#client = client;
-    this.#name = toBytes(name, 'name');
+  /** @internal */
+  constructor(context: QueueContext, name: Bytes) {
+    this.#context = context;
+    this.#name = toStoreName(context, name);
   }
 
   /**
@@ -81,9 +76,14 @@ export class Election {
    */
   async *observe(options: CallOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     checkOptions(options, CALL_OPTIONS);
-    const scope = new Scope(clockOf(this.#client.channel), options);
+    const { channel, namespace } = this.#context;
+    const scope = new Scope(clockOf(channel), options);
     try {
-      for await (const { kv } of observeLeader(this.#client, this.#name, scope.signal)) yield kv;
+      const store = retryingStore(channel, {
+        signal: scope.signal,
+        ...retryLimits({ ...options, signal: scope.signal }),
+      });
+      for await (const { kv } of observeLeader(store, this.#name)) yield toLocalKv(kv, namespace);
     } catch (error) {
       throw setCallerStack(error, options);
     } finally {
@@ -92,18 +92,20 @@ export class Election {
   }
 
   async #campaign(value: Bytes, options: CampaignOptions): Promise<Leadership> {
-    const bytes = toBytes(value, 'value');
-    const enqueue = (lease: bigint, signal: AbortSignal): Promise<QueueEntry> =>
-      campaign(this.#client, this.#name, lease, bytes, signal);
-    return new Leadership(await acquireOwnership(this.#client, options, enqueue));
+    const bytes = cloneBytes(toBytes(value, 'value'));
+    const enterQueue: Enter = (store, lease) => enter(store, this.#name, lease, bytes);
+    const request = { name: this.#name, enter: enterQueue, deletedError: EtcdErrorCode.ElectionNotLeader };
+    return new Leadership((await acquireOwnership(this.#context, request, options)) as Acquisition);
   }
 
   async #leader(options: CallOptions | undefined): Promise<KeyValue | undefined> {
     checkOptions(options, CALL_OPTIONS);
-    const scope = new Scope(clockOf(this.#client.channel), options);
+    const { channel, namespace } = this.#context;
+    const scope = new Scope(clockOf(channel), options);
     try {
-      const { kv } = await readOwner(this.#client.channel, this.#name, scope.signal);
-      return kv === undefined ? undefined : toKeyValue(kv);
+      const store = retryingStore(channel, { signal: scope.signal, ...retryLimits(options) });
+      const { kv } = await readOwner(store, this.#name);
+      return kv && toLocalKv(toKeyValue(kv), namespace);
     } finally {
       scope.end();
     }
@@ -112,6 +114,10 @@ export class Election {
 
 /** The leadership of an election, as returned by {@link Election.campaign}. */
 export class Leadership extends Ownership implements AsyncDisposable {
+  #modRevision = this.acquisition.entry.modRevision;
+  /** Settles after the calls of `proclaim` so far. Each waits for it, so that the last value stays. */
+  #proclaimed: Promise<unknown> = Promise.resolve();
+
   protected override get kind(): string {
     return 'Leadership';
   }
@@ -129,6 +135,7 @@ export class Leadership extends Ownership implements AsyncDisposable {
 
   /**
    * Gives up the leadership, so that the next candidate is elected. Succeeds even if it has already been lost.
+   * It is retried during an outage, and continues in the background if this call times out or is aborted.
    *
    * @param options - Abort signal and timeout.
    */
@@ -143,10 +150,17 @@ export class Leadership extends Ownership implements AsyncDisposable {
 
   async #proclaim(value: Bytes, options: CallOptions | undefined): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
-    const bytes = toBytes(value, 'value');
-    const scope = new Scope(clockOf(this.acquisition.client.channel), options);
+    const bytes = cloneBytes(toBytes(value, 'value'));
+    const { context, entry, session } = this.acquisition;
+    const scope = new Scope(clockOf(context.channel), options);
+    const limits = retryLimits(options, session.ttlSeconds);
+    const store = retryingStore(context.channel, { signal: scope.signal, ...limits });
+    const proclaimed = this.#proclaimed.then(async () => {
+      this.#modRevision = (await proclaim(store, { ...entry, modRevision: this.#modRevision }, bytes)).modRevision;
+    });
+    this.#proclaimed = proclaimed.catch(() => {});
     try {
-      await proclaim(this.acquisition.client.channel, this.acquisition.entry, bytes, scope.signal);
+      await orAborted(proclaimed, scope.signal);
     } finally {
       scope.end();
     }
@@ -158,25 +172,25 @@ export class Leadership extends Ownership implements AsyncDisposable {
  * nothing unless the unread history is compacted; it then continues with the current leader.
  */
 export async function* observeLeader(
-  client: QueueClient,
+  store: QueueStore,
   name: Uint8Array,
-  signal: AbortSignal,
 ): AsyncGenerator<ObservedLeader, void, undefined> {
+  const { channel, signal } = store;
   let reported: KeyValue | undefined;
   // The revision at which to read the leader, or 0 for the current one.
   let atRevision = 0;
   for (;;) {
     let watch: Watch | undefined;
     try {
-      const { header, kv } = await readOwner(client.channel, name, signal, atRevision);
+      const { header, kv } = await readOwner(store, name, atRevision);
       const fromRevision = atRevision === 0 ? Number(header.revision) : atRevision;
       const leader =
         kv === undefined
-          ? await waitForLeader(client, name, fromRevision, signal)
+          ? await waitForLeader(store, name, fromRevision)
           : { header: toResponseHeader(header), kv: toKeyValue(kv) };
       const startRevision = Math.max(fromRevision, leader.kv.modRevision) + 1;
       // Created before the reader gets control, so that the watch is canceled if the reader restores a checkpoint.
-      watch = client.watch(leader.kv.keyBytes, { startRevision, signal });
+      watch = new Watch(channel, leader.kv.keyBytes, { startRevision, signal }).followFailovers();
       await watch.created;
       // After a compaction, the leader that is read again may have been reported already. Its revision alone does not
       // tell, because revisions repeat after a checkpoint is restored.
@@ -208,14 +222,13 @@ function isSameWrite(kv: KeyValue, other: KeyValue | undefined): boolean {
 
 /** Waits for the first candidate of an election that had none at `revision`. */
 async function waitForLeader(
-  client: QueueClient,
+  { channel, signal }: QueueStore,
   name: Uint8Array,
   revision: number,
-  signal: AbortSignal,
 ): Promise<ObservedLeader> {
   const range = { prefix: queuePrefix(name) };
-  const watch = client.watch(range, { startRevision: revision + 1, filter: 'noDelete', signal });
-  for await (const { header, events } of watch.batches()) {
+  const watch = new Watch(channel, range, { startRevision: revision + 1, filter: 'noDelete', signal });
+  for await (const { header, events } of watch.followFailovers().batches()) {
     const [first] = events;
     // The batch may contain later puts, also of this key. The caller's watch must still deliver them.
     if (first !== undefined) return { header: { ...header, revision: first.revision }, kv: first.kv };

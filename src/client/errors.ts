@@ -4,12 +4,12 @@ import { ProtoError } from '../wire/proto.js';
 import { EtcdError } from './channel.js';
 
 /**
- * The revisions that a watch needs have been compacted, or the store was restored to an earlier revision, so the missed
- * events cannot be delivered. Read the current state again, and start a new watch after the revision of that read.
+ * The revisions that a read or watch needs have been compacted, or the store of a watch was restored to an earlier
+ * revision. Read the current state again, and start a new watch after the revision of that read.
  */
 export class CompactedError extends EtcdError {
   override readonly name = 'CompactedError';
-  /** The oldest revision at which a watch can still start. */
+  /** The oldest revision at which a watch can still start. 0 after a read, for which the server does not report it. */
   readonly compactRevision: number;
 
   /**
@@ -74,15 +74,64 @@ export class ClosedError extends EtcdError {
   }
 }
 
+/**
+ * The commit of `client.stm()` was sent, but its result did not arrive. The writes were applied once or not at all, and
+ * may still be applied later. `cause` is the failure of the commit, and `code` its status code.
+ */
+export class UnknownOutcomeError extends EtcdError {
+  override readonly name = 'UnknownOutcomeError';
+
+  /** @param cause - The error of the commit, or the reason of the abort. */
+  constructor(cause: unknown) {
+    const abortCode = isTimeout(cause) ? GrpcCode.DeadlineExceeded : GrpcCode.Canceled;
+    super(
+      cause instanceof EtcdError ? cause.code : abortCode,
+      `the outcome of the transaction is unknown (${(cause as Error | undefined)?.message ?? String(cause)}); it may ` +
+        'have been applied, so read its keys before you run it again',
+      { cause },
+    );
+  }
+}
+
+/** No endpoint has accepted a connection, so the request was not sent. Applications see a plain EtcdError. */
+export class NoConnectionError extends EtcdError {
+  readonly #hasEverConnected: boolean;
+
+  constructor(message: string, hasEverConnected: boolean) {
+    super(GrpcCode.Unavailable, message);
+    this.#hasEverConnected = hasEverConnected;
+  }
+
+  /** False if the client has never had a connection, so that its settings may be wrong. */
+  get hasEverConnected(): boolean {
+    return this.#hasEverConnected;
+  }
+}
+
 /** Creates the EtcdError for an entry of etcd's error table. */
 export function errorFromCode(code: EtcdErrorCode): EtcdError {
   const { grpcCode, message } = etcdError(code);
   return new EtcdError(grpcCode, message);
 }
 
-/** Returns true if a learner has rejected the call without processing it. The code depends on etcd's version. */
-export function isLearnerRejection(error: EtcdError | undefined): boolean {
-  return error?.message === etcdError(EtcdErrorCode.NotSupportedForLearner).message;
+/**
+ * Creates the EtcdError for the status of a remote call. `etcd grpc-proxy` forwards etcd's errors with the code Unknown.
+ * As in Go's client, the message then decides the code.
+ */
+export function errorFromStatus(code: number, message: string): EtcdError {
+  const isForwarded = code === GrpcCode.Unknown && message.startsWith('etcdserver: ');
+  const known = isForwarded ? Object.values(EtcdErrorCode).find(row => etcdError(row).message === message) : undefined;
+  return known === undefined ? new EtcdError(code, message) : errorFromCode(known);
+}
+
+/** Returns true if `error` has the message of an entry of etcd's error table. Codes depend on versions and proxies. */
+export function hasEtcdMessage(error: unknown, code: EtcdErrorCode): boolean {
+  return error instanceof EtcdError && error.message === etcdError(code).message;
+}
+
+/** Returns true if a learner has rejected the call without processing it. */
+export function isLearnerRejection(error: unknown): boolean {
+  return hasEtcdMessage(error, EtcdErrorCode.NotSupportedForLearner);
 }
 
 /** Returns true for an exceeded deadline, and for the reason of `AbortSignal.timeout()`. */
@@ -91,9 +140,30 @@ export function isTimeout(error: unknown): boolean {
   return (error as Error | null | undefined)?.name === 'TimeoutError';
 }
 
-/** Returns true if a call has failed because its server is unavailable or has not responded in time. */
-export function isOutage(error: unknown): boolean {
-  return isTimeout(error) || (error instanceof EtcdError && error.code === GrpcCode.Unavailable);
+/** The codes of an unavailable or silent server, and of a stream that a server or proxy has reset. */
+const TRANSIENT_CODES: ReadonlySet<number> = new Set([
+  GrpcCode.Unavailable,
+  GrpcCode.DeadlineExceeded,
+  GrpcCode.Internal,
+  GrpcCode.Canceled,
+]);
+/** The errors of an overload or a leader change that etcd sends with the code Unknown. */
+const TRANSIENT_MESSAGES: ReadonlySet<string> = new Set([
+  ...[EtcdErrorCode.RequestTooManyRequests, EtcdErrorCode.NotPrimaryLessor].map(code => etcdError(code).message),
+  'raft proposal dropped',
+]);
+
+/** Returns true if the same request may succeed later. Unless it is a NoConnectionError, it may have been applied. */
+export function isTransient(error: unknown): boolean {
+  if (!(error instanceof EtcdError) || error instanceof ClosedError) return false;
+  return TRANSIENT_CODES.has(error.code) || TRANSIENT_MESSAGES.has(error.message);
+}
+
+/** Converts etcd's error for a read at a compacted revision into a CompactedError. Returns any other error unchanged. */
+export function fromReadError(error: unknown): unknown {
+  return hasEtcdMessage(error, EtcdErrorCode.Compacted) && !(error instanceof CompactedError)
+    ? new CompactedError(0)
+    : error;
 }
 
 /** Converts the failure to decode a response into an EtcdError. Returns any other error unchanged. */

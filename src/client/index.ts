@@ -11,6 +11,7 @@ export { GrpcCode } from '../wire/errors.js';
 export type { Method } from '../wire/methods.js';
 export type { Channel, ClientStream, StreamListener, StreamOptions } from './channel.js';
 export {
+  type Alarm,
   type Auth,
   type AuthStatus,
   type Bytes,
@@ -41,6 +42,8 @@ export {
   type MemberAddOptions,
   type MemberListOptions,
   type MemberStatus,
+  type Mirror,
+  type MirrorChange,
   type Operation,
   type OperationResult,
   OwnershipLostError,
@@ -56,9 +59,13 @@ export {
   type Roles,
   type SnapshotChunk,
   type SnapshotPiece,
+  type StmPutOptions,
+  type StmTransaction,
   type TimeToLiveOptions,
   type Transaction,
   type TxnResult,
+  type TxnResultOf,
+  UnknownOutcomeError,
   type Users,
   type Watch,
   type WatchBatch,
@@ -69,4 +76,5 @@ export { type ConnectOptions, connect, type TlsOptions } from './connect.js';
 export type { DeleteSettings, GetSettings, PutSettings, RangeSettings } from './kv-requests.js';
 export type { LeaseSettings } from './lease.js';
 export type { Held, HoldOptions, Ownership, OwnershipOptions } from './ownership.js';
+export type { BranchResults, ExactElements, ExactTransaction, OperationResultOf } from './transaction.js';
 export type { WatchSettings } from './watch-messages.js';

@@ -1,27 +1,31 @@
 /**
- * Keeps the leases of one client alive over a single stream.
+ * Keeps the leases of one client alive.
  *
- *   request at t0 -- TTL/3 --> request -- TTL/3 --> request ...      lost at: last successful request + TTL
+ *   request at t0 -- TTL/3 --> request -- TTL/3 --> request ...      lost at: last confirmed request + TTL
  *
  * The TTL is counted from the time a renewal was sent, not from its response, so the server cannot expire a lease
- * before the client reports it as lost. Times come from a suspend-aware clock: a program that was suspended or blocked
+ * before the client reports it as lost. A renewal does not wait for the response to the previous one, so a round trip
+ * may take up to two thirds of the TTL. Times come from a suspend-aware clock: a program that was suspended or blocked
  * for longer than the TTL finds its leases lost when it resumes.
- * If a response takes longer than TTL/3, the stream is reopened, on another endpoint if there is one.
+ *
+ * All leases share a stream, which has one failover timer. When the server is silent for too long, another stream is
+ * opened at the next endpoint. The server may only be slow, so both streams stay open until one of them responds.
  *
  * `cluster.advance()` skips every lease that an open stream has renewed, and the protocol cannot take a lease off a
  * stream. Releasing a lease therefore replaces the stream with one that renews only the remaining leases.
  */
 import { type Clock, defer, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
-import { Method } from '../wire/methods.js';
-import { decode, encode } from '../wire/schema.js';
-import { type Channel, type ClientStream, clockOf } from './channel.js';
+import { type Channel, clockOf } from './channel.js';
 import { ClosedError } from './errors.js';
+import { type Renewal, RenewalStream } from './renewal-stream.js';
 import { backoffMs } from './scope.js';
 import { SuspendAwareClock } from './suspend-aware-clock.js';
 
 /** A lease to keep alive. */
 export interface LeaseHandle {
   readonly id: bigint;
+  /** Called whenever the server confirms a renewal. */
+  renewed?(): void;
   /** Called once when the lease is lost. It is not renewed afterward. */
   lost(reason: string, cause?: Error): void;
 }
@@ -29,30 +33,34 @@ export interface LeaseHandle {
 interface Entry {
   readonly lease: LeaseHandle;
   ttlMs: number;
-  /** When the last successful renewal was sent. */
+  /** When the last confirmed renewal was sent. */
   renewedAtMs: number;
-  /** When the outstanding renewal was sent, if there is one. */
-  requestedAtMs: number | undefined;
-  /** When the first request without a response was sent, on this stream or an earlier one. */
-  waitingSinceMs: number;
+  renewAtMs: number;
   timer: Timer | undefined;
 }
 
-const RENEWALS_PER_TTL = 3;
+export const RENEWALS_PER_TTL = 3;
+/**
+ * The silence that causes a failover, as a part of the shortest TTL. The minimum leaves time for three other endpoints.
+ * The maximum applies to a slow link, whose responses are one renewal interval apart.
+ */
+const SILENCE = { minPart: 1 / 6, maxPart: 0.4, minMs: 500, roundTrips: 1.5 } as const;
 /** How often to check whether the machine was suspended. Timers do not count the time in suspension. */
 const SUSPEND_CHECK_INTERVAL_MS = 500;
 
 export class LeaseKeeper {
   readonly #channel: Channel;
-  readonly #entries = new Map<bigint, Entry>();
-  #stream: ClientStream | undefined;
-  /** True if the stream has renewed a lease that was released since. */
-  #isStreamStale = false;
-  #isReplacementScheduled = false;
-  #retry: Timer | undefined;
-  #attempt = 0;
   readonly #clock: Clock;
   readonly #leaseClock: SuspendAwareClock;
+  readonly #entries = new Map<bigint, Entry>();
+  /** One stream, or several during a failover. The newest is last. */
+  #streams: RenewalStream[] = [];
+  #isReplacementScheduled = false;
+  /** Set while a renewal awaits its response. */
+  #failover: { readonly timer: Timer; readonly ttlMs: number; readonly halfwayMs: number } | undefined;
+  #roundTripMs = 0;
+  #retry: Timer | undefined;
+  #attempt = 0;
   #suspendTimer: Timer | undefined;
 
   constructor(channel: Channel) {
@@ -66,21 +74,13 @@ export class LeaseKeeper {
     return this.#leaseClock.nowMs();
   }
 
-  /** Starts renewing a lease. `grantedAtMs` is the `nowMs()` at which its grant request was sent. */
-  keep(lease: LeaseHandle, ttlSeconds: number, grantedAtMs: number): void {
-    const ttlMs = ttlSeconds * 1000;
-    const entry: Entry = {
-      lease,
-      ttlMs,
-      renewedAtMs: grantedAtMs,
-      requestedAtMs: undefined,
-      waitingSinceMs: 0,
-      timer: undefined,
-    };
+  /** Starts renewing a lease. Without a confirmed renewal, it is lost one TTL after the `nowMs()` of `validFromMs`. */
+  keep(lease: LeaseHandle, ttlSeconds: number, validFromMs: number): void {
+    const entry: Entry = { lease, ttlMs: ttlSeconds * 1000, renewedAtMs: validFromMs, renewAtMs: 0, timer: undefined };
+    this.#entries.get(lease.id)?.timer?.close();
     this.#entries.set(lease.id, entry);
     // Renew immediately, as etcd's Go client does, so that the server knows that a client keeps the lease alive.
-    this.#sendRenewal(entry, this.#leaseClock.nowMs());
-    this.#schedule(entry, grantedAtMs + ttlMs / RENEWALS_PER_TTL);
+    this.#renew(entry);
     // The renewal timers keep the process alive as long as there are leases.
     this.#suspendTimer ??= this.#clock.setInterval(() => this.#checkSuspend(), SUSPEND_CHECK_INTERVAL_MS).unref();
   }
@@ -88,7 +88,7 @@ export class LeaseKeeper {
   /** Stops renewing a lease that still exists, and makes the server see that this client no longer keeps it alive. */
   release(id: bigint): void {
     this.drop(id);
-    this.#isStreamStale = true;
+    for (const stream of this.#streams) stream.isStale = true;
     this.#scheduleReplacement();
   }
 
@@ -103,8 +103,8 @@ export class LeaseKeeper {
     this.#suspendTimer = undefined;
     this.#retry?.close();
     this.#retry = undefined;
-    this.#stream?.cancel();
-    this.#stream = undefined;
+    this.#stopFailoverTimer();
+    this.#cancelStreams(() => true);
   }
 
   /** Deferred, so that releasing many leases in a loop replaces the stream once. */
@@ -113,96 +113,137 @@ export class LeaseKeeper {
     this.#isReplacementScheduled = true;
     defer(() => {
       this.#isReplacementScheduled = false;
-      if (!this.#isStreamStale || this.#stream === undefined) return;
-      // A replacement discards the responses in flight, so a steady flow of releases could starve the other leases.
-      const nowMs = this.#leaseClock.nowMs();
-      for (const entry of this.#entries.values()) if (isOverdue(entry, nowMs)) return;
-      this.#reopen(false);
+      if (this.#streams.at(-1)?.isStale !== true) return;
+      // A replacement discards the responses in flight, so a steady flow of releases could starve the other leases, or
+      // make the server look silent.
+      const nowMs = this.nowMs();
+      if (this.#failover !== undefined && nowMs >= this.#failover.halfwayMs) return;
+      for (const { renewedAtMs, ttlMs } of this.#entries.values()) if (nowMs - renewedAtMs >= ttlMs / 2) return;
+      // The old stream ends last, so that the leases are on an open stream at every moment. If the new one needs another
+      // connection, which may take long, the first response decides between them.
+      const replaced = this.#streams.filter(stream => stream.isCurrent);
+      this.#openStream(false);
+      this.#cancelStreams(stream => replaced.includes(stream));
     });
   }
 
   /** After a suspension, reports each lease as lost or renews it immediately. */
   #checkSuspend(): void {
-    if (this.#leaseClock.consumeSuspended()) for (const entry of [...this.#entries.values()]) this.#onDue(entry);
+    if (!this.#leaseClock.consumeSuspended()) return;
+    for (const entry of [...this.#entries.values()]) {
+      entry.renewAtMs = 0;
+      if (this.#entries.has(entry.lease.id)) this.#onDue(entry);
+    }
   }
 
-  #schedule(entry: Entry, atMs: number): void {
+  #schedule(entry: Entry): void {
     entry.timer?.close();
-    const dueMs = Math.min(atMs, entry.renewedAtMs + entry.ttlMs);
-    const delayMs = Math.min(Math.max(dueMs - this.#leaseClock.nowMs(), 0), TIMER_MS_MAX);
-    entry.timer = this.#startTimer(() => this.#onDue(entry), delayMs);
+    const dueMs = Math.min(entry.renewAtMs, entry.renewedAtMs + entry.ttlMs);
+    entry.timer = this.#startTimer(() => this.#onDue(entry), dueMs - this.nowMs());
   }
 
   #onDue(entry: Entry): void {
-    const nowMs = this.#leaseClock.nowMs();
     // A timer may fire a fraction of a millisecond early.
-    if (nowMs + 1 >= entry.renewedAtMs + entry.ttlMs) {
+    const nowMs = this.nowMs() + 1;
+    if (nowMs >= entry.renewedAtMs + entry.ttlMs) {
       this.release(entry.lease.id);
-      return entry.lease.lost('it could not be renewed in time');
-    }
-    if (entry.requestedAtMs === undefined) this.#sendRenewal(entry, nowMs);
-    else if (isOverdue(entry, nowMs)) this.#reopen(this.#isAtCurrentEndpoint());
-    this.#schedule(entry, nowMs + entry.ttlMs / RENEWALS_PER_TTL);
+      entry.lease.lost('it could not be renewed in time');
+    } else if (nowMs >= entry.renewAtMs) this.#renew(entry);
+    else this.#schedule(entry);
   }
 
-  /** Returns false if calls have already left the stream's endpoint. Another failover could lead back to it. */
-  #isAtCurrentEndpoint(): boolean {
-    return this.#stream === undefined || this.#channel.isCurrent?.(this.#stream) !== false;
+  #renew(entry: Entry): void {
+    const nowMs = this.nowMs();
+    entry.renewAtMs = nowMs + entry.ttlMs / RENEWALS_PER_TTL;
+    this.#schedule(entry);
+    for (const stream of this.#streams) stream.renew(entry.lease.id, nowMs);
+    if (this.#streams.length === 0 && this.#retry === undefined) this.#openStream(false);
+    this.#startFailoverTimer(entry.ttlMs);
   }
 
-  #sendRenewal(entry: Entry, nowMs: number): void {
-    if (entry.requestedAtMs === undefined) entry.waitingSinceMs = nowMs;
-    entry.requestedAtMs = nowMs;
-    if (this.#retry !== undefined) return;
-    if (this.#stream === undefined) this.#reopen(false);
-    else this.#stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: entry.lease.id }));
-  }
-
-  /** Opens a new stream and renews every lease on it, so that the new server knows which leases are kept alive. */
-  #reopen(failover: boolean): void {
+  /** Opens another stream and renews every lease on it, so that the new server knows which leases are kept alive. */
+  #openStream(failover: boolean): void {
     this.#retry?.close();
     this.#retry = undefined;
-    this.#isStreamStale = false;
-    const previous = this.#stream;
-    const nowMs = this.#leaseClock.nowMs();
-    const listener = {
-      message: (bytes: Uint8Array): void => this.#onResponse(bytes),
-      end: (error: Error | undefined): void => this.#onEnd(error),
-    };
-    this.#stream = this.#channel.stream(Method.LeaseKeepAlive, listener, { requireLeader: true, failover });
-    for (const entry of this.#entries.values()) this.#sendRenewal(entry, nowMs);
-    // Last, so that the leases are on an open stream at every moment.
-    previous?.cancel();
+    const stream: RenewalStream = new RenewalStream(this.#channel, failover, {
+      response: renewal => this.#onResponse(stream, renewal),
+      end: error => this.#onEnd(stream, error),
+    });
+    this.#streams.push(stream);
+    const nowMs = this.nowMs();
+    let shortestTtlMs = Number.POSITIVE_INFINITY;
+    for (const { lease, ttlMs } of this.#entries.values()) {
+      stream.renew(lease.id, nowMs);
+      shortestTtlMs = Math.min(shortestTtlMs, ttlMs);
+    }
+    this.#startFailoverTimer(shortestTtlMs);
   }
 
-  #onResponse(bytes: Uint8Array): void {
-    const { ID: id, TTL: ttl } = decode('etcdserverpb.LeaseKeepAliveResponse', bytes);
+  #cancelStreams(isCanceled: (stream: RenewalStream) => boolean): void {
+    for (const stream of this.#streams.filter(isCanceled)) stream.cancel();
+    this.#streams = this.#streams.filter(stream => !isCanceled(stream));
+  }
+
+  /** Starts the timer for a lease with `ttlMs`, unless it already runs for one whose TTL is not longer. */
+  #startFailoverTimer(ttlMs: number): void {
+    if (this.#failover !== undefined && this.#failover.ttlMs <= ttlMs) return;
+    this.#stopFailoverTimer();
+    const { minPart, maxPart, minMs, roundTrips } = SILENCE;
+    const silenceMs = Math.min(Math.max(ttlMs * minPart, minMs, this.#roundTripMs * roundTrips), ttlMs * maxPart);
+    this.#failover = {
+      timer: this.#startTimer(() => this.#failOver(), silenceMs),
+      ttlMs,
+      halfwayMs: this.nowMs() + silenceMs / 2,
+    };
+  }
+
+  #stopFailoverTimer(): void {
+    this.#failover?.timer.close();
+    this.#failover = undefined;
+  }
+
+  #failOver(): void {
+    this.#failover = undefined;
+    // If calls have already left the stream's server, another failover could lead back to it.
+    this.#openStream(this.#streams.at(-1)?.isCurrent === true);
+  }
+
+  #onResponse(stream: RenewalStream, { id, ttlSeconds, requestedAtMs }: Renewal): void {
     this.#attempt = 0;
-    if (this.#isStreamStale) this.#scheduleReplacement();
+    this.#retry?.close();
+    this.#retry = undefined;
+    if (this.#streams.length > 1) this.#cancelStreams(other => other !== stream);
+    if (requestedAtMs !== undefined) this.#roundTripMs = this.nowMs() - requestedAtMs;
+    const awaitedTtlMs = this.#failover?.ttlMs;
+    this.#stopFailoverTimer();
+    if (stream.isWaiting && awaitedTtlMs !== undefined) this.#startFailoverTimer(awaitedTtlMs);
+    if (stream.isStale) this.#scheduleReplacement();
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     // After `cluster.advance()`, this response may come without a request.
-    if (ttl <= 0n) return this.#markLost(entry, 'it has expired or was revoked');
-    if (entry.requestedAtMs === undefined) return;
-    entry.renewedAtMs = entry.requestedAtMs;
-    entry.requestedAtMs = undefined;
-    entry.ttlMs = Number(ttl) * 1000;
-    this.#schedule(entry, entry.renewedAtMs + entry.ttlMs / RENEWALS_PER_TTL);
+    if (ttlSeconds <= 0) return this.#markLost(entry, 'it has expired or was revoked');
+    if (requestedAtMs === undefined) return;
+    entry.renewedAtMs = Math.max(entry.renewedAtMs, requestedAtMs);
+    entry.ttlMs = ttlSeconds * 1000;
+    entry.renewAtMs = Math.min(entry.renewAtMs, this.nowMs() + entry.ttlMs / RENEWALS_PER_TTL);
+    this.#schedule(entry);
+    entry.lease.renewed?.();
   }
 
-  #onEnd(error: Error | undefined): void {
-    this.#stream = undefined;
+  #onEnd(stream: RenewalStream, error: Error | undefined): void {
+    const wasNewest = this.#streams.at(-1) === stream;
+    this.#streams = this.#streams.filter(other => other !== stream);
     if (error instanceof ClosedError) {
       for (const entry of [...this.#entries.values()]) this.#markLost(entry, 'the client is closed', error);
-      return;
+    } else if (wasNewest && this.#retry === undefined) {
+      // The channel has failed over by itself if the server was unavailable.
+      this.#stopFailoverTimer();
+      this.#retry = this.#startTimer(() => this.#openStream(false), backoffMs(this.#clock, this.#attempt++));
     }
-    const delayMs = backoffMs(this.#clock, this.#attempt);
-    this.#attempt += 1;
-    this.#retry = this.#startTimer(() => this.#reopen(false), delayMs);
   }
 
   #startTimer(callback: () => void, delayMs: number): Timer {
-    const timer = this.#clock.setTimeout(callback, delayMs);
+    const timer = this.#clock.setTimeout(callback, Math.min(Math.max(delayMs, 0), TIMER_MS_MAX));
     return this.#channel.awaited === undefined ? timer : timer.unref();
   }
 
@@ -210,9 +251,4 @@ export class LeaseKeeper {
     this.drop(entry.lease.id);
     entry.lease.lost(reason, cause);
   }
-}
-
-/** Returns true if a lease has waited for a response for half of its renewal interval. */
-function isOverdue({ requestedAtMs, waitingSinceMs, ttlMs }: Entry, nowMs: number): boolean {
-  return requestedAtMs !== undefined && nowMs - waitingSinceMs >= ttlMs / RENEWALS_PER_TTL / 2;
 }

@@ -4,7 +4,8 @@ import { SortOrder, SortTarget } from '../wire/kv.js';
 import { ProtoWriter } from '../wire/proto.js';
 import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
 import type { CallOptions } from './channel.js';
-import { parseRange, type Range } from './ranges.js';
+import { Namespace } from './namespace.js';
+import { parseRange, type Range, toBytes } from './ranges.js';
 import {
   BOOLEAN,
   BYTES,
@@ -170,31 +171,46 @@ export const OPERATION_OPTIONS = {
 
 const NONE = {};
 
-export function encodePut(key: Bytes, value: Bytes, settings: PutSettings | undefined): Uint8Array {
-  writePut(scratch.reset(), key, value, settings);
+export function encodePut(
+  key: Bytes,
+  value: Bytes,
+  settings: PutSettings | undefined,
+  namespace = Namespace.ROOT,
+): Uint8Array {
+  writePut(scratch.reset(), namespace, key, value, settings);
   return scratch.finish();
 }
 
 /** Encodes the read of one key. Rejects a range, of which only the first key would be returned. */
-export function encodeGet(key: Bytes, settings: GetSettings | undefined): Uint8Array {
-  if (isBytes(key)) return encodeRange(key, settings);
+export function encodeGet(key: Bytes, settings: GetSettings | undefined, namespace = Namespace.ROOT): Uint8Array {
+  if (isBytes(key)) return encodeRange(key, settings, namespace);
   const isRange = isObject(key) && ('prefix' in key || 'from' in key);
   const problem = isRange ? mustBe('a string or Uint8Array', key, 'use getAll() to read a range') : BYTES(key);
   throw invalidArgument(`key ${problem}`);
 }
 
-export function encodeRange(range: Range, settings: RangeSettings | undefined): Uint8Array {
-  writeRange(scratch.reset(), range, settings);
+export function encodeRange(range: Range, settings: RangeSettings | undefined, namespace = Namespace.ROOT): Uint8Array {
+  writeRange(scratch.reset(), namespace, range, settings);
   return scratch.finish();
 }
 
-export function encodeDelete(range: Range, settings: DeleteSettings | undefined): Uint8Array {
-  writeDelete(scratch.reset(), range, settings);
+export function encodeDelete(
+  range: Range,
+  settings: DeleteSettings | undefined,
+  namespace = Namespace.ROOT,
+): Uint8Array {
+  writeDelete(scratch.reset(), namespace, range, settings);
   return scratch.finish();
 }
 
-export function writePut(writer: ProtoWriter, key: Bytes, value: Bytes, settings: PutSettings | undefined): void {
-  writeBytes(writer, 1, key, 'key');
+export function writePut(
+  writer: ProtoWriter,
+  namespace: Namespace,
+  key: Bytes,
+  value: Bytes,
+  settings: PutSettings | undefined,
+): void {
+  writeBytes(writer, 1, namespace.isRoot ? key : namespace.toStoreKey(toBytes(key, 'key')), 'key');
   writeBytes(writer, 2, value, 'value');
   if (settings === undefined) return;
   if (settings.lease != null) writer.bigint64Field(3, toLeaseId(settings.lease));
@@ -203,9 +219,14 @@ export function writePut(writer: ProtoWriter, key: Bytes, value: Bytes, settings
   writer.boolField(6, settings.ignoreLease ?? false);
 }
 
-export function writeRange(writer: ProtoWriter, range: Range, settings: RangeSettings = NONE): void {
+export function writeRange(
+  writer: ProtoWriter,
+  namespace: Namespace,
+  range: Range,
+  settings: RangeSettings = NONE,
+): void {
   const isSorted = settings.sortBy !== undefined || settings.descending !== undefined;
-  writeBounds(writer, range);
+  writeBounds(writer, namespace, range);
   writer.int64Field(3, settings.limit ?? 0);
   writer.int64Field(4, settings.revision ?? 0);
   if (isSorted) writer.int64Field(5, settings.descending === true ? SortOrder.Descend : SortOrder.Ascend);
@@ -219,15 +240,20 @@ export function writeRange(writer: ProtoWriter, range: Range, settings: RangeSet
   writer.int64Field(13, settings.maxCreateRevision ?? 0);
 }
 
-export function writeDelete(writer: ProtoWriter, range: Range, settings: DeleteSettings = NONE): void {
-  writeBounds(writer, range);
+export function writeDelete(
+  writer: ProtoWriter,
+  namespace: Namespace,
+  range: Range,
+  settings: DeleteSettings = NONE,
+): void {
+  writeBounds(writer, namespace, range);
   writer.boolField(3, settings.previous ?? false);
 }
 
-function writeBounds(writer: ProtoWriter, range: Range): void {
+function writeBounds(writer: ProtoWriter, namespace: Namespace, range: Range): void {
   // Most keys are strings, which can be written without an intermediate array.
-  if (typeof range === 'string') return writer.stringField(1, range);
-  const { key, rangeEnd } = parseRange(range);
+  if (typeof range === 'string' && namespace.isRoot) return writer.stringField(1, range);
+  const { key, rangeEnd } = namespace.toStoreBounds(parseRange(range));
   writer.bytesField(1, key);
   writer.bytesField(2, rangeEnd);
 }

@@ -5,13 +5,14 @@ import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption, optionRules } from './arguments.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
-import type { CallOptions, Channel } from './channel.js';
-import { EtcdError } from './channel.js';
+import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
 import { decodeText, withJson, withText } from './display.js';
 import { LeaseLostError } from './errors.js';
-import type { LeaseKeeper } from './keep-alive.js';
+import { type LeaseKeeper, RENEWALS_PER_TTL } from './keep-alive.js';
 import { FLAG, type LeaseRef, toLeaseId } from './kv-requests.js';
+import type { Namespace } from './namespace.js';
 import { ID, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
+import { orAborted, Scope } from './scope.js';
 
 /** The settings of a new lease. */
 export interface LeaseSettings {
@@ -54,6 +55,13 @@ export interface LeaseTimeToLive {
   readonly keyBytes: readonly Uint8Array[];
 }
 
+/** The parts of a client that its leases use. */
+export interface LeaseContext {
+  readonly channel: Channel;
+  readonly namespace: Namespace;
+  readonly keeper: LeaseKeeper;
+}
+
 const LEASE_OPTIONS = optionRules<LeaseOptions>({
   ttlSeconds: NON_NEGATIVE_INTEGER,
   // The caller chooses this id, so a number can hold it.
@@ -88,15 +96,16 @@ export function revokeLease(channel: Channel, lease: LeaseRef, options?: CallOpt
 
 /** Resolves with undefined if the lease does not exist. */
 export function leaseTimeToLive(
-  channel: Channel,
+  { channel, namespace }: Pick<LeaseContext, 'channel' | 'namespace'>,
   lease: LeaseRef,
   options?: TimeToLiveOptions,
 ): Promise<LeaseTimeToLive | undefined> {
   return call(channel, Method.LeaseTimeToLive, options, {
     encode: () => encode('etcdserverpb.LeaseTimeToLiveRequest', { ID: toLeaseId(lease), keys: options?.keys ?? false }),
     decode: response => {
-      const { TTL: ttl, grantedTTL, keys } = decode('etcdserverpb.LeaseTimeToLiveResponse', response);
+      const { TTL: ttl, grantedTTL, keys: storeKeys } = decode('etcdserverpb.LeaseTimeToLiveResponse', response);
       if (ttl < 0n) return undefined;
+      const keys = storeKeys.filter(key => namespace.contains(key)).map(key => namespace.toLocalKey(key));
       return withText({
         ttlSeconds: Number(ttl),
         grantedTtlSeconds: Number(grantedTTL),
@@ -130,28 +139,32 @@ export class Lease implements AsyncDisposable {
   readonly id: bigint;
   /** The TTL that the server granted, in seconds. */
   readonly ttlSeconds: number;
-  readonly #channel: Channel;
-  readonly #keeper: LeaseKeeper;
+  readonly #context: LeaseContext;
   readonly #lost = new AbortController();
   #isKeptAlive = true;
 
-  private constructor(channel: Channel, keeper: LeaseKeeper, grant: LeaseGrant) {
+  private constructor(context: LeaseContext, grant: LeaseGrant) {
     this.id = grant.id;
     this.ttlSeconds = grant.ttlSeconds;
-    this.#channel = channel;
-    this.#keeper = keeper;
+    this.#context = context;
   }
 
-  /** Grants a lease and starts renewing it. Applications call `client.lease()` instead. */
-  static async grant(channel: Channel, keeper: LeaseKeeper, options: LeaseOptions): Promise<Lease> {
-    const grantedAtMs = keeper.nowMs();
-    const grant = await grantLease(channel, options);
-    const lease = new Lease(channel, keeper, grant);
-    keeper.keep(
-      { id: lease.id, lost: (reason, cause) => lease.#markLost(reason, cause) },
-      lease.ttlSeconds,
-      grantedAtMs,
-    );
+  /**
+   * Grants a lease and starts renewing it. Applications call `client.lease()` instead. `confirmation` limits the wait for
+   * a first renewal, in place of the limits in `options`.
+   *
+   * @internal
+   */
+  static async grant(context: LeaseContext, options: LeaseOptions, confirmation?: CallOptions): Promise<Lease> {
+    const { channel, keeper } = context;
+    const requestedAtMs = keeper.nowMs();
+    const lease = new Lease(context, await grantLease(channel, options));
+    const elapsedMs = keeper.nowMs() - requestedAtMs;
+    const leftMs = (options.timeoutMs ?? Number.POSITIVE_INFINITY) - elapsedMs;
+    // The server has granted the lease at an unknown time during the call, which may have waited for a connection. If
+    // counting from the start of the call leaves too little time, only a renewal can tell how long the lease is valid.
+    if (elapsedMs <= (lease.ttlSeconds * 1000) / RENEWALS_PER_TTL) lease.#keep(requestedAtMs);
+    else await lease.#confirm(confirmation ?? { ...options, timeoutMs: leftMs });
     return lease;
   }
 
@@ -176,7 +189,7 @@ export class Lease implements AsyncDisposable {
 
   /** Stops renewing the lease. Its keys remain until the TTL expires. To delete them now, use {@link Lease.revoke}. */
   release(): void {
-    if (this.#isKeptAlive) this.#keeper.release(this.id);
+    if (this.#isKeptAlive) this.#context.keeper.release(this.id);
     this.#isKeptAlive = false;
   }
 
@@ -187,7 +200,7 @@ export class Lease implements AsyncDisposable {
    * @returns The remaining and granted TTL, or undefined if the lease no longer exists.
    */
   timeToLive(options?: TimeToLiveOptions): Promise<LeaseTimeToLive | undefined> {
-    return leaseTimeToLive(this.#channel, this.id, options);
+    return leaseTimeToLive(this.#context, this.id, options);
   }
 
   /** Revokes the lease at the end of an `await using` block. */
@@ -200,17 +213,39 @@ export class Lease implements AsyncDisposable {
     return { id: String(this.id), ttlSeconds: this.ttlSeconds };
   }
 
+  #keep(validFromMs: number, renewed = (): void => {}): void {
+    const lost = (reason: string, cause?: Error): void => this.#markLost(reason, cause);
+    this.#context.keeper.keep({ id: this.id, renewed, lost }, this.ttlSeconds, validFromMs);
+  }
+
+  /** Starts renewing the lease, and waits until the first renewal is confirmed or the lease is lost. */
+  async #confirm(options: CallOptions): Promise<void> {
+    const { channel, keeper } = this.#context;
+    const scope = new Scope(clockOf(channel), options, this.lost);
+    try {
+      const confirmed = new Promise<void>(resolve => this.#keep(keeper.nowMs(), resolve));
+      const wait = orAborted(confirmed, scope.signal);
+      await (channel.awaited?.(wait) ?? wait);
+    } catch (error) {
+      if (this.lost.aborted) return;
+      this.release();
+      throw error;
+    } finally {
+      scope.end();
+    }
+  }
+
   async #revoke(options: CallOptions | undefined): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
     const wasKeptAlive = this.#isKeptAlive;
-    if (wasKeptAlive) this.#keeper.drop(this.id);
+    if (wasKeptAlive) this.#context.keeper.drop(this.id);
     this.#markLost('it was revoked');
     try {
-      await revokeLease(this.#channel, this.id, options);
+      await revokeLease(this.#context.channel, this.id, options);
     } catch (error) {
       if (error instanceof EtcdError && error.code === GrpcCode.NotFound) return;
       // The lease may still exist, and must then expire.
-      if (wasKeptAlive) this.#keeper.release(this.id);
+      if (wasKeptAlive) this.#context.keeper.release(this.id);
       throw error;
     }
   }

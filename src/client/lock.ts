@@ -1,10 +1,12 @@
 /** Distributed locks, built on the queue in queue.ts. */
+import { EtcdErrorCode } from '../wire/errors.js';
 import type { CallOptions } from './channel.js';
-import { acquireOwnership, Ownership, type OwnershipOptions } from './ownership.js';
-import { acquire, type QueueClient } from './queue.js';
-import { type Bytes, toBytes } from './ranges.js';
+import { acquireOwnership, Ownership, type OwnershipOptions, toStoreName } from './ownership.js';
+import { enter, enterIfEmpty } from './queue.js';
+import type { Bytes } from './ranges.js';
+import type { Enter, QueueContext } from './session.js';
 
-/** The options of `client.lock()`. */
+/** The options of `client.lock()` and `client.tryLock()`. */
 export type LockOptions = OwnershipOptions;
 
 /**
@@ -23,10 +25,35 @@ export type LockOptions = OwnershipOptions;
  * });
  */
 export class Lock extends Ownership implements AsyncDisposable {
-  /** Waits for the lock. Applications call `client.lock()` instead. */
-  static async acquire(client: QueueClient, name: Bytes, options: LockOptions): Promise<Lock> {
-    const bytes = toBytes(name, 'name');
-    return new Lock(await acquireOwnership(client, options, (lease, signal) => acquire(client, bytes, lease, signal)));
+  /**
+   * Waits for the lock. Applications call `client.lock()` instead.
+   *
+   * @internal
+   */
+  static async acquire(context: QueueContext, name: Bytes, options: LockOptions): Promise<Lock> {
+    return (await Lock.#join(context, name, options, enter)) as Lock;
+  }
+
+  /**
+   * Acquires the lock if it is free. Applications call `client.tryLock()` instead.
+   *
+   * @internal
+   */
+  static tryAcquire(context: QueueContext, name: Bytes, options: LockOptions): Promise<Lock | undefined> {
+    return Lock.#join(context, name, options, enterIfEmpty);
+  }
+
+  static async #join(
+    context: QueueContext,
+    lockName: Bytes,
+    options: LockOptions,
+    join: typeof enterIfEmpty,
+  ): Promise<Lock | undefined> {
+    const name = toStoreName(context, lockName);
+    const enterQueue: Enter = (store, lease) => join(store, name, lease);
+    const request = { name, enter: enterQueue, deletedError: EtcdErrorCode.SessionExpired };
+    const acquisition = await acquireOwnership(context, request, options);
+    return acquisition && new Lock(acquisition);
   }
 
   protected override get kind(): string {
@@ -34,7 +61,8 @@ export class Lock extends Ownership implements AsyncDisposable {
   }
 
   /**
-   * Releases the lock to the next waiter. Succeeds even if the lock has already been lost.
+   * Releases the lock to the next waiter. Succeeds even if the lock has already been lost. The release is retried
+   * during an outage, and continues in the background if this call times out or is aborted.
    *
    * @param options - Abort signal and timeout.
    */

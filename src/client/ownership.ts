@@ -1,17 +1,19 @@
-/** The common part of locks and elections: acquiring, the session lease, the `lost` signal, and releasing. */
+/** The common part of locks and elections: acquiring, the `lost` signal, and releasing. */
 
-import { type Clock, sleep, type Timer } from '../runtime/clock.js';
-import { GrpcCode } from '../wire/errors.js';
+import { concatBytes } from '../base/bytes.js';
+import { type EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { withCallerStack } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
 import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue } from './display.js';
-import { ClosedError, isOutage, LeaseLostError } from './errors.js';
-import { type LeaseRef, toLeaseId } from './kv-requests.js';
-import { Lease } from './lease.js';
-import { checkEntry, leave, type QueueClient, type QueueEntry, type WireHeader, waitForDeletion } from './queue.js';
+import { ClosedError, errorFromCode, isTransient, LeaseLostError } from './errors.js';
+import type { LeaseRef } from './kv-requests.js';
+import { checkEntry, type QueueEntry, retryingStore, waitForEvent, waitForOwnership } from './queue.js';
+import { type Bytes, toBytes } from './ranges.js';
+import { type RetryLimits, retryLimits } from './retry.js';
 import { LEASE, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
-import { backoffMs, Scope } from './scope.js';
+import { orAborted, Scope } from './scope.js';
+import { type Enter, openSession, type QueueContext, type Session } from './session.js';
 
 /** The options for acquiring a lock or a leadership. `signal` and `timeoutMs` limit only the wait. */
 export interface OwnershipOptions extends CallOptions {
@@ -51,79 +53,80 @@ export class OwnershipLostError extends EtcdError {
   }
 }
 
-const DEFAULT_TTL_SECONDS = 10;
-/**
- * How long an aborted acquisition waits for its key and lease to be removed. Cleanup then continues in the background.
- */
+/** How long a failed acquisition waits for its key and lease to be removed. Cleanup then continues in the background. */
 const CLEANUP_TIMEOUT_MS = 1_000;
-
-/** The lease of a lock or leadership: either the caller's, or a dedicated one that is revoked on close. */
-class Session {
-  readonly lease: bigint;
-  readonly lost: AbortSignal | undefined;
-  readonly #ownedLease: Lease | undefined;
-
-  private constructor(lease: LeaseRef, ownedLease: Lease | undefined) {
-    this.lease = toLeaseId(lease);
-    this.lost = lease instanceof Lease ? lease.lost : undefined;
-    this.#ownedLease = ownedLease;
-  }
-
-  static async open(client: QueueClient, options: OwnershipOptions, signal: AbortSignal): Promise<Session> {
-    if (options.lease !== undefined) return new Session(options.lease, undefined);
-    const ownedLease = await client.lease({ ttlSeconds: options.ttlSeconds ?? DEFAULT_TTL_SECONDS, signal });
-    return new Session(ownedLease, ownedLease);
-  }
-
-  /** True if closing the session revokes the lease, and thereby deletes its keys. */
-  get ownsLease(): boolean {
-    return this.#ownedLease !== undefined;
-  }
-
-  async close(options?: CallOptions): Promise<void> {
-    await this.#ownedLease?.revoke(options);
-  }
-}
 
 /** An acquired queue entry, with its session. */
 export interface Acquisition {
-  readonly client: QueueClient;
+  readonly context: QueueContext;
   readonly session: Session;
   readonly entry: QueueEntry;
 }
 
-/** Joins a queue and waits to become its owner. If the wait is aborted or times out, the key is removed. */
+/** The difference between locks and elections. */
+export interface QueueRequest {
+  /** The name of the queue in the store. */
+  readonly name: Uint8Array;
+  readonly enter: Enter;
+  /** The error if the participant's key is deleted during the wait. */
+  readonly deletedError: EtcdErrorCode;
+}
+
+/** Returns the name that a lock or election has in the store. Throws a TypeError for an invalid name. */
+export function toStoreName({ namespace }: QueueContext, name: Bytes): Uint8Array {
+  return concatBytes(namespace.prefix, toBytes(name, 'name'));
+}
+
+/**
+ * Joins a queue and waits to become its owner. Returns undefined if `request.enter` does not join. In that case and after
+ * a failure, the key and the dedicated lease are removed.
+ */
 export async function acquireOwnership(
-  client: QueueClient,
+  context: QueueContext,
+  request: QueueRequest,
   options: OwnershipOptions,
-  enqueue: (lease: bigint, signal: AbortSignal) => Promise<QueueEntry>,
-): Promise<Acquisition> {
+): Promise<Acquisition | undefined> {
   checkOptions(options, OWNERSHIP_OPTIONS);
-  const clock = clockOf(client.channel);
-  const scope = new Scope(clock, options);
+  const scope = new Scope(clockOf(context.channel), options);
   try {
-    return await withCleanupTimeout(clock, acquireWithSession(client, options, enqueue, scope.signal), scope.signal);
+    const session = await openSession(context, request.name, options, scope.signal);
+    const entry = await joinQueue(context, session, request, scope.signal, retryLimits(options, session.ttlSeconds));
+    return entry && { context, session, entry };
+  } catch (error) {
+    // When the client is closed, its lease may be the first to notice.
+    throw error instanceof LeaseLostError && error.cause instanceof ClosedError ? error.cause : error;
   } finally {
     scope.end();
   }
 }
 
-async function acquireWithSession(
-  client: QueueClient,
-  options: OwnershipOptions,
-  enqueue: (lease: bigint, signal: AbortSignal) => Promise<QueueEntry>,
+async function joinQueue(
+  { channel }: QueueContext,
+  session: Session,
+  { name, enter, deletedError }: QueueRequest,
   signal: AbortSignal,
-): Promise<Acquisition> {
-  const session = await Session.open(client, options, signal);
-  const scope = new Scope(clockOf(client.channel), { signal }, session.lost);
+  limits: RetryLimits,
+): Promise<QueueEntry | undefined> {
+  const scope = new Scope(clockOf(channel), { signal }, session.lost);
+  const policy = { signal: scope.signal, ...limits };
+  const entering = session.enter(enter, policy);
+  let owner: QueueEntry | undefined;
   try {
-    return { client, session, entry: await enqueue(session.lease, scope.signal) };
-  } catch (error) {
-    await session.close().catch(() => {});
-    // When the client is closed, its lease may be the first to notice.
-    throw error instanceof LeaseLostError && error.cause instanceof ClosedError ? error.cause : error;
+    const entered = await orAborted(entering, scope.signal);
+    if (entered === undefined) return undefined;
+    const entry = await waitForOwnership(retryingStore(channel, policy), name, entered);
+    scope.throwIfAborted();
+    if (entry === undefined) throw errorFromCode(deletedError);
+    owner = entry;
+    return owner;
   } finally {
     scope.end();
+    if (owner === undefined) {
+      const cleanup = entering.catch(() => {}).then(() => session.close());
+      const wait = new Scope(clockOf(channel), { timeoutMs: CLEANUP_TIMEOUT_MS });
+      await orAborted(cleanup, wait.signal).catch(() => {});
+      wait.end();
+    }
   }
 }
 
@@ -137,11 +140,11 @@ export class Ownership {
   readonly #monitor: OwnershipMonitor;
 
   constructor(acquisition: Acquisition) {
-    const { client, entry, session } = acquisition;
-    this.keyBytes = entry.key;
+    const { context, entry } = acquisition;
+    this.keyBytes = context.namespace.toLocalKey(entry.key);
     this.revision = entry.revision;
     this.acquisition = acquisition;
-    this.#monitor = new OwnershipMonitor(client, entry, session.lost);
+    this.#monitor = new OwnershipMonitor(acquisition);
   }
 
   /** The owner's key: the name, a slash, and the lease id in hexadecimal. */
@@ -181,43 +184,34 @@ export class Ownership {
   async #release(options: CallOptions): Promise<void> {
     checkOptions(options, CALL_OPTIONS);
     this.#monitor.end();
-    const { client, entry, session } = this.acquisition;
-    if (session.ownsLease) return session.close(options);
-    const scope = new Scope(clockOf(client.channel), options);
+    const { context, entry, session } = this.acquisition;
+    const scope = new Scope(clockOf(context.channel), options);
+    // The key of a lost lease expires by itself, so one attempt is enough.
+    const isLeaseLost = session.lost?.aborted === true && this.lost.aborted;
+    const limits = isLeaseLost ? { limitMs: 0 } : retryLimits(options, session.ttlSeconds);
     try {
-      await leave(client.channel, entry, scope.signal);
+      await session.release(entry, { signal: scope.signal, ...limits });
+    } catch (error) {
+      if (!isLeaseLost || !isTransient(error)) throw error;
     } finally {
       scope.end();
+      void session.close();
     }
   }
-}
-
-/** Awaits `work`, but rejects with the signal's reason if `work` is still cleaning up shortly after an abort. */
-function withCleanupTimeout<Value>(clock: Clock, work: Promise<Value>, signal: AbortSignal): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    let timer: Timer | undefined;
-    const onAbort = (): void => {
-      timer = clock.setTimeout(() => reject(signal.reason as Error), CLEANUP_TIMEOUT_MS);
-    };
-    signal.addEventListener('abort', onAbort, { once: true });
-    work.then(resolve, reject).finally(() => {
-      signal.removeEventListener('abort', onAbort);
-      timer?.close();
-    });
-  });
 }
 
 /** Watches an owned key and its lease until `end` is called. */
 class OwnershipMonitor {
   readonly #lost = new AbortController();
   readonly #stop = new AbortController();
-  readonly #leaseLost: AbortSignal | undefined;
+  readonly #session: Session;
 
-  constructor(client: QueueClient, entry: QueueEntry, leaseLost: AbortSignal | undefined) {
-    this.#leaseLost = leaseLost;
-    if (leaseLost?.aborted === true) this.#onLeaseLost();
-    leaseLost?.addEventListener('abort', this.#onLeaseLost, { once: true });
-    this.#watch(client, entry).catch((error: unknown) => this.#markLost(error));
+  constructor(acquisition: Acquisition) {
+    this.#session = acquisition.session;
+    const { lost } = this.#session;
+    lost?.addEventListener('abort', this.#onLeaseLost, { once: true });
+    if (lost?.aborted === true) this.#onLeaseLost();
+    this.#watch(acquisition).catch((error: unknown) => this.#markLost(error));
   }
 
   /** Aborted, with the cause as its reason, when the key has been or may have been deleted. */
@@ -227,39 +221,26 @@ class OwnershipMonitor {
 
   /** Stops monitoring, so that releasing the key does not abort `lost`. */
   end(): void {
-    this.#leaseLost?.removeEventListener('abort', this.#onLeaseLost);
+    this.#session.lost?.removeEventListener('abort', this.#onLeaseLost);
     this.#stop.abort();
   }
 
-  readonly #onLeaseLost = (): void => this.#markLost(this.#leaseLost?.reason);
+  readonly #onLeaseLost = (): void => this.#markLost(this.#session.lost?.reason);
 
-  async #watch(client: QueueClient, entry: QueueEntry): Promise<void> {
-    let revision = Number(entry.header.revision);
-    const { signal } = this.#stop;
-    while (!(await waitForDeletion(client, entry.key, revision, signal, true))) {
-      const header = await this.#checkEntryWithRetry(client, entry);
-      if (header === undefined) break;
-      revision = Number(header.revision);
+  /** An outage does not end the ownership as long as the lease is valid. */
+  async #watch({ context, entry }: Acquisition): Promise<void> {
+    const store = retryingStore(context.channel, { signal: this.#stop.signal, inBackground: true });
+    let header: QueueEntry['header'] | undefined = entry.header;
+    while (header !== undefined && !(await waitForEvent(store, entry.key, 'delete', Number(header.revision)))) {
+      header = await checkEntry(store, entry);
     }
-    throw new OwnershipLostError(entry.key);
-  }
-
-  /** Retries while the server is unavailable. An outage does not end the ownership as long as the lease is valid. */
-  async #checkEntryWithRetry(client: QueueClient, entry: QueueEntry): Promise<WireHeader | undefined> {
-    for (let attempt = 0; ; attempt++) {
-      try {
-        return await checkEntry(client.channel, entry);
-      } catch (error) {
-        if (!isOutage(error)) throw error;
-        const clock = clockOf(client.channel);
-        await sleep(clock, backoffMs(clock, attempt), { signal: this.#stop.signal });
-      }
-    }
+    throw new OwnershipLostError(context.namespace.toLocalKey(entry.key));
   }
 
   #markLost(reason: unknown): void {
     if (this.#stop.signal.aborted) return;
     this.end();
+    this.#session.noteLost();
     this.#lost.abort(reason);
   }
 }

@@ -9,249 +9,235 @@
  *
  * Each participant watches only its predecessor, so a release wakes one waiter and ownership passes in FIFO order. A
  * waiter's lease may expire during the wait, so it checks that its key still exists before it becomes the owner.
+ * Every request is idempotent. Keys are those of the store, without regard to a namespace.
  * Responses keep their wire format and headers here, because the server-side Lock and Election services forward them.
  */
-import { concatBytes, EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
+import { concatBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../base/bytes.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode, enums, type Message, type MessageInput } from '../wire/schema.js';
-import type { Channel } from './channel.js';
+import { type Channel, clockOf } from './channel.js';
 import { CompactedError, errorFromCode } from './errors.js';
-import type { RangeOptions } from './kv-requests.js';
-import type { Lease, LeaseOptions } from './lease.js';
-import { parseRange, type Range } from './ranges.js';
-import type { RangeResult } from './results.js';
-import type { Watch, WatchOptions } from './watch.js';
+import { parseRange } from './ranges.js';
+import { type RetryPolicy, retryTransient } from './retry.js';
+import { Watch } from './watch.js';
 
-/** The part of EtcdClient that the queue needs. */
-export interface QueueClient {
+/** The way in which the queue reaches the store. */
+export interface QueueStore {
   readonly channel: Channel;
-  getAll(range: Range, options?: RangeOptions): Promise<RangeResult>;
-  lease(options: LeaseOptions): Promise<Lease>;
-  watch(range: Range, options?: WatchOptions): Watch;
+  /** Ends the waits. */
+  readonly signal: AbortSignal;
+  /** Lets the process exit during a wait. */
+  readonly inBackground?: boolean | undefined;
+  request(method: Method, request: Uint8Array): Promise<Uint8Array>;
 }
 
 export type WireHeader = Message<'etcdserverpb.ResponseHeader'>;
 export type WireKeyValue = Message<'mvccpb.KeyValue'>;
 
 /** A participant's key and its create revision. */
-export interface QueueEntry {
+export interface QueueKey {
   readonly key: Uint8Array;
   readonly revision: number;
-  readonly lease: bigint;
-  /** The header of the response that last confirmed the key. */
-  readonly header: WireHeader;
 }
 
-interface EnterResult extends QueueEntry {
-  /** The key-value pair, if the key already existed. */
-  readonly existing: WireKeyValue | undefined;
-  /** True if no participant is ahead of this one. Undefined if the owner was not requested. */
-  readonly isOwner: boolean | undefined;
+/** A participant in the queue. */
+export interface QueueEntry extends QueueKey {
+  readonly lease: bigint;
+  readonly modRevision: number;
+  /** The header of the response that last confirmed the key. */
+  readonly header: WireHeader;
+  /** True if no participant was ahead of this one then. */
+  readonly isOwner: boolean;
+}
+
+/** The result of a read of at most one key. */
+export interface FoundKey {
+  readonly header: WireHeader;
+  readonly kv: WireKeyValue | undefined;
 }
 
 type Op = MessageInput<'etcdserverpb.RequestOp'>;
+type Compare = MessageInput<'etcdserverpb.Compare'>;
+type RangeRequest = MessageInput<'etcdserverpb.RangeRequest'>;
 
-const { CREATE } = enums['etcdserverpb.RangeRequest.SortTarget'];
-const { ASCEND } = enums['etcdserverpb.RangeRequest.SortOrder'];
+const { CREATE: BY_CREATION } = enums['etcdserverpb.RangeRequest.SortTarget'];
+const { ASCEND, DESCEND } = enums['etcdserverpb.RangeRequest.SortOrder'];
+const { EQUAL } = enums['etcdserverpb.Compare.CompareResult'];
+const { CREATE, MOD } = enums['etcdserverpb.Compare.CompareTarget'];
+const EMPTY_HEADER: WireHeader = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
 
-/** Timeout of a step that must not be aborted. The server's request timeout is shorter. */
-const STEP_TIMEOUT_MS = 10_000;
-const UNINTERRUPTIBLE = { timeoutMs: STEP_TIMEOUT_MS } as const;
+/**
+ * Returns a store that retries its requests. With `finishesAttempts`, the signal does not cancel a request in flight, so
+ * that an aborted caller learns whether it has a key to remove.
+ */
+export function retryingStore(channel: Channel, policy: RetryPolicy, { finishesAttempts = false } = {}): QueueStore {
+  const { signal, inBackground } = policy;
+  return {
+    channel,
+    signal,
+    inBackground,
+    request: (method, request) =>
+      retryTransient(clockOf(channel), policy, options =>
+        channel.unary(method, request, finishesAttempts ? { timeoutMs: options.timeoutMs } : options),
+      ),
+  };
+}
 
 /** Returns the prefix of all participants' keys. */
 export function queuePrefix(name: Uint8Array): Uint8Array {
   return concatBytes(name, utf8Encode('/'));
 }
 
-/** Enters the queue of a lock and resolves on becoming its owner. If aborted, removes the key and rejects. */
-export async function acquire(
-  client: QueueClient,
-  name: Uint8Array,
-  lease: bigint,
-  signal: AbortSignal,
-): Promise<QueueEntry> {
-  signal.throwIfAborted();
-  // Not abortable: an aborted caller must know whether it has a key to remove.
-  const entry = await enter(client.channel, name, lease, EMPTY_BYTES, true);
-  try {
-    signal.throwIfAborted();
-    if (entry.isOwner === true) return entry;
-    await waitForPredecessors(client, name, entry, signal);
-    const found = await checkEntry(client.channel, entry);
-    signal.throwIfAborted();
-    if (found === undefined) throw errorFromCode(EtcdErrorCode.SessionExpired);
-    return { ...entry, header: found };
-  } catch (error) {
-    await leaveQuietly(client.channel, entry);
-    throw error;
-  }
+/** Returns the key of the participant with `lease`. */
+export function participantKey(name: Uint8Array, lease: bigint): Uint8Array {
+  return concatBytes(queuePrefix(name), utf8Encode(lease.toString(16)));
 }
 
-/** Like `acquire`, but stores `value` in the key. If the key already exists, its value is replaced. */
-export async function campaign(
-  client: QueueClient,
+/** Creates the participant's key unless it exists. If `value` is given, an existing key gets that value too. */
+export async function enter(
+  store: QueueStore,
   name: Uint8Array,
   lease: bigint,
-  value: Uint8Array,
-  signal: AbortSignal,
+  value?: Uint8Array,
 ): Promise<QueueEntry> {
-  signal.throwIfAborted();
-  const entered = await enter(client.channel, name, lease, value, false);
-  let entry: QueueEntry = entered;
-  try {
-    if (entered.existing !== undefined && !bytesEqual(entered.existing.value, value)) {
-      entry = { ...entry, header: await proclaim(client.channel, entry, value) };
-    }
-    signal.throwIfAborted();
-    const waited = await waitForPredecessors(client, name, entry, signal);
-    if (waited && (await checkEntry(client.channel, entry)) === undefined) throw notLeaderError();
-    signal.throwIfAborted();
-    return entry;
-  } catch (error) {
-    await leaveQuietly(client.channel, entry);
-    throw error;
-  }
+  const key = participantKey(name, lease);
+  const readOwner: Op = { request_range: ownerRange(name) };
+  const put: Op = { request_put: { key, value: value ?? EMPTY_BYTES, lease } };
+  const get: Op = { request_range: { key } };
+  const { header, found } = await txn(store, [isCreatedAt(key, 0)], [put, readOwner], [get, readOwner]);
+  const [existing, owner] = found;
+  const entry = toEntry(key, lease, header, existing, owner);
+  if (value === undefined || existing === undefined || equalBytes(existing.value, value)) return entry;
+  return { ...entry, ...(await proclaim(store, entry, value)) };
 }
 
-/** Replaces the leader's value. Rejects with `election: not leader` if the key was deleted or created again. */
+/** Creates the participant's key only if the queue is empty. Returns undefined unless the participant is the owner. */
+export async function enterIfEmpty(
+  store: QueueStore,
+  name: Uint8Array,
+  lease: bigint,
+): Promise<QueueEntry | undefined> {
+  const key = participantKey(name, lease);
+  const range = ownerRange(name);
+  const isEmpty = { ...isCreatedAt(range.key, 0), range_end: range.range_end };
+  const { header, found } = await txn(store, [isEmpty], [{ request_put: { key, lease } }], [{ request_range: range }]);
+  const [owner] = found;
+  return owner === undefined || equalBytes(owner.key, key) ? toEntry(key, lease, header, owner, owner) : undefined;
+}
+
+/** Waits until no participant is ahead of the given one. Returns undefined if its own key is gone by then. */
+export async function waitForOwnership(
+  store: QueueStore,
+  name: Uint8Array,
+  entry: QueueEntry,
+): Promise<QueueEntry | undefined> {
+  if (entry.isOwner) return entry;
+  const predecessor = { ...ownerRange(name), sort_order: DESCEND, max_create_revision: entry.revision - 1 };
+  for (;;) {
+    const { header, kv } = await readFirst(store, predecessor);
+    if (kv === undefined) break;
+    await waitForEvent(store, kv.key, 'delete', Number(header.revision));
+  }
+  const header = await checkEntry(store, entry);
+  return header && { ...entry, header, isOwner: true };
+}
+
+/**
+ * Replaces the leader's value. Rejects with `election: not leader` if the key was deleted or created again. With the
+ * key's `modRevision`, a request that arrives late cannot overwrite a later value.
+ */
 export async function proclaim(
-  channel: Channel,
-  { key, revision, lease }: Pick<QueueEntry, 'key' | 'revision' | 'lease'>,
+  store: QueueStore,
+  leader: QueueKey & { readonly lease: bigint; readonly modRevision?: number },
   value: Uint8Array,
-  signal?: AbortSignal,
-): Promise<WireHeader> {
-  const success = [{ request_put: { key, value, lease } }];
-  const { succeeded, header } = await txn(channel, key, revision, success, [], signal);
-  if (!succeeded) throw notLeaderError();
-  return header;
+): Promise<Pick<QueueEntry, 'header' | 'modRevision'>> {
+  const { key, revision, lease } = leader;
+  const [put, get]: [Op, Op] = [{ request_put: { key, value, lease } }, { request_range: { key } }];
+  for (let { modRevision } = leader; ; ) {
+    const isUnchanged =
+      modRevision === undefined ? [] : [{ result: EQUAL, target: MOD, key, mod_revision: modRevision }];
+    const { succeeded, header, found } = await txn(store, [isCreatedAt(key, revision), ...isUnchanged], [put], [get]);
+    if (succeeded) return { header, modRevision: Number(header.revision) };
+    const [kv] = found;
+    if (kv === undefined || Number(kv.create_revision) !== revision)
+      throw errorFromCode(EtcdErrorCode.ElectionNotLeader);
+    modRevision = Number(kv.mod_revision);
+    // An earlier attempt has been applied.
+    if (equalBytes(kv.value, value)) return { header, modRevision };
+  }
 }
 
 /** Deletes the participant's key if its create revision is unchanged. */
-export async function leave(
-  channel: Channel,
-  { key, revision }: Pick<QueueEntry, 'key' | 'revision'>,
-  signal?: AbortSignal,
-): Promise<WireHeader> {
-  return (await txn(channel, key, revision, [{ request_delete_range: { key } }], [], signal)).header;
+export async function leave(store: QueueStore, { key, revision }: QueueKey): Promise<WireHeader> {
+  return (await txn(store, [isCreatedAt(key, revision)], [{ request_delete_range: { key } }], [])).header;
 }
 
 /** Reads the owner, which is the participant with the lowest create revision, at `revision` (0 for the current one). */
-export async function readOwner(
-  channel: Channel,
-  name: Uint8Array,
-  signal?: AbortSignal,
-  revision = 0,
-): Promise<{ header: WireHeader; kv: WireKeyValue | undefined }> {
-  const request = encode('etcdserverpb.RangeRequest', { ...ownerRange(name), revision });
-  const response = await channel.unary(Method.KvRange, request, signal === undefined ? UNINTERRUPTIBLE : { signal });
+export function readOwner(store: QueueStore, name: Uint8Array, revision = 0): Promise<FoundKey> {
+  return readFirst(store, { ...ownerRange(name), revision });
+}
+
+/** Reads the participant's key. Returns the response header if the key still exists, otherwise undefined. */
+export async function checkEntry(store: QueueStore, { key, revision }: QueueKey): Promise<WireHeader | undefined> {
+  const { header, kv } = await readFirst(store, { key });
+  return kv !== undefined && Number(kv.create_revision) === revision ? header : undefined;
+}
+
+export async function readFirst(store: QueueStore, range: RangeRequest): Promise<FoundKey> {
+  const response = await store.request(Method.KvRange, encode('etcdserverpb.RangeRequest', range));
   const { header = EMPTY_HEADER, kvs } = decode('etcdserverpb.RangeResponse', response);
   return { header, kv: kvs[0] };
 }
 
 /**
- * Waits for the deletion of a key that existed at `revision`. Returns false if the history has been compacted; the
- * caller must then read the key again. With `inBackground`, the wait does not keep the process alive (`Watch.unref`).
+ * Waits for a put or delete of a key after `revision`. Returns false if the history has been compacted; the caller must
+ * then read the key again.
  */
-export async function waitForDeletion(
-  client: QueueClient,
+export async function waitForEvent(
+  store: QueueStore,
   key: Uint8Array,
+  type: 'put' | 'delete',
   revision: number,
-  signal: AbortSignal,
-  inBackground = false,
 ): Promise<boolean> {
+  const { channel, signal, inBackground } = store;
+  const filter = type === 'put' ? 'noDelete' : 'noPut';
   try {
-    const watch = client.watch(key, { startRevision: revision + 1, filter: 'noPut', signal });
-    for await (const event of inBackground ? watch.unref() : watch) {
-      if (event.type === 'delete') return true;
-    }
+    const watch = new Watch(channel, key, { startRevision: revision + 1, filter, signal }).followFailovers();
+    for await (const event of inBackground === true ? watch.unref() : watch) if (event.type === type) return true;
   } catch (error) {
     if (!(error instanceof CompactedError)) throw error;
   }
   return false;
 }
 
-/** Reads the participant's key. Returns the response header if the key still exists, otherwise undefined. */
-export async function checkEntry(
-  channel: Channel,
-  { key, revision }: Pick<QueueEntry, 'key' | 'revision'>,
-): Promise<WireHeader | undefined> {
-  const response = await channel.unary(Method.KvRange, encode('etcdserverpb.RangeRequest', { key }), UNINTERRUPTIBLE);
-  const { header = EMPTY_HEADER, kvs } = decode('etcdserverpb.RangeResponse', response);
-  return kvs[0] !== undefined && Number(kvs[0].create_revision) === revision ? header : undefined;
-}
-
-/** Creates the participant's key unless it exists. With `withOwner`, reads the owner in the same transaction. */
-async function enter(
-  channel: Channel,
-  name: Uint8Array,
-  lease: bigint,
-  value: Uint8Array,
-  withOwner: boolean,
-): Promise<EnterResult> {
-  const key = concatBytes(queuePrefix(name), utf8Encode(lease.toString(16)));
-  const owner: Op[] = withOwner ? [{ request_range: ownerRange(name) }] : [];
-  const put: Op = { request_put: { key, value, lease } };
-  const get: Op = { request_range: { key } };
-  const { succeeded, header, responses } = await txn(channel, key, 0, [put, ...owner], [get, ...owner]);
-  const existing = succeeded ? undefined : responses[0]?.response_range?.kvs[0];
-  const revision = Number(existing?.create_revision ?? header.revision);
-  const first = responses[1]?.response_range?.kvs[0];
-  const isOwner = withOwner ? first === undefined || Number(first.create_revision) === revision : undefined;
-  return { key, revision, lease, header, existing, isOwner };
-}
-
-/** Waits until no participant is ahead of the given one. Returns true if it had to wait. */
-async function waitForPredecessors(
-  client: QueueClient,
-  name: Uint8Array,
-  { revision }: QueueEntry,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const range = { prefix: queuePrefix(name) };
-  const settings = { limit: 1, sortBy: 'createRevision', descending: true, maxCreateRevision: revision - 1 } as const;
-  for (let waited = false; ; waited = true) {
-    const found = await client.getAll(range, { ...settings, signal });
-    const predecessor = found.kvs[0];
-    if (predecessor === undefined) return waited;
-    await waitForDeletion(client, predecessor.keyBytes, found.revision, signal);
-  }
-}
-
-/** Leaves the queue and ignores errors. A key that remains is deleted with its lease. */
-async function leaveQuietly(channel: Channel, entry: QueueEntry): Promise<void> {
-  await leave(channel, entry).catch(() => {});
-}
-
-/** Runs a transaction on the condition that `key` was created at `createRevision` (0: the key does not exist). */
-async function txn(
-  channel: Channel,
-  key: Uint8Array,
-  createRevision: number,
-  success: readonly Op[],
-  failure: readonly Op[],
-  signal?: AbortSignal,
-) {
-  const compare = [{ result: EQUAL, target: TARGET_CREATE, key, create_revision: createRevision }];
-  const request = encode('etcdserverpb.TxnRequest', { compare, success, failure });
-  const response = await channel.unary(Method.KvTxn, request, signal === undefined ? UNINTERRUPTIBLE : { signal });
+/** Runs a transaction. `found` has the first key of each read at the position of that operation. */
+async function txn(store: QueueStore, compare: readonly Compare[], success: readonly Op[], failure: readonly Op[]) {
+  const response = await store.request(Method.KvTxn, encode('etcdserverpb.TxnRequest', { compare, success, failure }));
   const { header = EMPTY_HEADER, succeeded, responses } = decode('etcdserverpb.TxnResponse', response);
-  return { header, succeeded, responses };
+  return { header, succeeded, found: responses.map(({ response_range: range }) => range?.kvs[0]) };
 }
 
-const { EQUAL } = enums['etcdserverpb.Compare.CompareResult'];
-const { CREATE: TARGET_CREATE } = enums['etcdserverpb.Compare.CompareTarget'];
-const EMPTY_HEADER: WireHeader = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
+/** `existing` is undefined if the transaction of `header` has created the key. */
+function toEntry(
+  key: Uint8Array,
+  lease: bigint,
+  header: WireHeader,
+  existing: WireKeyValue | undefined,
+  owner: WireKeyValue | undefined,
+): QueueEntry {
+  const revision = Number(existing?.create_revision ?? header.revision);
+  const modRevision = Number(existing?.mod_revision ?? header.revision);
+  const isOwner = owner === undefined || Number(owner.create_revision) === revision;
+  return { key, revision, modRevision, lease, header, isOwner };
+}
+
+/** A `revision` of 0 means that the key does not exist. */
+function isCreatedAt(key: Uint8Array, revision: number): Compare {
+  return { result: EQUAL, target: CREATE, key, create_revision: revision };
+}
 
 function ownerRange(name: Uint8Array) {
   const { key, rangeEnd } = parseRange({ prefix: queuePrefix(name) });
-  return { key, range_end: rangeEnd, limit: 1, sort_order: ASCEND, sort_target: CREATE };
-}
-
-function notLeaderError() {
-  return errorFromCode(EtcdErrorCode.ElectionNotLeader);
-}
-
-function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && left.every((byte, at) => byte === right[at]);
+  return { key, range_end: rangeEnd, limit: 1, sort_order: ASCEND, sort_target: BY_CREATION };
 }

@@ -11,7 +11,9 @@ import { ProtoReader } from '../wire/proto.js';
 import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { setCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
+import { fromReadError } from './errors.js';
 import { encodeRange, FLAG, type GetSettings, LIMIT, REVISION } from './kv-requests.js';
+import type { Namespace } from './namespace.js';
 import { parseRange, type Range } from './ranges.js';
 import { type KeyValue, type RangeResult, readRangeResult } from './results.js';
 import { Scope } from './scope.js';
@@ -49,6 +51,7 @@ type Page = Omit<RangeResult, typeof Symbol.iterator>;
 /** Yields the keys in order. Rejects with TypeError, EtcdError or the signal's reason. */
 export async function* streamRange(
   channel: Channel,
+  namespace: Namespace,
   range: Range,
   options: RangeStreamOptions = {},
 ): AsyncGenerator<KeyValue, void> {
@@ -56,16 +59,17 @@ export async function* streamRange(
   try {
     let hasStarted = false;
     try {
-      for await (const message of readStream(channel, Method.KvRangeStream, encodeRange(range, options), options)) {
+      const request = encodeRange(range, options, namespace);
+      for await (const message of readStream(channel, Method.KvRangeStream, request, options)) {
         hasStarted = true;
-        yield* decodeChunk(message).kvs;
+        yield* decodeChunk(message, namespace).kvs;
       }
     } catch (error) {
       if (hasStarted || !mayLackRangeStream(error)) throw error;
-      yield* paginate(channel, range, options);
+      yield* paginate(channel, namespace, range, options);
     }
   } catch (error) {
-    throw setCallerStack(error, options);
+    throw setCallerStack(fromReadError(error), options);
   }
 }
 
@@ -81,7 +85,12 @@ function mayLackRangeStream(error: unknown): boolean {
 }
 
 /** Reads the range with limited Range calls, each starting after the last key of the previous one. */
-async function* paginate(channel: Channel, range: Range, options: RangeStreamOptions): AsyncGenerator<KeyValue, void> {
+async function* paginate(
+  channel: Channel,
+  namespace: Namespace,
+  range: Range,
+  options: RangeStreamOptions,
+): AsyncGenerator<KeyValue, void> {
   let remaining = options.limit !== undefined && options.limit > 0 ? options.limit : Number.POSITIVE_INFINITY;
   let { revision = 0 } = options;
   let rest = range;
@@ -89,8 +98,12 @@ async function* paginate(channel: Channel, range: Range, options: RangeStreamOpt
   try {
     for (let keys = FIRST_PAGE_KEYS; ; ) {
       const settings = { ...options, revision, limit: Math.min(keys, remaining) };
-      const response = await channel.unary(Method.KvRange, encodeRange(rest, settings), { signal: scope.signal });
-      const page = readRangeResult(new ProtoReader(response));
+      const response = await channel.unary(
+        Method.KvRange,
+        encodeRange(rest, settings, namespace),
+        scope.toCallOptions(),
+      );
+      const page = readRangeResult(new ProtoReader(response), namespace);
       yield* page.kvs;
       remaining -= page.kvs.length;
       const last = page.kvs.at(-1);
@@ -104,14 +117,14 @@ async function* paginate(channel: Channel, range: Range, options: RangeStreamOpt
   }
 }
 
-function decodeChunk(message: Uint8Array): Page {
+function decodeChunk(message: Uint8Array, namespace: Namespace): Page {
   const reader = new ProtoReader(message);
   let chunk: Page = { kvs: [], count: 0, more: false, revision: 0 };
   while (reader.more()) {
     const tag = reader.tag();
     if (tag === 0x0a) {
       const outer = reader.enter();
-      chunk = readRangeResult(reader);
+      chunk = readRangeResult(reader, namespace);
       reader.leave(outer);
     } else reader.skip(tag);
   }

@@ -6,7 +6,7 @@
  *   { from: 'a', to: 'c' }    a <= key < c
  *   { from: 'a' }             all keys >= a                range_end is one zero byte
  */
-import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
+import { cloneBytes, compareBytes, EMPTY_BYTES, isOpenEnded, utf8Encode } from '../base/bytes.js';
 import { checkArgument, checkProperties, invalidArgument, isRecord, optionRules } from './arguments.js';
 import { BYTES, type Bytes, isBytes, mustBe, UNCHECKED } from './rules.js';
 
@@ -22,6 +22,12 @@ export type { Bytes } from './rules.js';
  */
 export type Range = Bytes | { readonly prefix: Bytes } | { readonly from: Bytes; readonly to?: Bytes };
 
+/** A key or range in its wire format. */
+export interface Bounds {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
 const ZERO = new Uint8Array(1);
 
 const RANGE_PROPERTIES = optionRules({ prefix: UNCHECKED, from: UNCHECKED, to: UNCHECKED });
@@ -36,10 +42,7 @@ export function toBytes(text: Bytes, argument: string): Uint8Array {
  * Returns the first key and the end of a range. An empty prefix or start becomes the lowest possible key, a zero byte.
  * Throws a TypeError for an invalid range.
  */
-export function parseRange(
-  range: Range,
-  argument = 'range',
-): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+export function parseRange(range: Range, argument = 'range'): Bounds {
   if (isBytes(range)) return { key: toBytes(range, argument), rangeEnd: EMPTY_BYTES };
   if (!isRecord(range)) {
     throw invalidArgument(`${argument} ${mustBe('a key (a string or Uint8Array), { prefix } or { from, to }', range)}`);
@@ -58,8 +61,26 @@ export function parseRange(
   return { key: from.length === 0 ? ZERO : from, rangeEnd };
 }
 
+/** Like `parseRange`. A watch of the empty key means the lowest possible key. */
+export function parseWatchRange(range: Range): Bounds {
+  const { key, rangeEnd } = parseRange(range);
+  return { key: key.length === 0 ? ZERO : key, rangeEnd };
+}
+
+/** Returns an equal range that shares no memory with the caller's. Throws a TypeError for an invalid range. */
+export function copyRange(range: Range): Range {
+  const { key, rangeEnd } = parseRange(range);
+  return rangeEnd.length === 0 ? cloneBytes(key) : { from: cloneBytes(key), to: cloneBytes(rangeEnd) };
+}
+
+export function containsKey({ key: first, rangeEnd }: Bounds, key: Uint8Array): boolean {
+  const order = compareBytes(key, first);
+  if (rangeEnd.length === 0) return order === 0;
+  return order >= 0 && (isOpenEnded(rangeEnd) || compareBytes(key, rangeEnd) < 0);
+}
+
 /** Returns the first key after all keys that start with `prefix`, or a zero byte (no upper bound) if there is none. */
-function prefixEnd(prefix: Uint8Array): Uint8Array {
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let last = prefix.length - 1; last >= 0; last--) {
     const byte = prefix[last] as number;
     if (byte === 0xff) continue;

@@ -4,12 +4,12 @@
  * The listener receives the end once, and nothing after it. Messages that `pause` has held back are lost with the
  * connection, so the stream's user resumes after the last message that it received.
  */
+import { holdProcess, releaseProcess } from '../runtime/hold-process.js';
 import { GrpcCode } from '../wire/errors.js';
-import { type ClientStream, EtcdError, type StreamListener } from './channel.js';
-import { fromDecodeError, isLearnerRejection } from './errors.js';
+import type { ClientStream, EtcdError, StreamListener } from './channel.js';
+import { errorFromStatus, fromDecodeError, isLearnerRejection } from './errors.js';
 import type { GrpcCall } from './grpc/call.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
-import type { Endpoint } from './grpc/endpoint.js';
 import { frameMessage } from './grpc/framing.js';
 import type { Status } from './grpc/status.js';
 import { NO_TOKEN } from './login.js';
@@ -27,8 +27,8 @@ export interface StreamOwner {
 export class RemoteStream implements ClientStream {
   /** The token that the stream was opened with. */
   token = NO_TOKEN;
-  /** The endpoint at which the stream was last opened. */
-  endpoint: Endpoint | undefined;
+  /** The balancer's epoch in which the stream was opened, or has begun to wait for a connection. */
+  epoch = 0;
   /** Undefined while the stream waits for a connection. */
   connection: Connection | undefined;
   readonly #listener: StreamListener;
@@ -40,10 +40,12 @@ export class RemoteStream implements ClientStream {
   #isHalfClosed = false;
   #isPaused = false;
   #isEnded = false;
+  #holdsProcess = false;
 
   constructor(listener: StreamListener, owner: StreamOwner) {
     this.#listener = listener;
     this.#owner = owner;
+    this.setRef(true);
   }
 
   open(connection: Connection, headers: CallHeaders): void {
@@ -74,6 +76,7 @@ export class RemoteStream implements ClientStream {
 
   cancel(): void {
     if (this.#isEnded) return;
+    this.setRef(false);
     this.#isEnded = true;
     this.#call?.cancel();
     this.#owner.ended(undefined);
@@ -87,6 +90,13 @@ export class RemoteStream implements ClientStream {
   resume(): void {
     this.#isPaused = false;
     this.#call?.resume();
+  }
+
+  setRef(holdsProcess: boolean): void {
+    if (this.#isEnded || holdsProcess === this.#holdsProcess) return;
+    this.#holdsProcess = holdsProcess;
+    if (holdsProcess) holdProcess();
+    else releaseProcess();
   }
 
   /** Ends the stream from the client's side, and reports `error` to the listener. */
@@ -114,13 +124,14 @@ export class RemoteStream implements ClientStream {
       this.#wasRefused = !isRecycled;
       return this.#owner.reopen();
     }
-    const error = code === GrpcCode.Ok ? undefined : new EtcdError(code, message);
+    const error = code === GrpcCode.Ok ? undefined : errorFromStatus(code, message);
     if (isLearnerRejection(error) && this.#requests !== undefined && this.#owner.rejectedByLearner()) return;
     this.#finish(error);
   }
 
   #finish(error: EtcdError | undefined): void {
     if (this.#isEnded) return;
+    this.setRef(false);
     this.#isEnded = true;
     this.#owner.ended(error);
     this.#listener.end(error);

@@ -1,16 +1,17 @@
 /**
  * The remote channel: gRPC calls to one of several endpoints.
  *
- * All calls go to the first endpoint that accepts a connection, until it is unavailable, is a learner, or lets a call
- * time out; then to the next one, round-robin. Within `connectTimeoutMs` of its start, a call
+ * The client fails over (grpc/balancer.ts) when its server is unavailable, is a learner, or lets a call time out.
+ * Within `connectTimeoutMs` of its start, a call
  *   - waits for a connection to any endpoint;
  *   - is retried after Unavailable if it is a read, or if the server has certainly not processed it.
  * A partitioned or frozen server takes longer than that to fail, so such a call also gets one attempt per endpoint.
  * A stream that has reached a server is not opened again here, because only its user knows where to resume.
  * With a username, every call carries a token. A call that is rejected only for its token is retried with a new one.
+ * Open calls and streams keep the process alive; the connections do not.
  */
-import { defer, sleep } from '../runtime/clock.js';
-import { realClock } from '../runtime/real-clock.js';
+import { type Clock, defer, sleep } from '../runtime/clock.js';
+import { holdProcess, releaseProcess } from '../runtime/hold-process.js';
 import { allowManyListeners } from '../runtime/signals.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
 import { Method, methodByNumber } from '../wire/methods.js';
@@ -25,47 +26,57 @@ import {
   type StreamListener,
   type StreamOptions,
 } from './channel.js';
-import { checkConnectOptions, endpointsOf, type InternalConnectOptions } from './connect-options.js';
-import { ClosedError, errorFromCode, isLearnerRejection, isTimeout } from './errors.js';
+import { checkConnectOptions, type InternalConnectOptions } from './connect-options.js';
+import {
+  ClosedError,
+  errorFromCode,
+  errorFromStatus,
+  hasEtcdMessage,
+  isLearnerRejection,
+  isTimeout,
+} from './errors.js';
+import { Balancer } from './grpc/balancer.js';
 import type { CallHeaders, Connection } from './grpc/connection.js';
-import { Endpoint } from './grpc/endpoint.js';
 import { frameMessage } from './grpc/framing.js';
+import { type Network, nodeNetwork } from './grpc/network.js';
 import type { Status } from './grpc/status.js';
 import { Login, NO_TOKEN } from './login.js';
 import { RemoteStream } from './remote-stream.js';
 import { backoffMs, orAborted, Scope } from './scope.js';
 
-const CONNECT_TIMEOUT_MS = 5_000;
-/** Minimum time to wait for one endpoint before the next one is tried. */
-const ENDPOINT_TIMEOUT_MIN_MS = 500;
-/** Delay after a round in which no endpoint accepted a connection. */
-const ROUND_DELAY_MS = 50;
 /** Maximum number of logins for one call. Users and roles may change while it is in flight. */
 const LOGINS_MAX = 3;
+/** Minimum time that a retry has to connect, so that the call's error is the server's. */
+const RECONNECT_MS_MIN = 500;
+/** The part of its time that a call may have waited for a connection, for its timeout to count against that connection. */
+const HANDSHAKE_SHARE_MAX = 0.1;
 /** A server may send this message with the code Unknown. */
 const DEADLINE_EXCEEDED = etcdError(EtcdErrorCode.ContextDeadlineExceeded).message;
 
 export class RemoteChannel implements Channel {
-  readonly #endpoints: readonly Endpoint[];
-  readonly #connectTimeoutMs: number;
+  readonly clock: Clock;
+  readonly #balancer: Balancer;
+  readonly #defaultTimeoutMs: number | undefined;
   /** Undefined if calls have no token. */
   readonly #login: Login | undefined;
   readonly #closing = new AbortController();
   /** Ends each open call and stream. A set, because adding a listener to a signal takes linear time. */
   readonly #abortCallbacks = new Set<(error: EtcdError) => void>();
-  #current = 0;
 
-  constructor(options: InternalConnectOptions) {
+  constructor(options: InternalConnectOptions, network: Network = nodeNetwork) {
     checkConnectOptions(options);
-    const { tls, username, password = '' } = options;
-    this.#endpoints = endpointsOf(options).map(address => new Endpoint(address, tls, options.checkEndpoint));
-    this.#connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
+    const { username, password = '' } = options;
+    this.clock = network.clock;
+    this.#balancer = new Balancer(options, network);
+    this.#defaultTimeoutMs = options.timeoutMs;
     if (username !== undefined) this.#login = new Login(() => this.#logIn(username, password));
     allowManyListeners(this.#closing.signal);
   }
 
   unary(method: Method, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
-    return this.#unary(method, frameMessage(request), options, this.#login);
+    const hasDefault = options?.timeoutMs === undefined && this.#defaultTimeoutMs !== undefined;
+    const limits = hasDefault ? { ...options, timeoutMs: this.#defaultTimeoutMs } : options;
+    return this.#unary(method, frameMessage(request), limits, this.#login);
   }
 
   isLoginRefusal(error: EtcdError, stream: ClientStream | undefined): boolean {
@@ -74,45 +85,47 @@ export class RemoteChannel implements Channel {
 
   isCurrent(stream: ClientStream): boolean {
     if (!(stream instanceof RemoteStream)) return false;
-    return stream.connection === undefined || stream.connection === this.#endpoint.connection;
+    return stream.connection === undefined || stream.connection === this.#balancer.connection;
   }
 
   reportTimeout(stream: ClientStream): void {
-    if (stream instanceof RemoteStream) this.#failOverAfterTimeout(stream.endpoint ?? this.#endpoint);
+    if (stream instanceof RemoteStream) this.#failOverAfterTimeout(stream.epoch);
   }
 
   stream(method: Method, listener: StreamListener, options: StreamOptions = {}): ClientStream {
     const { requireLeader, failover = options.elsewhere } = options;
-    const retryUntilMs = realClock.nowMs() + this.#connectTimeoutMs;
+    const balancer = this.#balancer;
+    const retryUntilMs = this.clock.nowMs() + balancer.connectTimeoutMs;
     let rejections = 0;
     // Runs synchronously if a token and a connection are there, so that the stream keeps its order with other calls.
     const open = async (): Promise<void> => {
       const { signal } = this.#closing;
       if (signal.aborted) throw new ClosedError();
+      stream.epoch = balancer.epoch;
       const login = this.#login?.token() ?? NO_TOKEN;
       const token = typeof login === 'string' ? login : await waitForToken(login, signal);
-      const giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
-      while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, signal);
-      stream.endpoint = this.#endpoint;
-      stream.open(this.#endpoint.connection, { path: methodPath(method), token, requireLeader });
+      const giveUpAtMs = this.clock.nowMs() + balancer.connectTimeoutMs;
+      while (balancer.connection === undefined) await balancer.connect(giveUpAtMs, signal);
+      stream.epoch = balancer.epoch;
+      stream.open(balancer.connection, { path: methodPath(method), token, requireLeader });
     };
     const start = (): void => void open().catch((error: unknown) => stream.fail(toEtcdError(error)));
     const stream = new RemoteStream(listener, {
       reopen: () => defer(start),
       rejectedByLearner: () => {
-        this.#failOverFrom(stream.endpoint);
-        if (this.#endpoints.length === 1 || !this.#hasAttemptsLeft(rejections, retryUntilMs)) return false;
-        realClock.setTimeout(start, backoffMs(realClock, rejections++));
+        balancer.failOver(stream.epoch);
+        if (!this.#canTryOtherMember(rejections, retryUntilMs)) return false;
+        this.clock.setTimeout(start, backoffMs(this.clock, rejections++)).unref();
         return true;
       },
       ended: error => {
         this.#abortCallbacks.delete(stream.fail);
         if (error !== undefined) this.isLoginRefusal(error, stream);
-        if (error?.code === GrpcCode.Unavailable) this.#failOverFrom(stream.endpoint);
+        if (error?.code === GrpcCode.Unavailable) balancer.failOver(stream.epoch);
       },
     });
     this.#abortCallbacks.add(stream.fail);
-    if (failover === true) this.#failOverFrom(this.#endpoint);
+    if (failover === true) this.#failOverAfterTimeout(balancer.epoch);
     start();
     return stream;
   }
@@ -122,12 +135,7 @@ export class RemoteChannel implements Channel {
     this.#closing.abort(new ClosedError());
     // Each call gets its own error, which will carry its caller's stack.
     for (const end of [...this.#abortCallbacks]) end(new ClosedError());
-    for (const endpoint of this.#endpoints) endpoint.close();
-  }
-
-  /** The endpoint that new calls go to. */
-  get #endpoint(): Endpoint {
-    return this.#endpoints[this.#current] as Endpoint;
+    this.#balancer.close();
   }
 
   async #logIn(name: string, password: string): Promise<string> {
@@ -143,98 +151,92 @@ export class RemoteChannel implements Channel {
     login: Login | undefined,
   ): Promise<Uint8Array> {
     if (this.#closing.signal.aborted) throw new ClosedError();
+    const { clock } = this;
+    const balancer = this.#balancer;
     const path = methodPath(method);
-    const hadExpired = options?.signal?.aborted === true || options?.timeoutMs === 0;
-    const scope = new Scope(realClock, options);
+    const hadExpired = options?.signal?.aborted === true || (options?.timeoutMs ?? 1) <= 0;
+    const scope = new Scope(clock, options);
     const end = (error: EtcdError): void => scope.abort(error);
     this.#abortCallbacks.add(end);
-    const startMs = realClock.nowMs();
-    let giveUpAtMs = startMs + this.#connectTimeoutMs;
+    holdProcess();
+    const startMs = clock.nowMs();
+    let giveUpAtMs = startMs + balancer.connectTimeoutMs;
     const retryUntilMs = giveUpAtMs;
-    // The endpoint that the call is waiting for: for a token, a connection or the response.
-    let endpoint = this.#endpoint;
     const deadlineMs = options?.timeoutMs === undefined ? undefined : startMs + options.timeoutMs;
+    // The epoch in which the call has begun to wait: for a token, a connection or the response.
+    let { epoch } = balancer;
+    let connectingMs = 0;
     try {
       for (let attempt = 0, logins = 0; ; attempt++) {
         scope.throwIfAborted();
-        endpoint = this.#endpoint;
+        epoch = balancer.epoch;
         const pending = login?.token() ?? NO_TOKEN;
         const token = typeof pending === 'string' ? pending : await waitForToken(pending, scope.signal);
-        while (this.#endpoint.connection === undefined) await this.#connect(giveUpAtMs, scope.signal);
-        endpoint = this.#endpoint;
-        const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - realClock.nowMs();
+        while (balancer.connection === undefined) {
+          const beganMs = clock.nowMs();
+          await balancer.connect(giveUpAtMs, scope.signal);
+          connectingMs += clock.nowMs() - beganMs;
+        }
+        epoch = balancer.epoch;
+        const timeoutMs = deadlineMs === undefined ? undefined : deadlineMs - clock.nowMs();
         if (timeoutMs !== undefined && timeoutMs <= 0) throw errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
-        const outcome = await exchange(this.#endpoint.connection, { path, token, timeoutMs }, request, scope);
+        const outcome = await exchange(balancer.connection, { path, token, timeoutMs }, request, scope);
         if (!('code' in outcome)) return outcome;
         if (outcome.isRecycled === true) {
           attempt -= 1;
-          giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
+          giveUpAtMs = clock.nowMs() + balancer.connectTimeoutMs;
           continue;
         }
-        const error = toCallError(outcome, deadlineMs);
+        const error = toCallError(outcome, deadlineMs !== undefined && clock.nowMs() >= deadlineMs);
         if (login?.isTokenError(error, token) === true && logins++ < LOGINS_MAX) continue;
-        const isLearner = isLearnerRejection(error);
-        if (isLearner ? this.#endpoints.length === 1 : error.code !== GrpcCode.Unavailable) throw error;
+        const isWrongMember = isLearnerRejection(error) || isFollowerRejection(method, error);
+        if (!isWrongMember && error.code !== GrpcCode.Unavailable) throw error;
         // One refused stream does not show that the server is unhealthy.
         if (outcome.isUnprocessed === true && attempt === 0) continue;
-        this.#failOverFrom(endpoint);
-        const isSafeToRetry = isLearner || outcome.isUnprocessed === true || IDEMPOTENT_METHODS.has(method);
-        if (!isSafeToRetry || !this.#hasAttemptsLeft(attempt, retryUntilMs)) throw error;
-        await sleep(realClock, backoffMs(realClock, attempt), { signal: scope.signal });
-        if (attempt + 1 < this.#endpoints.length) giveUpAtMs = realClock.nowMs() + this.#connectTimeoutMs;
+        balancer.failOver(epoch);
+        const isSafeToRetry = outcome.isUnprocessed === true || IDEMPOTENT_METHODS.has(method);
+        const canRetry = isWrongMember
+          ? this.#canTryOtherMember(attempt, retryUntilMs)
+          : isSafeToRetry && this.#hasAttemptsLeft(attempt, retryUntilMs);
+        if (!canRetry) throw error;
+        await sleep(clock, backoffMs(clock, attempt), { signal: scope.signal });
+        // The retry needs a new connection.
+        const connectMs = attempt + 1 < balancer.endpointCount ? balancer.connectTimeoutMs : 0;
+        giveUpAtMs = Math.max(giveUpAtMs, clock.nowMs() + Math.max(connectMs, RECONNECT_MS_MIN));
       }
     } catch (error) {
-      if (isTimeout(error) && !hadExpired) this.#failOverAfterTimeout(endpoint);
+      if (!isTimeout(error) || hadExpired) throw error;
+      if (balancer.connection === undefined && error instanceof EtcdError) error.cause ??= balancer.describeFailures();
+      // A call that has spent much of its time on the handshake proves nothing about the connection. Replacing it would
+      // leave the next call with a handshake too, and on a slow link no call would succeed again.
+      this.#failOverAfterTimeout(epoch, connectingMs > (clock.nowMs() - startMs) * HANDSHAKE_SHARE_MAX);
       throw error;
     } finally {
+      releaseProcess();
       this.#abortCallbacks.delete(end);
       scope.end();
     }
   }
 
-  /** Makes an endpoint that has a connection the current one. Rejects with Unavailable if none has one in time. */
-  async #connect(giveUpAtMs: number, signal: AbortSignal): Promise<void> {
-    const count = this.#endpoints.length;
-    const endpointTimeoutMs = Math.max(this.#connectTimeoutMs / count, ENDPOINT_TIMEOUT_MIN_MS);
-    for (;;) {
-      const first = this.#current;
-      for (let i = 0; i < count; i++) {
-        const position = (first + i) % count;
-        const endpoint = this.#endpoints[position] as Endpoint;
-        if (endpoint.connection === undefined) {
-          const leftMs = giveUpAtMs - realClock.nowMs();
-          if (i > 0 && leftMs <= 0) continue;
-          await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), signal);
-        }
-        if (endpoint.connection === undefined) continue;
-        // A failover during the wait takes precedence. The caller then checks the new endpoint.
-        if (this.#current === first) this.#current = position;
-        return;
-      }
-      if (realClock.nowMs() >= giveUpAtMs) {
-        const addresses = this.#endpoints.map(({ address }) => address).join(', ');
-        throw new EtcdError(GrpcCode.Unavailable, `no connection to ${addresses}: ${this.#endpoint.lastFailure}`);
-      }
-      await sleep(realClock, ROUND_DELAY_MS, { signal });
-    }
-  }
-
-  /** Sends later calls to the next endpoint, unless they already go to another one. */
-  #failOverFrom(endpoint: Endpoint | undefined): void {
-    if (this.#endpoint === endpoint) this.#current = (this.#current + 1) % this.#endpoints.length;
-  }
-
-  /** Like `#failOverFrom`. Later calls also stop waiting for a login that was sent to `endpoint`. */
-  #failOverAfterTimeout(endpoint: Endpoint): void {
-    if (this.#endpoint !== endpoint || this.#endpoints.length === 1) return;
-    this.#failOverFrom(endpoint);
-    this.#login?.abandon();
+  /** Fails over, and makes later calls stop waiting for a login that was sent in `epoch`. */
+  #failOverAfterTimeout(epoch: number, keepConnection = false): void {
+    if (this.#balancer.failOver(epoch, keepConnection)) this.#login?.abandon();
   }
 
   /** Returns true if a call may be retried after its attempt with the zero-based number `attempt` has failed. */
   #hasAttemptsLeft(attempt: number, retryUntilMs: number): boolean {
-    return attempt + 1 < this.#endpoints.length || realClock.nowMs() < retryUntilMs;
+    return attempt + 1 < this.#balancer.endpointCount || this.clock.nowMs() < retryUntilMs;
   }
+
+  /** Like `#hasAttemptsLeft`, for a call that its member cannot serve. One endpoint is taken to be one member. */
+  #canTryOtherMember(attempt: number, retryUntilMs: number): boolean {
+    return this.#balancer.endpointCount > 1 && this.#hasAttemptsLeft(attempt, retryUntilMs);
+  }
+}
+
+/** Returns true if a follower has rejected the one call that only the leader serves. */
+function isFollowerRejection(method: Method, error: EtcdError): boolean {
+  return method === Method.MoveLeader && hasEtcdMessage(error, EtcdErrorCode.NotLeader);
 }
 
 /** Sends one request. Resolves with the response or the failed status; rejects if `scope` is aborted. */
@@ -284,14 +286,13 @@ function methodPath(method: Method): string {
  * A server may notice the deadline first and reset the stream, which a proxy reports as HTTP status 502. The error is the
  * same, whichever side is first.
  */
-function toCallError({ code, message }: Status, deadlineMs: number | undefined): EtcdError {
-  const hasExpired = deadlineMs !== undefined && realClock.nowMs() >= deadlineMs;
+function toCallError({ code, message }: Status, hasExpired: boolean): EtcdError {
   const isReset = code === GrpcCode.Canceled || code === GrpcCode.Unavailable;
   const isDeadline =
     code === GrpcCode.DeadlineExceeded
       ? message.startsWith('Deadline exceeded')
       : (isReset && hasExpired) || (code === GrpcCode.Unknown && message === DEADLINE_EXCEEDED);
-  return isDeadline ? errorFromCode(EtcdErrorCode.ContextDeadlineExceeded) : new EtcdError(code, message);
+  return isDeadline ? errorFromCode(EtcdErrorCode.ContextDeadlineExceeded) : errorFromStatus(code, message);
 }
 
 function toEtcdError(error: unknown): EtcdError {

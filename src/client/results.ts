@@ -4,6 +4,7 @@ import type { KeyValue as WireKeyValue } from '../wire/kv.js';
 import { readKeyValue } from '../wire/kv.js';
 import { ProtoReader } from '../wire/proto.js';
 import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue, withIterator } from './display.js';
+import { Namespace } from './namespace.js';
 
 /** A key-value pair with its metadata. */
 export class KeyValue {
@@ -54,6 +55,11 @@ export class KeyValue {
   }
 }
 
+/** Returns the pair as a client in `namespace` sees it. */
+export function toLocalKv(kv: KeyValue, namespace: Namespace): KeyValue {
+  return namespace.isRoot ? kv : new KeyValue({ ...kv, key: namespace.toLocalKey(kv.keyBytes), value: kv.valueBytes });
+}
+
 /** The result of a put. */
 export interface PutResult {
   /** The store's revision after the put. */
@@ -84,29 +90,32 @@ export interface DeleteResult {
   readonly revision: number;
 }
 
-export function decodePutResult(response: Uint8Array): PutResult {
+export function decodePutResult(response: Uint8Array, namespace = Namespace.ROOT): PutResult {
   const reader = new ProtoReader(response);
-  return readPutResult(reader);
+  return readPutResult(reader, namespace);
 }
 
-export function readPutResult(reader: ProtoReader): PutResult {
+export function readPutResult(reader: ProtoReader, namespace = Namespace.ROOT): PutResult {
   let revision = 0;
   let previous: KeyValue | undefined;
   while (reader.more()) {
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
-    else if (tag === 0x12) previous = readKv(reader);
+    else if (tag === 0x12) previous = toLocalKv(readKv(reader), namespace);
     else reader.skip(tag);
   }
   return { revision, previous };
 }
 
-export function decodeRangeResult(response: Uint8Array): RangeResult {
-  return withIterator(readRangeResult(new ProtoReader(response)));
+export function decodeRangeResult(response: Uint8Array, namespace = Namespace.ROOT): RangeResult {
+  return withIterator(readRangeResult(new ProtoReader(response), namespace));
 }
 
 /** Reads a RangeResponse. The caller adds the iterator, because copying the properties would drop it. */
-export function readRangeResult(reader: ProtoReader): Omit<RangeResult, typeof Symbol.iterator> {
+export function readRangeResult(
+  reader: ProtoReader,
+  namespace = Namespace.ROOT,
+): Omit<RangeResult, typeof Symbol.iterator> {
   const kvs: KeyValue[] = [];
   let count = 0;
   let more = false;
@@ -114,7 +123,7 @@ export function readRangeResult(reader: ProtoReader): Omit<RangeResult, typeof S
   while (reader.more()) {
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
-    else if (tag === 0x12) kvs.push(readKv(reader));
+    else if (tag === 0x12) kvs.push(toLocalKv(readKv(reader), namespace));
     else if (tag === 0x18) more = reader.bool();
     else if (tag === 0x20) count = reader.int64();
     else reader.skip(tag);
@@ -122,11 +131,11 @@ export function readRangeResult(reader: ProtoReader): Omit<RangeResult, typeof S
   return { kvs, count, more, revision };
 }
 
-export function decodeDeleteResult(response: Uint8Array): DeleteResult {
-  return readDeleteResult(new ProtoReader(response));
+export function decodeDeleteResult(response: Uint8Array, namespace = Namespace.ROOT): DeleteResult {
+  return readDeleteResult(new ProtoReader(response), namespace);
 }
 
-export function readDeleteResult(reader: ProtoReader): DeleteResult {
+export function readDeleteResult(reader: ProtoReader, namespace = Namespace.ROOT): DeleteResult {
   const previous: KeyValue[] = [];
   let deleted = 0;
   let revision = 0;
@@ -134,7 +143,7 @@ export function readDeleteResult(reader: ProtoReader): DeleteResult {
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
     else if (tag === 0x10) deleted = reader.int64();
-    else if (tag === 0x1a) previous.push(readKv(reader));
+    else if (tag === 0x1a) previous.push(toLocalKv(readKv(reader), namespace));
     else reader.skip(tag);
   }
   return { deleted, previous, revision };

@@ -19,8 +19,10 @@ export class Scope {
   #aborted: { readonly reason: unknown } | undefined;
   readonly #sources: AbortSignal[] = [];
   readonly #timer: Timer | undefined;
+  readonly #hasTimeout: boolean;
 
   constructor(clock: Clock, options: CallOptions | undefined, ...others: readonly (AbortSignal | undefined)[]) {
+    this.#hasTimeout = options?.timeoutMs !== undefined;
     if (options?.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
       const onTimeout = (): void => this.abort(errorFromCode(EtcdErrorCode.ContextDeadlineExceeded));
       this.#timer = clock.setTimeout(onTimeout, Math.max(options.timeoutMs, 0));
@@ -40,6 +42,17 @@ export class Scope {
       if (this.#aborted !== undefined) this.#controller.abort(this.#aborted.reason);
     }
     return this.#controller.signal;
+  }
+
+  /** Returns the options for the calls of an operation. If it has a timeout, a client's default does not apply to them. */
+  toCallOptions(): CallOptions {
+    return { signal: this.signal, ...(this.#hasTimeout && { timeoutMs: Number.POSITIVE_INFINITY }) };
+  }
+
+  /** Lets the process exit while the timeout is pending. */
+  unref(): this {
+    this.#timer?.unref();
+    return this;
   }
 
   /** Aborts the signal. */

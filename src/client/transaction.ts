@@ -15,6 +15,7 @@ import {
   writePut,
   writeRange,
 } from './kv-requests.js';
+import { Namespace } from './namespace.js';
 import { parseRange, type Range, toBytes } from './ranges.js';
 import {
   type DeleteResult,
@@ -77,6 +78,46 @@ export interface TxnResult {
   readonly revision: number;
 }
 
+/** The result of the operation `Op`. */
+export type OperationResultOf<Op> = Op extends { readonly put: unknown }
+  ? Extract<OperationResult, { kind: 'put' }>
+  : Op extends { readonly get: unknown }
+    ? Extract<OperationResult, { kind: 'get' }>
+    : Op extends { readonly delete: unknown }
+      ? Extract<OperationResult, { kind: 'delete' }>
+      : Op extends { readonly txn: infer Nested }
+        ? { readonly kind: 'txn' } & TxnResultOf<Nested>
+        : never;
+
+/** The results of a branch. Positions that the compiler cannot know have the type {@link OperationResult}. */
+export type BranchResults<Ops> = {
+  readonly [At in keyof Ops as At extends `${number}` ? At : never]: OperationResultOf<Ops[At]>;
+} & readonly OperationResult[];
+
+/**
+ * The result of the transaction `Txn`. Checking `succeeded` gives each response the type of its operation. A transaction
+ * without comparisons always succeeds, so it needs no check.
+ */
+export type TxnResultOf<Txn> = { readonly revision: number } & ('compare' extends keyof Txn
+  ?
+      | { readonly succeeded: true; readonly responses: BranchResults<Txn[keyof Txn & 'success']> }
+      | { readonly succeeded: false; readonly responses: BranchResults<Txn[keyof Txn & 'failure']> }
+  : { readonly succeeded: boolean; readonly responses: BranchResults<Txn[keyof Txn & 'success']> });
+
+/** Matches a transaction without misspelled properties, which the compiler does not check for an inferred type. */
+export type ExactTransaction<Txn> = {
+  readonly [Part in keyof Txn]: Part extends keyof Transaction
+    ? ExactElements<Txn[Part], NonNullable<Transaction[Part]>[number]>
+    : never;
+};
+
+/** Matches a list whose elements have only the properties that some member of the union `Known` has. */
+export type ExactElements<List, Known> = {
+  readonly [At in keyof List]: {
+    readonly [Name in keyof List[At]]: Name extends (Known extends unknown ? keyof Known : never) ? unknown : never;
+  };
+};
+
 const RESULTS = {
   '=': CompareResult.Equal,
   '!=': CompareResult.NotEqual,
@@ -102,30 +143,30 @@ type Operands = Readonly<
 const scratch = new ProtoWriter();
 
 /** Encodes a TxnRequest. Throws a TypeError for an invalid transaction. */
-export function encodeTxn(transaction: Transaction): Uint8Array {
-  writeTxn(scratch.reset(), transaction);
+export function encodeTxn(transaction: Transaction, namespace = Namespace.ROOT): Uint8Array {
+  writeTxn(scratch.reset(), namespace, transaction);
   return scratch.finish();
 }
 
-function writeTxn(writer: ProtoWriter, transaction: Transaction): void {
+function writeTxn(writer: ProtoWriter, namespace: Namespace, transaction: Transaction): void {
   checkProperties(transaction, 'transaction', TRANSACTION_PROPERTIES);
   const { compare = [], success = [], failure = [] } = transaction;
   for (const [at, comparison] of compare.entries()) {
     const start = writer.open(1);
-    within(`compare[${at}]`, () => writeComparison(writer, comparison));
+    within(`compare[${at}]`, () => writeComparison(writer, namespace, comparison));
     writer.close(start);
   }
   for (const [at, operation] of success.entries()) {
-    within(`success[${at}]`, () => writeOperation(writer, 2, operation));
+    within(`success[${at}]`, () => writeOperation(writer, namespace, 2, operation));
   }
   for (const [at, operation] of failure.entries()) {
-    within(`failure[${at}]`, () => writeOperation(writer, 3, operation));
+    within(`failure[${at}]`, () => writeOperation(writer, namespace, 3, operation));
   }
 }
 
-function writeComparison(writer: ProtoWriter, comparison: Comparison): void {
+function writeComparison(writer: ProtoWriter, namespace: Namespace, comparison: Comparison): void {
   checkProperties(comparison, 'comparison', COMPARISON_PROPERTIES);
-  const { key, rangeEnd } = parseRange(comparison.key, 'key');
+  const { key, rangeEnd } = namespace.toStoreBounds(parseRange(comparison.key, 'key'));
   const operands = comparison as Comparison & Operands;
   const operand = findOperand(operands);
   writer.int64Field(1, RESULTS[comparison.is ?? '=']);
@@ -169,28 +210,28 @@ function writeOperand(writer: ProtoWriter, target: number, key: Uint8Array, fiel
   writer.int64(operand);
 }
 
-function writeOperation(writer: ProtoWriter, branch: number, operation: Operation): void {
+function writeOperation(writer: ProtoWriter, namespace: Namespace, branch: number, operation: Operation): void {
   if (!isRecord(operation)) throw invalidOperation(operation);
   const outer = writer.open(branch);
   if ('put' in operation) {
     checkOptions(operation, OPERATION_OPTIONS.put);
     const start = writer.open(2);
-    writePut(writer, operation.put, operation.value, operation);
+    writePut(writer, namespace, operation.put, operation.value, operation);
     writer.close(start);
   } else if ('get' in operation) {
     checkOptions(operation, OPERATION_OPTIONS.get);
     const start = writer.open(1);
-    writeRange(writer, operation.get, operation);
+    writeRange(writer, namespace, operation.get, operation);
     writer.close(start);
   } else if ('delete' in operation) {
     checkOptions(operation, OPERATION_OPTIONS.delete);
     const start = writer.open(3);
-    writeDelete(writer, operation.delete, operation);
+    writeDelete(writer, namespace, operation.delete, operation);
     writer.close(start);
   } else if ('txn' in operation) {
     checkOptions(operation, NESTED_TXN_OPTIONS);
     const start = writer.open(4);
-    writeTxn(writer, operation.txn);
+    writeTxn(writer, namespace, operation.txn);
     writer.close(start);
   } else {
     throw invalidOperation(operation);
@@ -206,11 +247,11 @@ function invalidOperation(operation: unknown): TypeError {
   return invalidArgument(`an operation ${mustBe(expected, operation)}`);
 }
 
-export function decodeTxnResult(response: Uint8Array): TxnResult {
-  return readTxnResult(new ProtoReader(response));
+export function decodeTxnResult(response: Uint8Array, namespace = Namespace.ROOT): TxnResult {
+  return readTxnResult(new ProtoReader(response), namespace);
 }
 
-function readTxnResult(reader: ProtoReader): TxnResult {
+function readTxnResult(reader: ProtoReader, namespace: Namespace): TxnResult {
   const responses: OperationResult[] = [];
   let succeeded = false;
   let revision = 0;
@@ -218,14 +259,14 @@ function readTxnResult(reader: ProtoReader): TxnResult {
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
     else if (tag === 0x10) succeeded = reader.bool();
-    else if (tag === 0x1a) responses.push(...readOperationResults(reader));
+    else if (tag === 0x1a) responses.push(...readOperationResults(reader, namespace));
     else reader.skip(tag);
   }
   return { succeeded, responses, revision };
 }
 
 /** Reads one ResponseOp. Returns its result, or an empty array if this client does not know its type. */
-function readOperationResults(reader: ProtoReader): OperationResult[] {
+function readOperationResults(reader: ProtoReader, namespace: Namespace): OperationResult[] {
   const results: OperationResult[] = [];
   const outer = reader.enter();
   while (reader.more()) {
@@ -235,10 +276,10 @@ function readOperationResults(reader: ProtoReader): OperationResult[] {
       continue;
     }
     const end = reader.enter();
-    if (tag === 0x0a) results.push(withIterator({ kind: 'get' as const, ...readRangeResult(reader) }));
-    else if (tag === 0x12) results.push({ kind: 'put', ...readPutResult(reader) });
-    else if (tag === 0x1a) results.push({ kind: 'delete', ...readDeleteResult(reader) });
-    else results.push({ kind: 'txn', ...readTxnResult(reader) });
+    if (tag === 0x0a) results.push(withIterator({ kind: 'get' as const, ...readRangeResult(reader, namespace) }));
+    else if (tag === 0x12) results.push({ kind: 'put', ...readPutResult(reader, namespace) });
+    else if (tag === 0x1a) results.push({ kind: 'delete', ...readDeleteResult(reader, namespace) });
+    else results.push({ kind: 'txn', ...readTxnResult(reader, namespace) });
     reader.leave(end);
   }
   reader.leave(outer);

@@ -10,15 +10,13 @@
  * from the initial flags, so clusters that start with the defaults share one.
  */
 import { compareBytes } from '../base/bytes.js';
-import { sleep } from '../runtime/clock.js';
 import { Method } from '../wire/methods.js';
 import { decode, type Message } from '../wire/schema.js';
-import { type Channel, clockOf, type EtcdError } from './channel.js';
-import { ClusterChangedError, CompactedError, isOutage } from './errors.js';
+import { type CallOptions, type Channel, clockOf, type EtcdError } from './channel.js';
+import { ClusterChangedError, CompactedError } from './errors.js';
 import { encodeRange, type RangeSettings } from './kv-requests.js';
-import { parseRange, type Range } from './ranges.js';
 import type { ResponseHeader } from './results.js';
-import { backoffMs } from './scope.js';
+import { retryTransient } from './retry.js';
 import type { WatchEvent } from './watch-messages.js';
 
 /** Receives the result of a check. */
@@ -34,28 +32,27 @@ interface DeliveredPut {
   readonly valueHash: number;
 }
 
-/** The key that a watch of the empty key means. A read of the empty key is invalid. */
-const FIRST_KEY = new Uint8Array(1);
 const HASHED_BYTES_MAX = 64;
 
 export class WatchContinuity {
   readonly #channel: Channel;
-  readonly #range: Range;
+  readonly #firstKey: Uint8Array;
   readonly #listener: ContinuityListener;
   #check: AbortController | undefined;
+  #hasStarted = false;
   #clusterId = 0n;
   #seenRevision = 0;
   #lastPut: DeliveredPut | undefined;
 
-  constructor(channel: Channel, range: Range, listener: ContinuityListener) {
+  constructor(channel: Channel, firstKey: Uint8Array, listener: ContinuityListener) {
     this.#channel = channel;
-    this.#range = range;
+    this.#firstKey = firstKey;
     this.#listener = listener;
   }
 
   /** True once a server has responded to the watch. */
   get hasStarted(): boolean {
-    return this.#seenRevision > 0;
+    return this.#hasStarted;
   }
 
   /** True while a check is in progress. Events must wait for its result. */
@@ -65,13 +62,15 @@ export class WatchContinuity {
 
   /** Takes the header of a response. `isResumed` is true if the response creates the first watcher on a stream. */
   observe({ clusterId, revision }: ResponseHeader, isResumed: boolean): void {
-    // A proxy may leave the id out of its own responses.
-    if (clusterId !== 0n && clusterId !== this.#clusterId) {
+    this.#hasStarted = true;
+    // The responses that `etcd grpc-proxy` makes up have no cluster id, and the watcher's start as their revision.
+    const isFromMember = clusterId !== 0n;
+    if (isFromMember && clusterId !== this.#clusterId) {
       if (this.#clusterId !== 0n) return this.#listener.fail(new ClusterChangedError(this.#clusterId, clusterId));
       this.#clusterId = clusterId;
     }
     const isLower = revision < this.#seenRevision;
-    if (!isLower) this.#seenRevision = revision;
+    if (isFromMember && !isLower) this.#seenRevision = revision;
     if (isResumed && (isLower || this.#lastPut !== undefined)) void this.#runCheck(isLower);
   }
 
@@ -104,8 +103,7 @@ export class WatchContinuity {
   async #checkRevision(signal: AbortSignal): Promise<EtcdError | undefined> {
     const seenRevision = this.#seenRevision;
     // The first key of the range is cheap to count, and the watch has the permission to read it.
-    const { key } = parseRange(this.#range);
-    const header = (await this.#read(key.length === 0 ? FIRST_KEY : key, { countOnly: true }, signal))?.header;
+    const header = (await this.#read(this.#firstKey, { countOnly: true }, signal))?.header;
     if (header === undefined || header.revision >= seenRevision) return undefined;
     return historyError(header, `the store's revision went backward from ${seenRevision} to ${header.revision}`);
   }
@@ -124,18 +122,14 @@ export class WatchContinuity {
    * its revision is compacted, or another cluster has responded.
    */
   async #read(key: Uint8Array, settings: RangeSettings, signal: AbortSignal) {
-    const clock = clockOf(this.#channel);
-    for (let attempt = 0; !signal.aborted; attempt++) {
-      try {
-        const bytes = await this.#channel.unary(Method.KvRange, encodeRange(key, settings), { signal });
-        const response = decode('etcdserverpb.RangeResponse', bytes);
-        return this.#clusterId === 0n || response.header?.cluster_id === this.#clusterId ? response : undefined;
-      } catch (error) {
-        if (!isOutage(error)) break;
-        await sleep(clock, backoffMs(clock, attempt), { signal, ref: false }).catch(() => {});
-      }
+    const read = (options: CallOptions) => this.#channel.unary(Method.KvRange, encodeRange(key, settings), options);
+    try {
+      const bytes = await retryTransient(clockOf(this.#channel), { signal, inBackground: true }, read);
+      const response = decode('etcdserverpb.RangeResponse', bytes);
+      return this.#clusterId === 0n || response.header?.cluster_id === this.#clusterId ? response : undefined;
+    } catch {
+      return undefined;
     }
-    return undefined;
   }
 }
 

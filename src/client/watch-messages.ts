@@ -5,8 +5,8 @@ import { readKeyValue } from '../wire/kv.js';
 import { ProtoReader, ProtoWriter } from '../wire/proto.js';
 import { encode } from '../wire/schema.js';
 import { EtcdError } from './channel.js';
-import { CompactedError, errorFromCode } from './errors.js';
-import { parseRange, type Range } from './ranges.js';
+import { CompactedError, errorFromCode, errorFromStatus } from './errors.js';
+import type { Bounds } from './ranges.js';
 import { EMPTY_HEADER, KeyValue, type ResponseHeader, readHeader, readKv } from './results.js';
 
 /** A change to one key. */
@@ -67,8 +67,12 @@ const FILTERS = { noPut: 0, noDelete: 1 } as const;
 const writer = new ProtoWriter(4_096);
 
 /** Encodes a WatchCreateRequest. The bytes are valid until the next call. */
-export function encodeWatchCreate(range: Range, settings: WatchSettings, startRevision: number): Uint8Array {
-  const { key, rangeEnd } = parseRange(range);
+export function encodeWatchCreate(
+  { key, rangeEnd }: Bounds,
+  settings: WatchSettings,
+  startRevision: number,
+  watchId: number,
+): Uint8Array {
   const create = writer.reset().open(1);
   writer.bytesField(1, key);
   writer.bytesField(2, rangeEnd);
@@ -76,22 +80,24 @@ export function encodeWatchCreate(range: Range, settings: WatchSettings, startRe
   writer.boolField(4, settings.progressNotify ?? false);
   if (settings.filter !== undefined) writer.messageField(5, Uint8Array.of(FILTERS[settings.filter]));
   writer.boolField(6, settings.previous ?? false);
+  writer.int64Field(7, watchId);
   writer.boolField(8, settings.fragment ?? false);
   writer.close(create);
   return writer.finish();
 }
 
 /** Encodes the request for a watcher that receives no events. */
-export function encodeMutedWatchCreate(range: Range): Uint8Array {
-  const { key, rangeEnd } = parseRange(range);
+export function encodeMutedWatchCreate({ key, rangeEnd }: Bounds, watchId: number): Uint8Array {
   const filters = [FILTERS.noPut, FILTERS.noDelete];
-  return encode('etcdserverpb.WatchRequest', { create_request: { key, range_end: rangeEnd, filters } });
+  return encode('etcdserverpb.WatchRequest', {
+    create_request: { key, range_end: rangeEnd, filters, watch_id: watchId },
+  });
 }
 
 /** Encodes the request for a watcher of an empty range. The server refuses it, with its revision in the header. */
-export function encodeRevisionProbe(): Uint8Array {
+export function encodeRevisionProbe(watchId: number): Uint8Array {
   const key = Uint8Array.of(1);
-  return encode('etcdserverpb.WatchRequest', { create_request: { key, range_end: key } });
+  return encode('etcdserverpb.WatchRequest', { create_request: { key, range_end: key, watch_id: watchId } });
 }
 
 export function encodeWatchCancel(watchId: number): Uint8Array {
@@ -129,15 +135,17 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse {
 }
 
 /** Returns the error for a watcher that the server has canceled. */
-export function toCancelError({ compactRevision, cancelReason }: WatchResponse): EtcdError {
+export function toCancelError({ isCreated, compactRevision, cancelReason }: WatchResponse): EtcdError {
   if (compactRevision !== 0) return new CompactedError(compactRevision);
+  // `etcd grpc-proxy` omits this reason.
+  if (cancelReason === '' && isCreated) return new EtcdError(GrpcCode.Unknown, 'mvcc: watcher range is empty');
   if (cancelReason === '') return errorFromCode(EtcdErrorCode.FutureRev);
   const compacted = errorFromCode(EtcdErrorCode.Compacted);
   if (cancelReason === compacted.message) return compacted;
   // The reason may be a gRPC status that the server has formatted as text.
   const [, name = '', text] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(cancelReason) ?? [];
   const code = (GrpcCode as Readonly<Record<string, number>>)[name];
-  return new EtcdError(code ?? GrpcCode.Unknown, text ?? cancelReason);
+  return errorFromStatus(code ?? GrpcCode.Unknown, text ?? cancelReason);
 }
 
 function readEvent(reader: ProtoReader): WatchEvent {

@@ -1,8 +1,7 @@
 /**
  * Carries the watches of a client over shared Watch streams, because servers and proxies limit the number of streams.
  *
- * Each subscriber has one watcher on the server. The server assigns the watchers' ids, and responds to create requests
- * in order. A stream ends with its last subscriber.
+ * Each subscriber has one watcher on the server. A stream ends with its last subscriber.
  *
  * Flow control applies to a whole stream, so the stream is paused only for a slow subscriber that is alone on it.
  * Otherwise the subscriber's watcher is replaced by a muted one, which filters out all events, until the reader has
@@ -11,8 +10,9 @@
 import { Method } from '../wire/methods.js';
 import { type Channel, type ClientStream, clockOf, type EtcdError } from './channel.js';
 import { fromDecodeError } from './errors.js';
-import { parseRange, type Range } from './ranges.js';
+import type { Bounds } from './ranges.js';
 import type { ResponseHeader } from './results.js';
+import { CreateRequests } from './watch-creates.js';
 import {
   decodeWatchResponse,
   encodeMutedWatchCreate,
@@ -27,13 +27,15 @@ import { ProgressRequests } from './watch-progress.js';
 
 /** A watch, as its stream sees it. */
 export interface WatchSubscriber {
-  readonly range: Range;
+  readonly bounds: Bounds;
   readonly settings: WatchSettings;
   readonly requireLeader: boolean;
   /** Returns the revision at which a new watcher must start, or 0 for the one after its creation. */
   nextRevision(): number;
   /** Returns true while the reader is too far behind. A change must be reported with `WatchStream.updateFlow`. */
   isPaused(): boolean;
+  /** Returns true if the subscriber keeps the process alive. A change must be reported with `WatchStream.updateRef`. */
+  hasRef(): boolean;
   /** Receives a response of the subscriber's watcher. */
   response(response: WatchResponse, sizeBytes: number): void;
   /** Receives the response to one progress request. */
@@ -70,9 +72,12 @@ export class WatchStream {
   readonly #subscribers = new Map<WatchSubscriber, Watcher>();
   /** The watchers by id. Each stays until the server reports its cancellation. */
   readonly #watchers = new Map<number, Watcher>();
-  /** The handlers of the create requests that have no response yet, in order. */
-  readonly #creating: ((response: WatchResponse) => void)[] = [];
+  readonly #creates = new CreateRequests(request => this.#stream.send(request));
+  /** The subscribers that keep the process alive. */
+  readonly #referenced = new Set<WatchSubscriber>();
   #isPaused = false;
+  /** The number of compacted watchers that a proxy may still have. The stream stays open until there is none. */
+  #deadWatchers = 0;
 
   private constructor(channel: Channel, requireLeader: boolean) {
     this.#channel = channel;
@@ -94,29 +99,40 @@ export class WatchStream {
   /** Adds a subscriber to a stream at the channel's current endpoint, other than `except`, and returns that stream. */
   static subscribe(channel: Channel, subscriber: WatchSubscriber, except?: WatchStream): WatchStream {
     const { requireLeader } = subscriber;
-    const { key, rangeEnd } = parseRange(subscriber.range);
+    const { key, rangeEnd } = subscriber.bounds;
     const canShare = channel.isCurrent !== undefined && key.length + rangeEnd.length <= SHARED_RANGE_BYTES_MAX;
     const streams = sharedStreams.get(channel) ?? new Set();
     const isSuitable = (stream: WatchStream): boolean =>
-      stream !== except && stream.#requireLeader === requireLeader && channel.isCurrent?.(stream.#stream) === true;
+      stream !== except && stream.#requireLeader === requireLeader && stream.isCurrent;
     const stream = (canShare ? [...streams].find(isSuitable) : undefined) ?? new WatchStream(channel, requireLeader);
     if (canShare) sharedStreams.set(channel, streams.add(stream));
     stream.#create(subscriber, false);
     stream.#updatePause();
+    stream.updateRef(subscriber);
     return stream;
+  }
+
+  /** False if a new stream would use another connection. */
+  get isCurrent(): boolean {
+    return this.#channel.isCurrent?.(this.#stream) !== false;
   }
 
   /** Removes a subscriber, which receives nothing afterward. */
   unsubscribe(subscriber: WatchSubscriber): void {
     const watcher = this.#subscribers.get(subscriber);
     if (watcher === undefined) return;
-    if (this.#subscribers.size === 1) {
-      this.#close();
-      return this.#stream.cancel();
-    }
     this.#subscribers.delete(subscriber);
+    if (this.#closeIfUnused()) return;
     this.#cancel(watcher);
     this.#updatePause();
+    this.updateRef(subscriber);
+  }
+
+  /** Lets the process exit unless some subscriber keeps it alive. */
+  updateRef(subscriber: WatchSubscriber): void {
+    if (this.#subscribers.has(subscriber) && subscriber.hasRef()) this.#referenced.add(subscriber);
+    else this.#referenced.delete(subscriber);
+    this.#stream.setRef?.(this.#referenced.size > 0);
   }
 
   /** Stops or continues the subscriber's events, according to its `isPaused`. */
@@ -140,13 +156,16 @@ export class WatchStream {
 
   /** Creates a watcher for the subscriber, and then cancels its previous one. */
   #create(subscriber: WatchSubscriber, isMuted: boolean): void {
-    const { range, settings } = subscriber;
+    const { bounds, settings } = subscriber;
     const previous = this.#subscribers.get(subscriber);
     const startRevision = isMuted ? 0 : subscriber.nextRevision();
     const watcher: Watcher = { subscriber, isMuted, startRevision, id: undefined };
     this.#subscribers.set(subscriber, watcher);
-    this.#creating.push(response => this.#onCreated(watcher, response));
-    this.#stream.send(isMuted ? encodeMutedWatchCreate(range) : encodeWatchCreate(range, settings, startRevision));
+    this.#creates.add({
+      encode: id =>
+        isMuted ? encodeMutedWatchCreate(bounds, id) : encodeWatchCreate(bounds, settings, startRevision, id),
+      onResponse: response => this.#onCreated(watcher, response),
+    });
     if (previous !== undefined) this.#cancel(previous);
   }
 
@@ -157,12 +176,14 @@ export class WatchStream {
   }
 
   #probe(onHeader: (header: ResponseHeader) => void): void {
-    this.#creating.push(({ header, isCanceled, watchId }) => {
-      // A proxy may accept the request before its server has seen it.
-      if (!isCanceled) this.#stream.send(encodeWatchCancel(watchId));
-      onHeader(header);
+    this.#creates.add({
+      encode: encodeRevisionProbe,
+      onResponse: ({ header, isCanceled, watchId }) => {
+        // A proxy may accept the request before its server has seen it.
+        if (!isCanceled) this.#stream.send(encodeWatchCancel(watchId));
+        onHeader(header);
+      },
     });
-    this.#stream.send(encodeRevisionProbe());
   }
 
   #startingAfter(revision: number): WatchSubscriber[] {
@@ -179,7 +200,7 @@ export class WatchStream {
       for (const subscriber of this.#close()) subscriber.fail(fromDecodeError(error) as Error);
       return;
     }
-    if (response.isCreated) return this.#creating.shift()?.(response);
+    if (response.isCreated) return this.#creates.onResponse(response);
     if (response.watchId < 0) return this.#progress.onResponse(response.header);
     const watcher = this.#watchers.get(response.watchId);
     if (watcher === undefined) return;
@@ -205,11 +226,33 @@ export class WatchStream {
 
   #onCanceled(watcher: Watcher, response: WatchResponse): void {
     this.#watchers.delete(response.watchId);
+    const isRemote = this.#channel.isCurrent !== undefined;
+    if (response.compactRevision !== 0 && isRemote) this.#removeDeadWatcher(response.watchId);
     // The server may have canceled a replaced watcher before it has created the replacement.
     const hasCause = response.compactRevision !== 0 || response.cancelReason !== '';
     if (this.#isCurrent(watcher) || (hasCause && this.#subscribers.has(watcher.subscriber))) {
       watcher.subscriber.response(response, 0);
     }
+  }
+
+  /**
+   * `etcd grpc-proxy` keeps a compacted watcher until its client cancels it, and attaches new watchers of the same range
+   * to it, which then receive nothing. The next watch therefore has to follow the cancellation on this stream.
+   */
+  #removeDeadWatcher(watchId: number): void {
+    this.#deadWatchers += 1;
+    this.#stream.send(encodeWatchCancel(watchId));
+    this.#probe(() => {
+      this.#deadWatchers -= 1;
+      this.#closeIfUnused();
+    });
+  }
+
+  #closeIfUnused(): boolean {
+    if (this.#subscribers.size > 0 || this.#deadWatchers > 0) return false;
+    this.#close();
+    this.#stream.cancel();
+    return true;
   }
 
   #isCurrent(watcher: Watcher): boolean {

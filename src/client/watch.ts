@@ -16,10 +16,11 @@ import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
 import { setCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
 import { withJson } from './display.js';
-import { ClosedError, isLearnerRejection } from './errors.js';
+import { isLearnerRejection, isTransient } from './errors.js';
 import { FLAG, REVISION } from './kv-requests.js';
-import { parseRange, type Range } from './ranges.js';
-import type { ResponseHeader } from './results.js';
+import { Namespace } from './namespace.js';
+import { type Bounds, containsKey, parseWatchRange, type Range } from './ranges.js';
+import { type ResponseHeader, toLocalKv } from './results.js';
 import { BOOLEAN, oneOf } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
 import { WatchContinuity } from './watch-continuity.js';
@@ -71,7 +72,8 @@ const BATCH_OVERHEAD_BYTES = 512;
 /** Maximum number of consecutive attempts with a new token. */
 const LOGIN_RETRIES_MAX = 5;
 
-const TRANSIENT_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, GrpcCode.Internal, GrpcCode.Canceled]);
+/** Long enough to create a watcher over a slow link before the watch moves again. */
+const FAILOVER_CHECK_INTERVAL_MS = 5_000;
 
 /**
  * A watch on a key or range. It starts when it is created, not when it is first read, and delivers every change in
@@ -85,6 +87,8 @@ const TRANSIENT_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, Grpc
  */
 export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   readonly #channel: Channel;
+  readonly #namespace: Namespace;
+  readonly #bounds: Bounds;
   readonly #subscriber: WatchSubscriber;
   readonly #continuity: WatchContinuity;
   readonly #options: WatchOptions;
@@ -101,6 +105,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   /** True until the first watcher on `#stream` is created. */
   #isOpening = false;
   #retry: Timer | undefined;
+  #failoverCheck: Timer | undefined;
   #attempt = 0;
   #fragments: WatchEvent[] = [];
   #fragmentsBytes = 0;
@@ -111,27 +116,31 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #isPaused = false;
   #isEnded = false;
   #isBackground = false;
+  #isCreationAwaited = false;
   #failure: Error | undefined;
   #readers: (() => void)[] = [];
 
-  constructor(channel: Channel, range: Range, options: WatchOptions) {
+  constructor(channel: Channel, range: Range, options: WatchOptions, namespace = Namespace.ROOT) {
     checkOptions(options, WATCH_OPTIONS);
-    // Validate the range before a stream is opened.
-    parseRange(range);
+    const { key, rangeEnd } = namespace.toStoreBounds(parseWatchRange(range));
+    // Copied, because the caller may reuse its arrays.
+    this.#bounds = { key: new Uint8Array(key), rangeEnd: new Uint8Array(rangeEnd) };
     this.#channel = channel;
+    this.#namespace = namespace;
     this.#subscriber = {
-      range,
+      bounds: this.#bounds,
       settings: options,
       requireLeader: options.requireLeader ?? true,
       nextRevision: () => this.#nextRevision,
       isPaused: () => this.#isPaused,
+      hasRef: () => this.#hasRef,
       response: (response, sizeBytes) => this.#onResponse(response, sizeBytes),
       progress: header => this.#onRequestedProgress(header),
       move: () => this.#move(),
       end: error => this.#onEnd(error),
       fail: error => this.#finish(error),
     };
-    this.#continuity = new WatchContinuity(channel, range, {
+    this.#continuity = new WatchContinuity(channel, this.#bounds.key, {
       pass: () => {
         for (const queued of this.#unverified.splice(0)) this.#enqueue(queued);
       },
@@ -158,6 +167,8 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
    */
   get created(): Promise<number> {
     this.#channel.awaited?.(this.#created).catch(() => {});
+    this.#isCreationAwaited = !this.#continuity.hasStarted;
+    this.#updateRef();
     return this.#created;
   }
 
@@ -205,13 +216,29 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   }
 
   /**
-   * Allows the process to exit while a reader waits for this watch. By default, waiting for changes of an in-process
-   * cluster keeps the process alive. Call it before reading.
+   * Allows the process to exit while a reader waits for this watch. Call it before reading.
    *
    * @returns This watch.
    */
   unref(): this {
     this.#isBackground = true;
+    this.#updateRef();
+    this.#scope.unref();
+    return this;
+  }
+
+  /**
+   * Moves the watch to the client's current server after a failover. A member that hangs may still respond to pings, and
+   * would keep the watch forever. The caller must handle CompactedError, which a move can cause.
+   *
+   * @internal
+   */
+  followFailovers(): this {
+    if (this.#channel.isCurrent === undefined || this.#isEnded) return this;
+    const check = (): void => {
+      if (this.#stream?.isCurrent === false) this.#move();
+    };
+    this.#failoverCheck = clockOf(this.#channel).setInterval(check, FAILOVER_CHECK_INTERVAL_MS).unref();
     return this;
   }
 
@@ -223,6 +250,17 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   /** Cancels the watch at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.cancel();
+  }
+
+  /** True if the stream and the retry timer keep the process alive. Channels with `awaited` do that for the reader. */
+  get #hasRef(): boolean {
+    return this.#channel.awaited === undefined && (!this.#isBackground || this.#isCreationAwaited);
+  }
+
+  #updateRef(): void {
+    this.#stream?.updateRef(this.#subscriber);
+    if (this.#hasRef) this.#retry?.ref();
+    else this.#retry?.unref();
   }
 
   #open(except?: WatchStream): void {
@@ -258,6 +296,8 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   /** Handles the creation of the first watcher, and of each one that replaces it. */
   #onCreated(header: ResponseHeader): void {
     this.#isOpening = false;
+    this.#isCreationAwaited = false;
+    this.#updateRef();
     this.#attempt = 0;
     this.#fragments = [];
     this.#fragmentsBytes = 0;
@@ -268,8 +308,11 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
 
   #onEvents(response: WatchResponse, sizeBytes: number): void {
     const { header, events, isFragment } = response;
-    // Drop duplicates from a server that starts earlier than requested.
-    for (const event of events) if (event.revision >= this.#nextRevision) this.#fragments.push(event);
+    for (const event of events) {
+      // A server may start earlier than requested, and a faulty proxy may send the events of another watcher.
+      const isDuplicate = event.revision < this.#nextRevision;
+      if (!isDuplicate && containsKey(this.#bounds, event.kv.keyBytes)) this.#fragments.push(event);
+    }
     this.#fragmentsBytes += sizeBytes;
     if (isFragment) return;
     const assembled = this.#fragments;
@@ -321,7 +364,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       if (queued !== undefined) {
         this.#queueBytes -= queued.sizeBytes;
         if (this.#isPaused && this.#queueBytes <= QUEUE_BYTES_MAX / 2) this.#resume();
-        return queued.batch;
+        return this.#toLocalBatch(queued.batch);
       }
       if (this.#failure !== undefined) throw this.#failure;
       if (this.#isEnded) return undefined;
@@ -330,6 +373,17 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       });
       await (this.#isBackground ? woken : (this.#channel.awaited?.(woken) ?? woken));
     }
+  }
+
+  #toLocalBatch(batch: WatchBatch): WatchBatch {
+    const namespace = this.#namespace;
+    if (namespace.isRoot) return batch;
+    const events = batch.events.map(event => ({
+      ...event,
+      kv: toLocalKv(event.kv, namespace),
+      previous: event.previous && toLocalKv(event.previous, namespace),
+    }));
+    return { ...batch, events };
   }
 
   #resume(): void {
@@ -354,7 +408,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #isTransient(error: EtcdError): boolean {
     // The watch has had a voting member, which may return.
     if (isLearnerRejection(error) && this.#continuity.hasStarted) return true;
-    return TRANSIENT_CODES.has(error.code) && !(error instanceof ClosedError);
+    return isTransient(error);
   }
 
   /** Returns true if a new token may fix `error`. The number of attempts is limited. */
@@ -372,7 +426,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       // While paused, the stream is reopened only after the reader has drained the queue.
       if (!this.#isPaused) this.#open();
     }, delayMs);
-    if (this.#channel.awaited !== undefined) this.#retry.unref();
+    this.#updateRef();
   }
 
   #finish(failure: Error | undefined): void {
@@ -382,6 +436,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     // Canceling or aborting discards the queue. A failed watch still delivers the events that preceded the failure.
     if (failure === undefined || this.#scope.signal.aborted) this.#queue = [];
     this.#retry?.close();
+    this.#failoverCheck?.close();
     this.#scope.end();
     this.#unverified = [];
     this.#continuity.end();

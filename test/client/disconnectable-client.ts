@@ -1,7 +1,6 @@
 /** A client whose streams can be disconnected until the test reconnects them. Unary calls are not affected. */
-import { type Channel, type ClientStream, EtcdError, type StreamListener } from '../../src/client/channel.js';
-import { createClient, type EtcdClient } from '../../src/client/client.js';
-import { GrpcCode } from '../../src/wire/errors.js';
+import { type Channel, type ClientStream, type EtcdClient, EtcdError, GrpcCode, type StreamListener } from 'kvorum';
+import { withChannel } from './servers.js';
 
 export interface DisconnectableClient {
   readonly client: EtcdClient;
@@ -17,7 +16,8 @@ interface TrackedStream {
   open(): void;
 }
 
-export function createDisconnectableClient({ channel }: EtcdClient): DisconnectableClient {
+export function createDisconnectableClient(inner: EtcdClient): DisconnectableClient {
+  const { channel } = inner;
   const streams = new Set<TrackedStream>();
   let isDisconnected = false;
   const disconnectable: Channel = {
@@ -65,5 +65,5 @@ export function createDisconnectableClient({ channel }: EtcdClient): Disconnecta
     isDisconnected = false;
     for (const entry of streams) if (entry.stream === undefined) entry.open();
   };
-  return { client: createClient(disconnectable), disconnect, reconnect };
+  return { client: withChannel(inner, disconnectable), disconnect, reconnect };
 }

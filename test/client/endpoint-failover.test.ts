@@ -1,11 +1,16 @@
 /** How a remote client leaves an endpoint that accepts connections but does not serve its calls. */
 import assert from 'node:assert/strict';
+import { promises as dns } from 'node:dns';
 import { once } from 'node:events';
+import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { type EtcdClient, GrpcCode } from 'kvorum';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { followerOf, leaderOf, startTestCluster } from '../support/cluster.js';
+import { needsLinux } from '../support/platform.js';
 import { startRelay } from '../support/relay.js';
+import { eventually } from '../support/wait.js';
 import { runLearnerCases } from './learner-cases.js';
 import { connectTestClient } from './servers.js';
 
@@ -111,6 +116,40 @@ test('a handshake that completes after a timeout does not move calls back to its
   socket.pipe(onward).pipe(socket);
   await waiting;
   assert.equal(relay.connections, 1);
+});
+
+test('a client leaves a member that does not respond behind a load balancer', async t => {
+  const cluster = await startTestCluster(t);
+  const [paused, healthy] = [followerOf(cluster), leaderOf(cluster)];
+  const balancer = await startRelay(t, paused.endpoint);
+  const client = connectTestClient(t, balancer.endpoint);
+  const { memberId } = await client.status();
+  balancer.sendNewConnectionsTo(healthy.endpoint);
+  await paused.pause();
+  await assert.rejects(client.get('k', BRIEFLY), TIMED_OUT);
+  assert.notEqual((await client.status()).memberId, memberId);
+  await paused.resume();
+});
+
+test('failovers visit all addresses of a name', needsLinux('listens on 127.0.0.2'), async t => {
+  const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'];
+  t.mock.method(dns, 'lookup', (async () => hosts.map(address => ({ address, family: 4 }))) as never);
+  const visited = new Set<string>();
+  const [port] = await freePorts(1);
+  for (const host of hosts) {
+    const server = createHttp2Server().on('stream', stream => {
+      visited.add(host);
+      stream.respond({ ':status': 200, 'grpc-status': String(GrpcCode.Unavailable) }, { endStream: true });
+    });
+    await once(server.listen(port, host), 'listening');
+    t.after(() => void server.close());
+  }
+  // A loopback name is never sent to a proxy.
+  const client = connectTestClient(t, `localhost:${port}`);
+  await eventually(
+    () => assert.rejects(client.put('k', ''), { code: GrpcCode.Unavailable }),
+    () => visited.size === hosts.length,
+  );
 });
 
 test('a client with the endpoints of a learner and a voter', async t => {

@@ -61,11 +61,10 @@ test('LeaseKeeper renews all leases on one stream three times per TTL until they
   advance(2_900);
   assert.deepEqual(requestedIds(channel.streams[0]), []);
   for (let i = 0; i < 6; i++) {
-    advance(3_000);
     const stream = channel.streams[0]!;
-    const fresh = requestedIds(stream).slice(-2);
-    respond(stream, 1n, 9);
-    if (fresh.includes(2n)) respond(stream, 2n, 18);
+    const before = stream.requests.length;
+    advance(i === 0 ? 100 : 3_000);
+    for (const id of requestedIds(stream).slice(before)) respond(stream, id, 9 * Number(id));
   }
   assert.equal(channel.streams.length, 1);
   assert.equal(channel.streams[0]?.options.requireLeader, true);
@@ -92,29 +91,58 @@ test('LeaseKeeper counts the TTL from the renewal request, not from its response
   assert.deepEqual(lost, ['1 it could not be renewed in time']);
 });
 
-test('LeaseKeeper fails over when a renewal gets no response, and reports the lease as lost after its TTL', context => {
+test('LeaseKeeper fails over once for all leases, and keeps the stream that responds first', context => {
+  const { channel, lost, keep, advance } = start(context);
+  const ids = [1n, 2n, 3n];
+  for (const id of ids) {
+    keep(id, 9);
+    advance(300);
+  }
+  // The first renewal is sent at 3 s, and a sixth of the TTL passes without a response.
+  advance(3_500);
+  assert.equal(channel.streams.length, 1);
+  advance(1_500);
+  assert.deepEqual(
+    channel.streams.map(({ options, canceled }) => [options.failover, canceled]),
+    [
+      [false, false],
+      [true, false],
+    ],
+  );
+  assert.deepEqual(requestedIds(channel.streams[1]), ids);
+  for (const id of ids) respond(channel.streams[1]!, id, 9);
+  assert.equal(channel.streams[0]?.canceled, true);
+  // The renewals of the new stream were sent at 4.5 s.
+  advance(7_400);
+  assert.deepEqual(lost, []);
+  advance(300);
+  assert.equal(lost.length, 3);
+});
+
+test('LeaseKeeper keeps a lease over a link whose round trip takes 60% of the TTL, with one stream', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
-  keep(2n, 9);
-  advance(3_000);
-  assert.deepEqual(requestedIds(channel.streams[0]), [1n, 2n]);
-  respond(channel.streams[0]!, 2n, 9);
-  advance(3_000);
-  assert.equal(channel.streams[0]?.canceled, true);
-  assert.equal(channel.streams[1]?.options.failover, true);
-  assert.deepEqual(requestedIds(channel.streams[1]), [1n, 2n]);
-  // Only responses on the new stream count.
-  respond(channel.streams[1]!, 2n, 9);
-  advance(3_000);
-  assert.deepEqual(lost, ['1 it could not be renewed in time']);
+  const sentAtMs = new Map<ScriptedStream, number[]>();
+  let streamsAfterFirstResponses = 0;
+  for (let nowMs = 100; nowMs <= 60_000; nowMs += 100) {
+    advance(100);
+    for (const stream of channel.streams) {
+      const times = [...(sentAtMs.get(stream) ?? []), ...stream.requests.splice(0).map(() => nowMs)];
+      sentAtMs.set(stream, times);
+      for (; !stream.canceled && times[0]! + 5_400 <= nowMs; times.shift()) respond(stream, 1n, 9);
+    }
+    if (nowMs === 15_000) streamsAfterFirstResponses = channel.streams.length;
+  }
+  assert.deepEqual(lost, []);
+  assert.equal(channel.streams.length, streamsAfterFirstResponses);
+  assert.equal(channel.streams.filter(stream => !stream.canceled).length, 1);
 });
 
 test('LeaseKeeper does not fail over a second time if calls have already left its endpoint', context => {
   const { channel, keep, advance } = start(context);
   keep(1n, 9);
   Object.assign(channel, { isCurrent: () => false });
-  advance(6_000);
-  assert.equal(channel.streams[0]?.canceled, true);
+  advance(4_500);
   assert.equal(channel.streams[1]?.options.failover, false);
 });
 
@@ -128,8 +156,8 @@ test('LeaseKeeper reopens an ended stream after a backoff', context => {
   assert.deepEqual(requestedIds(channel.streams[1]), [1n]);
   respond(channel.streams[1]!, 1n, 9);
   channel.streams[1]?.listener.end(undefined);
-  advance(3_000);
-  assert.deepEqual(requestedIds(channel.streams.at(-1)), [1n]);
+  advance(100);
+  assert.deepEqual(requestedIds(channel.streams[2]), [1n]);
   assert.deepEqual(lost, []);
 });
 
@@ -206,12 +234,13 @@ test('releasing the last lease opens no stream', async context => {
   );
 });
 
-test('a lease that could not be renewed in time is taken off the stream', async context => {
+test('a lease that could not be renewed in time is taken off the stream once the server responds', async context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   keep(2n, 900);
   advance(9_000);
   assert.equal(lost.length, 1);
+  respond(channel.streams.at(-1)!, 2n, 900);
   await Promise.resolve();
   const open = channel.streams.filter(stream => !stream.canceled);
   assert.deepEqual(open.map(requestedIds), [[2n]]);

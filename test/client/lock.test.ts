@@ -239,8 +239,7 @@ againstEveryTarget({
     await observer.return();
     assert.equal(held.lost.aborted, false);
     await client.delete(held.keyBytes);
-    // Compare by name: this client is imported from the sources, so its error classes differ from the bundle's.
-    assert.equal(((await aborted(held.lost)) as Error).name, 'OwnershipLostError');
+    assert.ok((await aborted(held.lost)) instanceof OwnershipLostError);
     for (const one of [held, lock]) await one.unlock();
     await leadership.resign();
   },

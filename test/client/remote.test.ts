@@ -10,10 +10,11 @@ import { ClosedError, connect, EtcdError } from 'kvorum';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { encode } from '../../src/wire/schema.js';
-import { readOutput } from '../support/command.js';
+import { startTestCluster } from '../support/cluster.js';
+import { readOutput, startCommand } from '../support/command.js';
 import { needsLinux } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
-import { eventually } from '../support/wait.js';
+import { eventually, withDeadline } from '../support/wait.js';
 import { assertConnectionFails } from './servers.js';
 
 const identity = (bytes: Buffer): Buffer => bytes;
@@ -118,12 +119,11 @@ test('only reads are retried after Unavailable, and other errors are never retri
   await assert.rejects(other.get('a'), { code: GrpcCode.OutOfRange, message: 'etcdserver: ü % no' });
 });
 
-test('a call fails with Unavailable and lists the endpoints if none is reachable within connectTimeoutMs', async () => {
+test('a call fails with Unavailable and the cause of each endpoint if none is reachable in time', async () => {
   const ports = await freePorts(2);
   using client = connect({ endpoints: ports.map(port => `127.0.0.1:${port}`), connectTimeoutMs: 100 });
-  const cause = new RegExp(
-    `^no connection to 127.0.0.1:${ports[0]}, 127.0.0.1:${ports[1]}: connect ECONNREFUSED \\S+$`,
-  );
+  const causes = ports.map(port => `127.0.0.1:${port}: connect ECONNREFUSED 127.0.0.1:${port}`);
+  const cause = new RegExp(`^no connection to ${causes.join('; ')}$`);
   await assertConnectionFails(client, cause);
 });
 
@@ -189,6 +189,26 @@ test('sharing one signal among many calls and watches causes no listener leak wa
   assert.deepEqual(warnings, []);
 });
 
+test('a process exits while it reads only unreferenced watches, and not while it reads another one', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const script = `
+    const { connect } = await import('${new URL('../../lib/src/index.js', import.meta.url).href}');
+    const client = connect({ endpoints: '${cluster.endpoints[0]}', connectTimeoutMs: ${HANG_TIMEOUT_MS} });
+    const background = client.watch('never').unref();
+    await background.created;
+    void background.batches().next();
+    const foreground = client.watch('end');
+    await foreground.created;
+    console.error('watching');
+    for await (const { kv } of foreground) break;
+    console.log('done');`;
+  const command = startCommand(t, process.execPath, ['--input-type=module', '--eval', script]);
+  await command.waitForLine('watching');
+  await cluster.client().put('end', '');
+  const { code, stdout } = await withDeadline(command.closed, 'the exit of the program');
+  assert.deepEqual([code, stdout], [0, 'done\n']);
+});
+
 test('connect throws for an invalid endpoint', () => {
   for (const endpoints of ['', 'ftp://a:1', 'a:b', 'a b:1', [] as string[]]) {
     assert.throws(() => connect({ endpoints }), TypeError);
@@ -215,7 +235,8 @@ test('http_proxy is used for remote hosts but not for loopback', async context =
   // Resolve every name to loopback, so that a direct connection cannot leave this machine.
   context.mock.method(dns, 'lookup', (async () => [{ address: '127.0.0.1', family: 4 }]) as never);
   const originalEnv = { ...process.env };
-  for (const name of ['grpc_proxy', 'https_proxy', 'no_grpc_proxy', 'no_proxy']) delete process.env[name];
+  for (const name of ['grpc_proxy', 'HTTPS_PROXY', 'https_proxy', 'no_grpc_proxy', 'NO_PROXY', 'no_proxy'])
+    delete process.env[name];
   process.env.http_proxy = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   try {
     using server = await startFake({ Range: respondWith(range) });

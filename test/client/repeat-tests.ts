@@ -7,6 +7,7 @@ export async function repeatClientTests(targets: Readonly<Record<string, TargetS
   await Promise.all([
     import('./lease.test.js'),
     import('./lock.test.js'),
+    import('./recipes.test.js'),
     import('./results.test.js'),
     import('./watch.test.js'),
   ]);

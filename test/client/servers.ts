@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import {
+  type Channel,
   type ConnectOptions,
   connect,
   type EtcdClient,
@@ -31,6 +32,11 @@ export function connectTestClient(
   const client = connect({ endpoints, connectTimeoutMs: HANG_TIMEOUT_MS, ...options });
   t.after(() => client.close());
   return client;
+}
+
+/** Returns a client on `channel` that has the classes of `client`, which differ between the sources and the bundle. */
+export function withChannel(client: EtcdClient, channel: Channel): EtcdClient {
+  return new (client.constructor as new (channel: Channel) => EtcdClient)(channel);
 }
 
 /** Writes until the error has the wanted message, and returns it. The first writes may time out while connecting. */

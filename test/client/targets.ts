@@ -2,13 +2,14 @@
  * The targets of the client tests: kvorum over the network, and kvorum in this process.
  *
  * Each target is a dedicated server that can be killed and restarted with its data. The long tests replace the targets,
- * to run the same cases against etcd, with TLS and through nginx.
+ * to run the same cases against etcd, with TLS and through proxies.
  */
 import { describe, type TestContext, test } from 'node:test';
 import { connect, type EtcdClient, startCluster, type TlsOptions } from 'kvorum';
 import { certificates } from '../support/certificates.js';
 import { withTestDefaults } from '../support/cluster.js';
 import { type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
+import { startGrpcProxy } from '../support/grpc-proxy.js';
 import { requireNginx, startNginx } from '../support/nginx.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { withDeadline } from '../support/wait.js';
@@ -37,6 +38,8 @@ export interface TargetSettings {
   readonly tls?: boolean;
   /** Puts nginx in front of the server, with these directives. */
   readonly nginx?: readonly string[];
+  /** Puts `etcd grpc-proxy` in front of an etcd server. */
+  readonly hasGrpcProxy?: boolean;
 }
 
 type Server = Omit<Target, 'client'> & Partial<Pick<Target, 'client'>>;
@@ -144,7 +147,10 @@ async function serverTls() {
   return { certFile: of.successor.certFile, keyFile: of.successor.keyFile, trustedCaFile: ca.certFile };
 }
 
-async function startEtcdServer(t: TestContext, { server, tls }: TargetSettings): Promise<Server | undefined> {
+async function startEtcdServer(
+  t: TestContext,
+  { server, tls, hasGrpcProxy }: TargetSettings,
+): Promise<Server | undefined> {
   const version = server.replace('etcd ', '') as EtcdVersion;
   if ((await requireEtcd(t, version)) === undefined) return undefined;
   const files = tls ? await serverTls() : undefined;
@@ -156,7 +162,17 @@ async function startEtcdServer(t: TestContext, { server, tls }: TargetSettings):
   ];
   const etcd = await startEtcd({ members: 1, version, tls: flags });
   const endpoint = `${tls ? 'https' : 'http'}://${etcd.endpoints[0]}`;
-  return { server, endpoint, down: () => etcd.kill(0), up: () => etcd.restart(0), close: etcd.stop };
+  const direct = { server, endpoint, down: () => etcd.kill(0), up: () => etcd.restart(0), close: etcd.stop };
+  if (!hasGrpcProxy) return direct;
+  const proxy = await startGrpcProxy(etcd.binaries, endpoint).catch(async (error: unknown) => {
+    await etcd.stop();
+    throw error;
+  });
+  const close = async (): Promise<void> => {
+    await proxy[Symbol.asyncDispose]();
+    await etcd.stop();
+  };
+  return { ...direct, endpoint: proxy.endpoint, close };
 }
 
 async function startKvorumMember({ isInProcess, isIntercepted, tls }: TargetSettings): Promise<Server> {

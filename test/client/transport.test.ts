@@ -6,9 +6,9 @@ import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'nod
 import { type AddressInfo, createConnection, createServer as createTcpServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/connect.js';
-import { parseAddress } from '../../src/client/grpc/address.js';
 import { frameMessage, MessageReader } from '../../src/client/grpc/framing.js';
-import { findProxy } from '../../src/client/grpc/proxy.js';
+import { openStream } from '../../src/client/grpc/open-stream.js';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
@@ -16,6 +16,7 @@ import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type Handler, serve, succeed } from './scripted-server.js';
+import { assertConnectionFails } from './servers.js';
 
 // Node emits each warning only once per process.
 const warnings: string[] = [];
@@ -184,10 +185,45 @@ test('an IP address is verified against the server certificate and is not sent a
   assert.deepEqual(warnings, []);
 });
 
-test('no_proxy excludes name suffixes and subnets', () => {
-  const env = { http_proxy: 'http://a:b%40@proxy.test', no_proxy: '.inside.test, 10.0.0.0/8' };
-  for (const host of ['a.inside.test', '10.1.2.3']) assert.equal(findProxy(parseAddress(host), env), undefined);
-  assert.deepEqual(findProxy(parseAddress('outside.test'), env), { host: 'proxy.test', port: 80, credentials: 'a:b@' });
+test('a client without the certificate that the server requires reports the cause of each endpoint', async t => {
+  const { ca, of } = await certificates();
+  const tls = {
+    certFile: of.server.certFile,
+    keyFile: of.server.keyFile,
+    trustedCaFile: ca.certFile,
+    clientCertAuth: true,
+  };
+  const cluster = await startTestCluster(t, { members: 1, listenClientUrls: ['https://127.0.0.1:0'], tls });
+  const endpoints = [`127.0.0.1:${(await freePorts(1))[0]}`, cluster.endpoints[0]!];
+  using client = connect({ endpoints, tls: { ca: ca.cert }, connectTimeoutMs: 1_000 });
+  await assertConnectionFails(client, /ECONNREFUSED \S+; https:\S+: TLS: .*certificate required$/);
+  const error = await client.get('a', { timeoutMs: 1 }).catch((thrown: Error) => thrown);
+  assert.match(String((error as Error).cause), /ECONNREFUSED .* TLS: /);
+  await assert.rejects(client.lock('a', { signal: new AbortController().signal }), { code: GrpcCode.Unavailable });
+});
+
+test("connect()'s timeoutMs is the deadline of calls that have none of their own", async t => {
+  const timeouts: unknown[] = [];
+  const record: Handler = (stream, headers) => {
+    timeouts.push(Math.round(Number.parseInt(String(headers['grpc-timeout']), 10) / 1e6));
+    succeed(stream, headers);
+  };
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t, record, record, record)}`, timeoutMs: 1e6 });
+  for (const options of [{}, { timeoutMs: 2e6 }, { timeoutMs: Number.POSITIVE_INFINITY }])
+    await client.put('a', 'b', options);
+  assert.deepEqual(timeouts, [1, 2, Number.NaN]);
+  using impatient = connect({ endpoints: `127.0.0.1:${await serve(t, () => {})}`, timeoutMs: 20 });
+  await assert.rejects(impatient.put('a', 'b'), { code: GrpcCode.DeadlineExceeded });
+});
+
+test('AsyncResource#bind is replaced during a request only on a release that has the slow accessor', () => {
+  const { bind } = AsyncResource.prototype;
+  const hasAccessor = Object.hasOwn(
+    new AsyncResource('test').bind(() => {}),
+    'asyncResource',
+  );
+  const session = { request: () => AsyncResource.prototype.bind !== bind };
+  assert.equal(openStream(session as never, {}), hasAccessor);
 });
 
 test('messages are reassembled from chunks of any size', () => {

@@ -31,10 +31,46 @@ function startRevisionOf(stream: ScriptedStream): bigint | undefined {
 
 async function open(options = {}) {
   const channel = new ScriptedChannel();
-  const watch = new Watch(channel, 'k', options);
+  const watch = new Watch(channel, { prefix: 'k' }, options);
   const stream = await channel.opened(0);
   return { channel, watch, stream, batches: watch.batches() };
 }
+
+test('a watch never delivers an event outside its range', async () => {
+  const { watch, stream, batches } = await open();
+  respond(stream, { header: { revision: 7 }, created: true });
+  respond(stream, {
+    header: { revision: 20 },
+    events: ['j', 'l'].map(key => ({ kv: { key: utf8Encode(key), mod_revision: 20 } })),
+  });
+  respond(stream, events(8, 8));
+  assert.deepEqual(
+    (await take(batches, 1))[0]?.events.map(({ kv }) => kv.key),
+    ['k0'],
+  );
+  watch.cancel();
+});
+
+test('after a failover, only a watch that follows failovers moves to the new server', context => {
+  followGlobalTimers(context);
+  context.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] });
+  const channel = new ScriptedChannel();
+  let current = 0;
+  Object.assign(channel, { isCurrent: (stream: ScriptedStream) => channel.streams.indexOf(stream) >= current });
+  using _staying = new Watch(channel, 'stays', {});
+  using _following = new Watch(channel, 'follows', { startRevision: 5 }).followFailovers();
+  context.mock.timers.tick(60_000);
+  assert.equal(channel.streams.length, 1);
+  current = 1;
+  context.mock.timers.tick(60_000);
+  assert.deepEqual(
+    channel.streams.map(stream => [stream.canceled, startRevisionOf(stream)]),
+    [
+      [false, 0n],
+      [false, 5n],
+    ],
+  );
+});
 
 test('a watch resumes after its last event, or after its creation revision if there was none', async () => {
   const { channel, watch, stream, batches } = await open();

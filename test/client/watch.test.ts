@@ -83,10 +83,8 @@ againstEveryTarget({
       assert.equal(error.message, 'etcdserver: mvcc: required revision has been compacted');
       return true;
     });
-    for await (const event of client.watch('c', { startRevision: revision + 2 })) {
-      assert.equal(event.kv.value, '3');
-      break;
-    }
+    using next = client.watch('c', { startRevision: revision + 2 });
+    assert.equal((await take(next[Symbol.asyncIterator](), 1))[0]?.kv.value, '3');
   },
 
   'a watch that the server rejects fails with an EtcdError': async target => {

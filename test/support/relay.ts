@@ -9,6 +9,8 @@ export interface Relay {
   readonly connections: number;
   /** Closes all connections. New ones go to `endpoint`, or are closed if it is undefined. */
   switchTo(endpoint: string | undefined): void;
+  /** Leaves the open connections where they are, as a load balancer does. */
+  sendNewConnectionsTo(endpoint: string): void;
   /** Discards what the server sends on the open connections. */
   dropResponses(): void;
 }
@@ -46,6 +48,9 @@ export async function startRelay(t: TestContext, endpoint: string, port = 0): Pr
       return connections;
     },
     switchTo,
+    sendNewConnectionsTo: next => {
+      target = next;
+    },
     dropResponses: () => {
       for (const [client, onward] of pairs) onward.unpipe(client).resume();
     },

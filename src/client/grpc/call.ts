@@ -5,9 +5,8 @@
  */
 
 import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
-import { defer } from '../../runtime/clock.js';
+import { type Clock, defer } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
-import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { MessageReader } from './framing.js';
 import { Http2Code, type Status, statusFromHeaders, statusFromHttp, statusFromReset } from './status.js';
@@ -20,6 +19,7 @@ export interface CallListener {
 
 /** The connection, as a call sees it. */
 export interface CallOwner {
+  readonly clock: Clock;
   /** Returns the status of a stream that has ended because of the connection, or undefined if that is not the cause. */
   statusOfLostStream(streamId: number): Status | undefined;
   /** Called once, when the call has ended or is canceled. */
@@ -155,7 +155,7 @@ export class GrpcCall {
    * memory-safe. The reset thereby also follows what other calls have sent before it.
    */
   #dispose(): void {
-    realClock.setImmediate(() => {
+    this.#owner.clock.setImmediate(() => {
       keepNodeTicksRunning();
       const stream = this.#stream;
       if (stream.closed) stream.destroy();

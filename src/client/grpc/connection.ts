@@ -1,17 +1,18 @@
 /**
- * An established HTTP/2 connection and its calls. It keeps the process alive only while a call is open.
+ * An established HTTP/2 connection and its calls.
  *
- *     ready ── GOAWAY ──> draining ── last call ends ──> destroyed
- *       └───── socket error, missed ping, destroy() ────────┘
+ *     ready ── GOAWAY, drain() ──> draining ── last call ends ──> destroyed
+ *
+ * A socket error, a missed ping and `destroy()` lead to `destroyed` from both other states.
  */
 import type { ClientHttp2Session, OutgoingHttpHeaders } from 'node:http2';
 import type { Socket } from 'node:net';
+import type { Clock } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
-import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
-import type { Dialed } from './dial.js';
 import { Keepalive } from './keepalive.js';
+import type { Dialed } from './network.js';
 import { openStream } from './open-stream.js';
 import { Http2Code, RECYCLED, REFUSED, type Status } from './status.js';
 
@@ -33,6 +34,7 @@ export interface CallHeaders {
 }
 
 export interface ConnectionSettings {
+  readonly clock: Clock;
   readonly authority: string;
   readonly pingIntervalMs: number;
   /** Called if the server closes the connection because the pings are too frequent. */
@@ -41,6 +43,7 @@ export interface ConnectionSettings {
 }
 
 export class Connection implements CallOwner {
+  readonly clock: Clock;
   readonly #session: ClientHttp2Session;
   readonly #socket: Socket;
   readonly #settings: ConnectionSettings;
@@ -54,19 +57,19 @@ export class Connection implements CallOwner {
   #isDestroyed = false;
 
   constructor({ session, socket }: Dialed, settings: ConnectionSettings) {
+    this.clock = settings.clock;
     this.#session = session;
     this.#socket = socket;
     this.#settings = settings;
-    this.#keepalive = new Keepalive(session, settings.pingIntervalMs, () => this.destroy(PING_TIMED_OUT));
+    this.#keepalive = new Keepalive(this.clock, session, settings.pingIntervalMs, () => this.destroy(PING_TIMED_OUT));
     session.on('goaway', (code: number, lastStreamId: number, data?: Buffer) => {
       if (code === Http2Code.EnhanceYourCalm && data?.toString() === 'too_many_pings') settings.onTooManyPings();
       this.#lastStreamId = lastStreamId;
       this.#refusal = code === Http2Code.NoError && lastStreamId > 0 ? RECYCLED : REFUSED;
-      this.#drain();
+      this.drain();
     });
     // Node has closed the streams by then, and each call finds its own status.
-    session.on('close', () => this.#drain());
-    session.unref();
+    session.on('close', () => this.drain());
   }
 
   /** True if the connection accepts new calls. */
@@ -91,11 +94,8 @@ export class Connection implements CallOwner {
     const stream = openStream(this.#session, headers);
     const call = new GrpcCall(stream, this, listener);
     this.#calls.add(call);
-    if (this.#calls.size === 1) {
-      this.#session.ref();
-      this.#keepalive.setHasCalls(true);
-    }
-    if ((stream.id ?? 0) >= STREAM_ID_MAX) this.#drain();
+    if (this.#calls.size === 1) this.#keepalive.setHasCalls(true);
+    if ((stream.id ?? 0) >= STREAM_ID_MAX) this.drain();
     return call;
   }
 
@@ -107,9 +107,8 @@ export class Connection implements CallOwner {
   release(call: GrpcCall): void {
     this.#calls.delete(call);
     if (this.#calls.size > 0) return;
-    this.#session.unref();
     this.#keepalive.setHasCalls(false);
-    if (this.#isDraining) this.#drain();
+    if (this.#isDraining) this.drain();
   }
 
   /** Closes the socket in the next immediate, without waiting for the server, and ends the open calls with `status`. */
@@ -119,7 +118,7 @@ export class Connection implements CallOwner {
     this.#isDraining = true;
     this.#keepalive.stop();
     // The caller may be running inside a callback of nghttp2, where destroying the session corrupts the heap.
-    realClock.setImmediate(() => {
+    this.clock.setImmediate(() => {
       keepNodeTicksRunning();
       this.#session.destroy();
       this.#socket.destroy();
@@ -128,7 +127,8 @@ export class Connection implements CallOwner {
     for (const call of [...this.#calls]) call.finish(status);
   }
 
-  #drain(): void {
+  /** Accepts no more calls, and closes the socket after the last one. */
+  drain(): void {
     this.#isDraining = true;
     if (this.#calls.size === 0) this.destroy();
   }

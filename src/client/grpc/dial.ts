@@ -1,131 +1,59 @@
 /**
- * Establishes one HTTP/2 session: name resolution, TCP, proxy tunnel, TLS, and the server's first SETTINGS frame.
- *
- * The name is resolved at every attempt, because the server may have moved. Its addresses are raced as in RFC 8305
- * (Happy Eyeballs): the next one is tried when the previous one has failed, or has not succeeded for a while.
+ * Races the addresses of an endpoint as in RFC 8305 (Happy Eyeballs): the next one is tried when the previous one has
+ * failed, or has not succeeded for a while. While a handshake hangs, the addresses are tried again at growing intervals,
+ * because a load balancer may pass the next connection to another server.
  */
-import type { EventEmitter } from 'node:events';
-import type { ClientHttp2Session } from 'node:http2';
-import type { Socket } from 'node:net';
-import type { ConnectionOptions } from 'node:tls';
 import { sleep } from '../../runtime/clock.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { orAborted, Scope } from '../scope.js';
-import type { Address } from './address.js';
-import { loadDns, loadHttp2, loadNet, loadTls } from './built-ins.js';
-import { findProxy, type HttpProxy, openTunnel } from './proxy.js';
+import { Scope } from '../scope.js';
+import type { Target } from './address.js';
+import type { Dialed, Network, Route } from './network.js';
 
 const NEXT_ADDRESS_DELAY_MS = 250;
+const FIRST_REPEAT_DELAY_MS = 1_000;
 
-/**
- * The data that a server may send on a stream ahead of its reader. It bounds the memory of a paused stream, and the data
- * per round trip. Go's gRPC client grows its window up to the same size.
- */
-const STREAM_WINDOW_BYTES = 16 * 1024 * 1024;
-/**
- * Node returns connection credit on arrival, so a paused stream does not hold back the others, and this window bounds no
- * memory. Credit is returned only after half a window, so it must be larger than a stream's.
- */
-const CONNECTION_WINDOW_BYTES = 4 * STREAM_WINDOW_BYTES;
-/** Effectively unlimited. By default, Node refuses streams once 10 MB are waiting to be sent. */
-const SESSION_MEMORY_MEGABYTES = 2 ** 31 - 1;
-
-/** An HTTP/2 session that is ready for requests, and the socket below it. */
-export interface Dialed {
-  readonly session: ClientHttp2Session;
-  readonly socket: Socket;
+/** A session, and the address at which it was established. */
+export interface DialResult extends Dialed {
+  readonly target: Target;
 }
 
-export interface Route {
-  readonly address: Address;
-  /** Undefined for plain text. */
-  readonly tls: ConnectionOptions | undefined;
-}
-
-/** Connects to the first address that responds. Rejects with the last failure, or with the signal's reason. */
-export async function dial(route: Route, signal: AbortSignal): Promise<Dialed> {
-  const proxy = findProxy(route.address, process.env);
-  const targets = await orAborted(resolve(proxy ?? route.address.target), signal);
-  const race = new Scope(realClock, { signal });
-  let winner: Dialed | undefined;
-  let failure: unknown;
-  const attempt = async (target: Address['target']): Promise<void> => {
+/**
+ * Connects to the first of `targets` that responds. Rejects with the distinct failures when all attempts have failed.
+ * An abort of `signal` makes the remaining attempts fail.
+ */
+export async function dial(
+  network: Network,
+  route: Route,
+  targets: readonly Target[],
+  signal: AbortSignal,
+): Promise<DialResult> {
+  const race = new Scope(network.clock, { signal });
+  const failures = new Set<string>();
+  let winner: DialResult | undefined;
+  let pending = 0;
+  const attempt = async (target: Target): Promise<void> => {
+    pending += 1;
     try {
-      const dialed = await handshake(route, target, proxy, race.signal);
+      const dialed = await network.handshake(route, target, race.signal);
       if (race.signal.aborted) return void dialed.socket.destroy();
-      winner = dialed;
+      winner = { ...dialed, target };
       race.abort(new Error('another address has responded'));
     } catch (error) {
-      failure = error;
+      failures.add((error as Error).message.trim());
+    } finally {
+      pending -= 1;
     }
   };
   const attempts: Promise<void>[] = [];
-  for (const target of targets) {
-    if (race.signal.aborted) break;
-    const delay = sleep(realClock, NEXT_ADDRESS_DELAY_MS, { ref: false });
-    attempts.push(attempt(target));
-    await Promise.race([delay, attempts.at(-1)]);
+  while (!race.signal.aborted && (attempts.length < targets.length || pending > 0)) {
+    const latest = attempt(targets[attempts.length % targets.length] as Target);
+    const repeats = attempts.push(latest) - targets.length;
+    const delayMs = repeats < 0 ? NEXT_ADDRESS_DELAY_MS : FIRST_REPEAT_DELAY_MS * 2 ** repeats;
+    const delay = sleep(network.clock, delayMs, { signal: race.signal, ref: false }).catch(() => {});
+    await Promise.race([delay, repeats < 0 ? latest : Promise.all(attempts)]);
   }
   await Promise.all(attempts);
+  race.abort(new Error('all addresses have failed'));
   race.end();
-  if (winner === undefined) throw failure ?? signal.reason;
+  if (winner === undefined) throw failures.size > 0 ? new Error([...failures].join(', ')) : signal.reason;
   return winner;
-}
-
-/** Returns the addresses of a host, alternating between IPv6 and IPv4. */
-async function resolve(target: Address['target']): Promise<Address['target'][]> {
-  if ('path' in target || loadNet().isIP(target.host) !== 0) return [target];
-  const found = await loadDns().promises.lookup(target.host, { all: true });
-  const counts = new Map<number, number>();
-  const ranked = found.map(({ address, family }) => {
-    const rank = counts.get(family) ?? 0;
-    counts.set(family, rank + 1);
-    return { rank, host: address };
-  });
-  return ranked.sort((a, b) => a.rank - b.rank).map(({ host }) => ({ host, port: target.port }));
-}
-
-async function handshake(
-  { address, tls }: Route,
-  target: Address['target'],
-  proxy: HttpProxy | undefined,
-  signal: AbortSignal,
-): Promise<Dialed> {
-  // Loaded first, so that the modules that it requires get the real timers too.
-  const http2 = loadHttp2();
-  // The calls that wait for the connection keep the process alive.
-  const tcp = loadNet()
-    .connect({ ...target, noDelay: true })
-    .unref();
-  let socket = tcp;
-  try {
-    await orAborted(waitFor(tcp, 'connect'), signal);
-    if (proxy !== undefined) await orAborted(openTunnel(tcp, proxy, address.authority), signal);
-    if (tls !== undefined) {
-      socket = loadTls().connect({ ...tls, socket: tcp });
-      await orAborted(waitFor(socket, 'secureConnect'), signal);
-    }
-    // The URL only sets the scheme: each request has its own authority.
-    const session = http2.connect(tls === undefined ? 'http://localhost' : 'https://localhost', {
-      createConnection: () => socket,
-      settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
-      maxSessionMemory: SESSION_MEMORY_MEGABYTES,
-    });
-    await orAborted(waitFor(session, 'remoteSettings'), signal);
-    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
-    return { session, socket };
-  } catch (error) {
-    socket.destroy();
-    tcp.destroy();
-    throw error;
-  }
-}
-
-/** Resolves on `event`. The error listener stays, so that a later error does not end the process. */
-function waitFor(emitter: EventEmitter, event: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    emitter.once(event, () => resolve());
-    emitter.on('error', reject);
-    emitter.once('close', () => reject(new Error('the server closed the connection during the handshake')));
-  });
 }

@@ -1,14 +1,14 @@
 /** Detects a server that has stopped responding, with HTTP/2 pings. Servers reject pings on an idle connection. */
 import type { ClientHttp2Session } from 'node:http2';
-import type { Timer } from '../../runtime/clock.js';
+import type { Clock, Timer } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
-import { realClock } from '../../runtime/real-clock.js';
 
 /** etcd rejects intervals below 5 s by default. */
 export const PING_INTERVAL_MS = 10_000;
 const PING_TIMEOUT_MS = 5_000;
 
 export class Keepalive {
+  readonly #clock: Clock;
   readonly #session: ClientHttp2Session;
   readonly #intervalMs: number;
   readonly #onTimeout: () => void;
@@ -17,7 +17,8 @@ export class Keepalive {
   /** True if the interval has elapsed while no call was open. */
   #isDue = false;
 
-  constructor(session: ClientHttp2Session, intervalMs: number, onTimeout: () => void) {
+  constructor(clock: Clock, session: ClientHttp2Session, intervalMs: number, onTimeout: () => void) {
+    this.#clock = clock;
     this.#session = session;
     this.#intervalMs = intervalMs;
     this.#onTimeout = onTimeout;
@@ -39,7 +40,7 @@ export class Keepalive {
   }
 
   #schedule(): void {
-    this.#timer = realClock.setTimeout(() => this.#ping(), this.#intervalMs).unref();
+    this.#timer = this.#clock.setTimeout(() => this.#ping(), this.#intervalMs).unref();
   }
 
   #ping(): void {
@@ -55,14 +56,15 @@ export class Keepalive {
       timer.refresh();
     };
     // If this process was blocked, the response may be waiting in the socket, which is read before an immediate.
-    const timer = realClock.setTimeout(() => realClock.setImmediate(expire), PING_TIMEOUT_MS).unref();
+    const timer = this.#clock.setTimeout(() => this.#clock.setImmediate(expire), PING_TIMEOUT_MS).unref();
     this.#timer = timer;
-    this.#session.ping(error => {
-      if (this.#timer !== timer) return;
-      // Node cancels pings after a GOAWAY, while the remaining calls go on.
-      if (error !== null && !this.#session.closed) return;
+    const onResponse = (error: Error | null): void => {
+      if (this.#timer !== timer || error !== null) return;
       timer.close();
       this.#schedule();
-    });
+    };
+    // After a GOAWAY the remaining calls go on, but Node sends no more pings. A SETTINGS frame is acknowledged too.
+    if (this.#session.closed) this.#session.settings({ enablePush: false }, onResponse);
+    else this.#session.ping(onResponse);
   }
 }

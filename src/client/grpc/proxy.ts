@@ -1,11 +1,14 @@
-/** HTTP proxies from the environment, with the variables and the precedence that gRPC libraries use. */
+/**
+ * HTTP proxies from the environment. The variables and the matching rules are those of Go's gRPC library, which etcdctl
+ * uses. `grpc_proxy`, `http_proxy` and `no_grpc_proxy` are those that other gRPC libraries add.
+ */
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
 import { URL } from 'node:url';
 import { type Address, type HostAndPort, withoutBrackets } from './address.js';
 import { loadHttp, loadNet } from './built-ins.js';
 
-const PROXY_VARIABLES = ['grpc_proxy', 'https_proxy', 'http_proxy'] as const;
+const PROXY_VARIABLES = ['grpc_proxy', 'HTTPS_PROXY', 'https_proxy', 'http_proxy'] as const;
 const HTTP_PORT = 80;
 
 export interface HttpProxy extends HostAndPort {
@@ -16,12 +19,14 @@ export interface HttpProxy extends HostAndPort {
 let hasWarned = false;
 
 /** Returns the proxy for an address, or undefined for a direct connection. As in Go, loopback is always direct. */
-export function findProxy({ target, isLoopback }: Address, env: NodeJS.ProcessEnv): HttpProxy | undefined {
+export function findProxy({ target, authority, isLoopback }: Address, env: NodeJS.ProcessEnv): HttpProxy | undefined {
   const variable = PROXY_VARIABLES.find(name => env[name]);
   if (variable === undefined || isLoopback || 'path' in target) return undefined;
-  const exclusions = env.no_grpc_proxy || env.no_proxy;
-  if (exclusions?.split(',').some(pattern => isExcluded(target.host, pattern.trim())) === true) return undefined;
-  const text = env[variable] ?? '';
+  const exclusions = env.no_grpc_proxy || env.NO_PROXY || env.no_proxy || '';
+  if (exclusions.split(',').some(entry => isExcluded(target.host, authority, entry.trim().toLowerCase())))
+    return undefined;
+  const value = env[variable] ?? '';
+  const text = value.includes('://') ? value : `http://${value}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== 'http:') {
     if (!hasWarned) process.emitWarning(`kvorum connects without a proxy: ${variable} must be http://host:port`);
@@ -54,12 +59,29 @@ export function openTunnel(socket: Socket, proxy: HttpProxy, authority: string):
   });
 }
 
-/** Returns true if `host` matches an entry of no_proxy: `*`, an IPv4 subnet, or the end of a name. */
-function isExcluded(host: string, pattern: string): boolean {
-  const { BlockList, isIPv4 } = loadNet();
-  const [, network = '', prefixLength] = /^(.+)\/(\d+)$/.exec(pattern) ?? [];
-  if (!isIPv4(network) || Number(prefixLength) > 32) return pattern === '*' || host.endsWith(pattern);
+/** Returns true if a host matches an entry of no_proxy: `*`, a subnet, or an address or domain with an optional port. */
+function isExcluded(hostName: string, authority: string, entry: string): boolean {
+  if (entry === '*') return true;
+  const { isIP } = loadNet();
+  const host = hostName.toLowerCase();
+  const [, network, prefixLength] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
+  if (network !== undefined) return isInSubnet(host, network, Number(prefixLength));
+  const [, pattern = entry, port] = /^(\[.*\]|[^:]*):(\d*)$/.exec(entry) ?? [];
+  if (pattern === '' || (port && !authority.endsWith(`:${port}`))) return false;
+  const address = withoutBrackets(pattern);
+  if (isIP(address) !== 0) return isInSubnet(host, address);
+  if (isIP(host) !== 0) return false;
+  // A domain matches itself and its subdomains. After `.` or `*.`, it matches only the subdomains.
+  const domain = pattern.replace(/^\*\./, '.');
+  return domain.startsWith('.') ? host.endsWith(domain) : `.${host}`.endsWith(`.${domain}`);
+}
+
+/** Returns false unless both are IP addresses. Without `prefixLength`, the subnet is one address. */
+function isInSubnet(host: string, network: string, prefixLength?: number): boolean {
+  const { BlockList, isIP } = loadNet();
+  const [family, bits] = isIP(network) === 4 ? (['ipv4', 32] as const) : (['ipv6', 128] as const);
+  if (isIP(host) === 0 || isIP(host) !== isIP(network) || (prefixLength ?? bits) > bits) return false;
   const subnet = new BlockList();
-  subnet.addSubnet(network, Number(prefixLength));
-  return isIPv4(host) && subnet.check(host);
+  subnet.addSubnet(network, prefixLength ?? bits, family);
+  return subnet.check(host, family);
 }

@@ -9,18 +9,20 @@
  *   - Observe sends no faster than the client reads, and ends with the client. If its own calls are denied because the
  *     client may not read the election's keys, it ends without an error.
  */
-import type { EtcdClient } from '../../client/client.js';
+import type { CallOptions, EtcdClient } from '../../client/client.js';
 import { EtcdError } from '../../client/client.js';
 import { type ObservedLeader, observeLeader } from '../../client/election.js';
 import {
-  acquire,
-  campaign,
+  enter,
   leave,
   proclaim,
   type QueueEntry,
+  type QueueKey,
+  type QueueStore,
   readOwner,
   type WireHeader,
   type WireKeyValue,
+  waitForOwnership,
 } from '../../client/queue.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
@@ -30,6 +32,8 @@ import type { Call, CallListener } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 
 const SESSION_TTL_SECONDS = 60;
+/** Timeout of a request that the caller cannot cancel. The member's request timeout is shorter. */
+const STEP_TIMEOUT_MS = 10_000;
 
 /** Whether a method belongs to one of the two services. */
 export function isConcurrency({ service }: MethodInfo): boolean {
@@ -80,7 +84,7 @@ class ConcurrencyCall extends OneRequest {
 
   async #observe(bytes: Uint8Array, signal: AbortSignal): Promise<void> {
     const { name } = decode('v3electionpb.LeaderRequest', bytes);
-    for await (const observed of observeLeader(this.#client, name, signal)) {
+    for await (const observed of observeLeader(toStore(this.#client, signal), name)) {
       if (this.call.sendMessage(encodeObserved(observed))) continue;
       await new Promise<void>(resolve => {
         this.#drained = resolve;
@@ -120,8 +124,9 @@ async function lock(
   { name, lease }: Message<'v3lockpb.LockRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const { header, key } = await acquire(client, name, await ensureLease(client, lease, signal), signal);
-  return encode('v3lockpb.LockResponse', { header, key });
+  const session = await ensureLease(client, lease, signal);
+  const { owner } = await acquire(client, { name, lease: session, deletedError: EtcdErrorCode.SessionExpired }, signal);
+  return encode('v3lockpb.LockResponse', { header: owner.header, key: owner.key });
 }
 
 async function unlock(
@@ -141,7 +146,8 @@ async function runCampaign(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   const session = await ensureLease(client, lease, signal);
-  const { header, key, revision } = await campaign(client, name, session, value, signal);
+  const request = { name, lease: session, value, deletedError: EtcdErrorCode.ElectionNotLeader };
+  const { header, key, revision } = (await acquire(client, request, signal)).entered;
   return encode('v3electionpb.CampaignResponse', { header, leader: { name, key, rev: revision, lease: session } });
 }
 
@@ -152,7 +158,7 @@ async function runProclaim(
 ): Promise<Uint8Array> {
   const entry = toQueueEntry(request.leader);
   const lease = await ensureLease(client, entry.lease, signal);
-  const header = await proclaim(client.channel, { ...entry, lease }, request.value, signal);
+  const { header } = await proclaim(toStore(client, signal), { ...entry, lease }, request.value);
   return encode('v3electionpb.ProclaimResponse', { header });
 }
 
@@ -161,7 +167,7 @@ async function resign(
   request: Message<'v3electionpb.ResignRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const header = await leave(client.channel, toQueueEntry(request.leader), signal);
+  const header = await leave(toStore(client, signal), toQueueEntry(request.leader));
   return encode('v3electionpb.ResignResponse', { header });
 }
 
@@ -170,9 +176,41 @@ async function leader(
   { name }: Message<'v3electionpb.LeaderRequest'>,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const { header, kv } = await readOwner(client.channel, name, signal);
+  const { header, kv } = await readOwner(toStore(client, signal), name);
   if (kv === undefined) throw toEtcdError(EtcdErrorCode.ElectionNoLeader);
   return encodeLeader(header, kv);
+}
+
+/** Joins a queue and waits to become its owner. Returns the entry before and after the wait. A failure removes the key. */
+async function acquire(
+  client: EtcdClient,
+  {
+    name,
+    lease,
+    value,
+    deletedError,
+  }: { name: Uint8Array; lease: bigint; value?: Uint8Array; deletedError: EtcdErrorCode },
+  signal: AbortSignal,
+): Promise<{ entered: QueueEntry; owner: QueueEntry }> {
+  signal.throwIfAborted();
+  // An aborted caller must know whether it has a key to remove.
+  const uninterrupted = toStore(client, signal, { timeoutMs: STEP_TIMEOUT_MS });
+  const entered = await enter(uninterrupted, name, lease, value);
+  try {
+    const owner = await waitForOwnership(toStore(client, signal), name, entered);
+    signal.throwIfAborted();
+    if (owner === undefined) throw toEtcdError(deletedError);
+    return { entered, owner };
+  } catch (error) {
+    // A key that remains is deleted with its lease.
+    await leave(uninterrupted, entered).catch(() => {});
+    throw error;
+  }
+}
+
+/** The services do not retry: as in etcd, their callers get every error. */
+function toStore({ channel }: EtcdClient, signal: AbortSignal, options: CallOptions = { signal }): QueueStore {
+  return { channel, signal, request: (method, request) => channel.unary(method, request, options) };
 }
 
 /** Returns `lease`, or grants a new one if it is 0. */
@@ -181,9 +219,7 @@ async function ensureLease(client: EtcdClient, lease: bigint, signal: AbortSigna
 }
 
 /** Converts the LeaderKey that Campaign returned to a queue entry. Throws if it is missing. */
-function toQueueEntry(
-  leader: Message<'v3electionpb.LeaderKey'> | undefined,
-): Pick<QueueEntry, 'key' | 'revision' | 'lease'> {
+function toQueueEntry(leader: Message<'v3electionpb.LeaderKey'> | undefined): QueueKey & { readonly lease: bigint } {
   if (leader === undefined) throw toEtcdError(EtcdErrorCode.LeaderFieldMissing);
   return { key: leader.key, revision: Number(leader.rev), lease: leader.lease };
 }

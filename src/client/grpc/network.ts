@@ -1,0 +1,112 @@
+/** The system calls below a connection: name resolution, TCP, the proxy tunnel, TLS and the HTTP/2 handshake. */
+import type { EventEmitter } from 'node:events';
+import type { ClientHttp2Session } from 'node:http2';
+import type { Socket } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
+import type { Clock } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { orAborted, Scope } from '../scope.js';
+import type { Address, Target } from './address.js';
+import { loadDns, loadHttp2, loadNet, loadTls } from './built-ins.js';
+import { findProxy, openTunnel } from './proxy.js';
+
+/**
+ * The data that a server may send on a stream ahead of its reader. It bounds the memory of a paused stream, and the data
+ * per round trip. Go's gRPC client grows its window up to the same size.
+ */
+const STREAM_WINDOW_BYTES = 16 * 1024 * 1024;
+/**
+ * Node returns connection credit on arrival, so a paused stream does not hold back the others, and this window bounds no
+ * memory. Credit is returned only after half a window, so it must be larger than a stream's.
+ */
+const CONNECTION_WINDOW_BYTES = 4 * STREAM_WINDOW_BYTES;
+/** Effectively unlimited. By default, Node refuses streams once 10 MB are waiting to be sent. */
+const SESSION_MEMORY_MEGABYTES = 2 ** 31 - 1;
+
+/** An HTTP/2 session that is ready for requests, and the socket below it. Neither keeps the process alive. */
+export interface Dialed {
+  readonly session: ClientHttp2Session;
+  readonly socket: Socket;
+}
+
+export interface Route {
+  readonly address: Address;
+  /** Undefined for plain text. */
+  readonly tls: ConnectionOptions | undefined;
+}
+
+/** Everything that a remote channel takes from its environment. A simulation replaces it. */
+export interface Network {
+  readonly clock: Clock;
+  /** Returns the addresses to connect to, which are those of the proxy if the route has one. */
+  resolve(route: Route): Promise<Target[]>;
+  /** Connects to one of these addresses, and resolves when the server's first SETTINGS frame has arrived. */
+  handshake(route: Route, target: Target, signal: AbortSignal): Promise<Dialed>;
+}
+
+export const nodeNetwork: Network = { clock: realClock, resolve, handshake };
+
+/** Alternates between IPv6 and IPv4. */
+async function resolve({ address }: Route): Promise<Target[]> {
+  const target = findProxy(address, process.env) ?? address.target;
+  if ('path' in target || loadNet().isIP(target.host) !== 0) return [target];
+  const found = await loadDns().promises.lookup(target.host, { all: true });
+  const counts = new Map<number, number>();
+  const ranked = found.map(({ address: host, family }) => {
+    const rank = counts.get(family) ?? 0;
+    counts.set(family, rank + 1);
+    return { rank, host };
+  });
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ host }) => ({ host, port: target.port }));
+}
+
+async function handshake({ address, tls }: Route, target: Target, signal: AbortSignal): Promise<Dialed> {
+  // Loaded first, so that the modules that it requires get the real timers too.
+  const http2 = loadHttp2();
+  const proxy = findProxy(address, process.env);
+  const scope = new Scope(realClock, { signal });
+  // A failure of any layer ends the handshake: a session does not report a TLS alert that arrives after TLS 1.3 has
+  // connected. The error listeners stay, so that a later error does not end the process.
+  const waitFor = (layer: EventEmitter, event: string): Promise<unknown> => {
+    layer.on('error', error => scope.abort(error));
+    layer.once('close', () => scope.abort(new Error('the server closed the connection during the handshake')));
+    return orAborted(new Promise(done => layer.once(event, done)), scope.signal);
+  };
+  const tcp = loadNet()
+    .connect({ ...target, noDelay: true })
+    .unref();
+  let socket = tcp;
+  try {
+    await waitFor(tcp, 'connect');
+    if (proxy !== undefined) await orAborted(openTunnel(tcp, proxy, address.authority), signal);
+    if (tls !== undefined) {
+      socket = loadTls().connect({ ...tls, socket: tcp });
+      await waitFor(socket, 'secureConnect');
+    }
+    // The URL only sets the scheme: each request has its own authority.
+    const session = http2.connect(tls === undefined ? 'http://localhost' : 'https://localhost', {
+      createConnection: () => socket,
+      settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
+      maxSessionMemory: SESSION_MEMORY_MEGABYTES,
+    });
+    session.unref();
+    await waitFor(session, 'remoteSettings');
+    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
+    return { session, socket };
+  } catch (error) {
+    socket.destroy();
+    tcp.destroy();
+    throw socket === tcp ? error : describeTlsFailure(error as Error);
+  } finally {
+    scope.end();
+  }
+}
+
+/**
+ * The message of an OpenSSL error is a dump of its error stack, but its `reason` is readable. Other errors are marked
+ * too, because a server that rejects a certificate may reset the connection before its alert has been read.
+ */
+function describeTlsFailure(cause: Error & { readonly reason?: string }): Error {
+  const { message, reason } = cause;
+  return new Error(`TLS: ${reason !== undefined && message.includes('SSL routines') ? reason : message}`, { cause });
+}
