@@ -4,12 +4,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { packageRoot } from '../support/package-root.js';
+import { CLIENT_MUTANTS } from './client/mutants.js';
 import { MUTANTS } from './mutants.js';
 import { generatePlan, type Plan } from './plan.js';
 import { shrink } from './shrink.js';
 
 test('every mutant matches its compiled file exactly once', () => {
-  for (const [name, { file, from }] of Object.entries(MUTANTS)) {
+  for (const [name, { file, from }] of Object.entries({ ...MUTANTS, ...CLIENT_MUTANTS })) {
     const text = readFileSync(join(packageRoot, 'dist', 'src', 'member', `${file}.js`), 'utf8');
     assert.equal(text.split(from).length, 2, name);
   }

@@ -1,0 +1,48 @@
+/**
+ * `npm run simulate:client`: deterministic simulation runs of the remote client.
+ *
+ *   --seed N --count N   first seed and number of runs
+ *   --trace              prints faults and the events of the workloads
+ *   --mutant NAME        injects a bug and runs until a check finds it
+ */
+import { register } from 'node:module';
+import { parseArgs } from 'node:util';
+import { CLIENT_MUTANTS } from './mutants.js';
+
+const { values } = parseArgs({
+  options: {
+    seed: { type: 'string' },
+    count: { type: 'string', default: '1' },
+    mutant: { type: 'string' },
+    trace: { type: 'boolean', default: false },
+  },
+});
+
+const mutant = CLIENT_MUTANTS[values.mutant ?? ''];
+if (mutant !== undefined) register('../mutant-loader.js', import.meta.url, { data: mutant });
+else if (values.mutant !== undefined) {
+  throw new Error(`unknown mutant ${values.mutant}; the mutants are:\n${Object.keys(CLIENT_MUTANTS).join('\n')}`);
+}
+const { runClients } = await import('./run.js');
+
+const first = Number(values.seed ?? mutant?.seed ?? 1);
+const totals = new Map<string, number>();
+let failures = 0;
+for (let seed = first; seed < first + Number(values.count); seed++) {
+  try {
+    const { counts } = await runClients(seed, values.trace ? console.log : undefined);
+    for (const [event, count] of counts) totals.set(event, (totals.get(event) ?? 0) + count);
+  } catch (error) {
+    failures += 1;
+    console.log(
+      `seed ${seed} failed: ${error instanceof Error && !('check' in error) ? error.stack : (error as Error).message}`,
+    );
+    if (mutant !== undefined) break;
+  }
+}
+if (mutant === undefined) {
+  for (const [event, count] of [...totals].sort()) console.log(`${String(count).padStart(9)}  ${event}`);
+  console.log(`${failures} of ${values.count} runs failed`);
+}
+// A mutant must be found.
+process.exitCode = failures > 0 === (mutant === undefined) ? 1 : 0;

@@ -1,0 +1,102 @@
+/** Bugs that the client has had, or that its design prevents. The simulation must find each (../mutants.ts). */
+import type { Mutant } from '../mutants.js';
+import type { Check } from './world.js';
+
+export interface ClientMutant extends Pick<Mutant, 'file' | 'from' | 'to' | 'seed'> {
+  /** The checks that are expected to find the mutant. */
+  readonly by: readonly Check[];
+}
+
+export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
+  'watch creations are paired by order': {
+    file: '../client/watch-creates',
+    from: 'const request = this.#take(response);',
+    to: 'const request = this.#take({ watchId: [...this.#inFlight.keys()][0], isCanceled: true });',
+    by: ['watches', 'locks', 'mirror', 'progress'],
+    seed: 1,
+  },
+  'an anonymous watch response goes to the oldest request': {
+    file: '../client/watch-creates',
+    from: 'isAnonymous && this.#inFlight.size > 1',
+    to: 'false',
+    by: ['watches', 'locks', 'mirror', 'progress'],
+    seed: 2,
+  },
+  'each lease fails over separately': {
+    file: '../client/keep-alive',
+    from: 'this.#openStream(this.#streams.at(-1)?.isCurrent === true);',
+    to: 'for (const _ of this.#entries) this.#openStream(true); this.#cancelStreams(s => s !== this.#streams.at(-1));',
+    by: ['leases', 'locks'],
+    seed: 49,
+  },
+  'a failover discards the renewals in flight': {
+    file: '../client/keep-alive',
+    from: 'this.#openStream(this.#streams.at(-1)?.isCurrent === true);',
+    to: 'this.#openStream(this.#streams.at(-1)?.isCurrent); this.#cancelStreams(s => s !== this.#streams.at(-1));',
+    by: ['leases', 'locks'],
+    seed: 49,
+  },
+  'the time to connect counts against a new lease': {
+    file: '../client/lease',
+    from: 'elapsedMs <= (lease.ttlSeconds * 1000) / RENEWALS_PER_TTL',
+    to: 'true',
+    by: ['leases', 'locks'],
+    seed: 22,
+  },
+  'the steps of a lock are not retried': {
+    file: '../client/queue',
+    from: 'retryTransient(clockOf(channel), policy,',
+    to: 'retryTransient(clockOf(channel), { ...policy, limitMs: 0 },',
+    by: ['locks', 'keys'],
+    seed: 1,
+  },
+  'a failed call leaves its key': {
+    file: '../client/queue-keys',
+    from: 'await this.remove(store, this.#revision);',
+    to: '',
+    by: ['keys', 'progress'],
+    seed: 1,
+  },
+  'a delayed request recreates a removed key': {
+    file: '../client/queue-keys',
+    from: 'if (leftMs <= 0)',
+    to: 'if (true)',
+    by: ['keys', 'progress'],
+    seed: 28,
+  },
+  'a waiter becomes the owner when its predecessor leaves': {
+    file: '../client/queue',
+    from: "await waitForEvent(store, kv.key, 'delete', Number(header.revision));",
+    to: "await waitForEvent(store, kv.key, 'delete', Number(header.revision)); break;",
+    by: ['locks'],
+    seed: 1,
+  },
+  'a failover keeps the connection': {
+    file: '../client/grpc/balancer',
+    from: 'endpoint.replaceConnection();',
+    to: ';',
+    by: ['leases', 'locks'],
+    seed: 40,
+  },
+  'a failover returns to the same address': {
+    file: '../client/grpc/endpoint',
+    from: 'replaced.indexOf(hostOf(a)) - replaced.indexOf(hostOf(b))',
+    to: '0',
+    by: ['leases', 'locks'],
+    seed: 63,
+  },
+  'a transaction does not compare its reads': {
+    file: '../client/stm',
+    from: 'compare: this.#comparisons',
+    to: 'compare: []',
+    by: ['stm'],
+    seed: 1,
+  },
+  'a mirror is in sync once it has the last put': {
+    file: '../client/mirror',
+    from: ' && this.#pairs.size === count',
+    to: '',
+    by: ['mirror'],
+    seed: 7,
+  },
+};

@@ -1,0 +1,98 @@
+/**
+ * One seeded run of two remote clients against a simulated cluster, in virtual time.
+ *
+ * Everything above the HTTP/2 session is the client's own code. Each client has 1 to 20 leases, lock workers and watches,
+ * a mirror, an observer and a transaction loop. After the faults, all work must complete and the checks run.
+ */
+import { nextRound, sleep } from '../../../src/runtime/clock.js';
+import { realClock } from '../../../src/runtime/real-clock.js';
+import { DATA, increment, mirror, type Verify, watch, write } from './data-workload.js';
+import { injectFaults } from './faults.js';
+import { History } from './history.js';
+import { checkQueues, holdLeases, observe, QUEUES, takeTurns } from './lock-workload.js';
+import { type Application, World } from './world.js';
+
+const FAULTS_MS = 20_000;
+/** The time in which background cleanup must end, and watches must deliver their events. */
+const SETTLE_MS = 10_000;
+/** A run that takes longer waits for something that never happens. */
+const RUN_MS_MAX = 400_000;
+
+export interface RunResult {
+  /** Equal for equal seeds. */
+  readonly hash: string;
+  readonly counts: ReadonlyMap<string, number>;
+}
+
+/** Runs one seed. Rejects with CheckFailure, or with an unexpected error of the client. */
+export async function runClients(seed: number, trace?: (line: string) => void): Promise<RunResult> {
+  const world = new World(seed, trace);
+  const { cluster } = world;
+  let isDone = false;
+  let mustYield = false;
+  cluster.time.onAction = cluster.onDrained = () => {
+    mustYield = true;
+  };
+  cluster.bootstrap();
+  cluster.run(RUN_MS_MAX, () => cluster.members.every(({ isReady }) => isReady));
+  const fail = (error: unknown): void => {
+    world.failure ??= { error };
+  };
+  runScenario(world, fail).then(() => {
+    isDone = true;
+  }, fail);
+  // Promises are real, so they need a round of the event loop after each virtual event.
+  for (await nextRound(realClock); !isDone && world.failure === undefined; await nextRound(realClock)) {
+    world.expect('progress', world.nowMs < RUN_MS_MAX, () => 'the work has not completed');
+    mustYield = false;
+    cluster.run(RUN_MS_MAX, () => mustYield);
+  }
+  const { failure } = world;
+  const counts = new Map(world.counts);
+  for (const client of [world.direct, ...world.applications.map(({ client }) => client)]) client.close();
+  for (const { port } of cluster.members) port.detach();
+  if (failure !== undefined) throw failure.error;
+  return { hash: cluster.trace.hash, counts };
+}
+
+async function runScenario(world: World, fail: (error: unknown) => void): Promise<void> {
+  const history = new History(world);
+  const readers = new AbortController();
+  const acknowledged = { revision: 0 };
+  // A lock or mirror does not wait for a client's first connection.
+  for (const { client } of world.applications) await client.status();
+  const started = <Value>(work: Promise<Value>): Promise<Value> => {
+    work.catch(fail);
+    return work;
+  };
+  const repeat = <Value>(work: () => Promise<Value>): Promise<Value>[] =>
+    Array.from({ length: world.between(1, world.pick([2, 4, 6, 20])) }, () => started(work()));
+  const startWork = ({ client, name }: Application): Promise<Verify>[] => [
+    started(mirror(world, client.namespace(DATA), acknowledged)),
+    started(increment(world, client, name)),
+  ];
+  const startReaders = ({ client }: Application): Promise<Verify>[] => {
+    // Watches that start together are created together.
+    const starts = [world.pause(0, 0), world.pause(0, FAULTS_MS)];
+    return [
+      ...repeat(() => world.pick(starts).then(() => watch(world, client.namespace(DATA), readers.signal))),
+      started(observe(world, client.namespace(QUEUES), readers.signal)),
+    ];
+  };
+  void started(history.record());
+  for (const { client } of world.applications) repeat(() => holdLeases(world, client));
+  const turns = world.applications.flatMap(({ client }) => repeat(() => takeTurns(world, client.namespace(QUEUES))));
+  const writing = started(write(world, history, acknowledged));
+  const work = world.applications.flatMap(startWork);
+  const reading = world.applications.flatMap(startReaders);
+  await injectFaults(world, FAULTS_MS);
+  world.isRunning = false;
+  await Promise.all([writing, ...turns]);
+  const checks = await Promise.all(work);
+  await sleep(world.clock, SETTLE_MS);
+  readers.abort();
+  checks.push(...(await Promise.all(reading)));
+  await history.catchUp();
+  for (const verify of checks) verify(history);
+  checkQueues(world, history);
+}
