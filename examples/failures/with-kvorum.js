@@ -21,18 +21,13 @@ async function increment(client, key) {
 
 async function incrementOnce(client, key) {
   const marker = `requests/${randomUUID()}`;
-  await retry(async () => {
-    const counter = await client.get(key);
-    if ((await client.get(marker)) !== undefined) return; // an earlier attempt was applied
-    const { succeeded } = await client.txn({
-      compare: [{ key, modRevision: counter?.modRevision ?? 0 }],
-      success: [
-        { put: key, value: String(Number(counter?.value ?? 0) + 1) },
-        { put: marker, value: '' },
-      ],
-    });
-    if (!succeeded) throw new Error('conflict');
-  });
+  await retry(() =>
+    client.stm(async tx => {
+      if ((await tx.get(marker)) !== undefined) return; // an earlier attempt was applied
+      tx.put(key, String(Number((await tx.get(key))?.value ?? 0) + 1));
+      tx.put(marker, '');
+    }),
+  );
 }
 
 async function addUnderLock(client, key, name) {
@@ -66,14 +61,7 @@ async function add(client, key, name) {
 }
 
 async function addAtomically(client, key, name) {
-  await retry(async () => {
-    const list = await client.get(key);
-    const { succeeded } = await client.txn({
-      compare: [{ key, modRevision: list?.modRevision ?? 0 }],
-      success: [{ put: key, value: withName(list, name) }],
-    });
-    if (!succeeded) throw new Error('conflict');
-  });
+  await client.stm(async tx => tx.put(key, withName(await tx.get(key), name)));
 }
 
 async function mirror(client, prefix, cache, options) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MemberThreads } from '../../../src/host/member/thread.js';
-import { holdProcess, releaseProcess } from '../../../src/host/process.js';
+import { holdProcess, releaseProcess } from '../../../src/runtime/hold-process.js';
 import { measureLiveMemory } from '../../support/live-memory.js';
 
 test('a member thread retains no result of a control call, and rejects the calls that it cannot answer', async t => {
