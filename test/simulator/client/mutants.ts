@@ -48,7 +48,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'retryTransient(clockOf(channel), policy,',
     to: 'retryTransient(clockOf(channel), { ...policy, limitMs: 0 },',
     by: ['locks', 'keys'],
-    seed: 1,
+    seed: 2,
   },
   'a failed call leaves its key': {
     file: '../client/queue-keys',
@@ -62,7 +62,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'if (leftMs <= 0)',
     to: 'if (true)',
     by: ['keys', 'progress'],
-    seed: 28,
+    seed: 174,
   },
   'a waiter becomes the owner when its predecessor leaves': {
     file: '../client/queue',
