@@ -187,7 +187,7 @@ export class RemoteChannel implements Channel {
           giveUpAtMs = clock.nowMs() + balancer.connectTimeoutMs;
           continue;
         }
-        const error = toCallError(outcome, deadlineMs !== undefined && clock.nowMs() >= deadlineMs);
+        const error = toCallError(path, outcome, deadlineMs !== undefined && clock.nowMs() >= deadlineMs);
         if (login?.isTokenError(error, token) === true && logins++ < LOGINS_MAX) continue;
         const isWrongMember = isLearnerRejection(error) || isFollowerRejection(method, error);
         if (!isWrongMember && error.code !== GrpcCode.Unavailable) throw error;
@@ -286,13 +286,15 @@ function methodPath(method: Method): string {
  * A server may notice the deadline first and reset the stream, which a proxy reports as HTTP status 502. The error is the
  * same, whichever side is first.
  */
-function toCallError({ code, message }: Status, hasExpired: boolean): EtcdError {
+function toCallError(path: string, { code, message }: Status, hasExpired: boolean): EtcdError {
   const isReset = code === GrpcCode.Canceled || code === GrpcCode.Unavailable;
   const isDeadline =
     code === GrpcCode.DeadlineExceeded
       ? message.startsWith('Deadline exceeded')
       : (isReset && hasExpired) || (code === GrpcCode.Unknown && message === DEADLINE_EXCEEDED);
-  return isDeadline ? errorFromCode(EtcdErrorCode.ContextDeadlineExceeded) : errorFromStatus(code, message);
+  if (isDeadline) return errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
+  // The Lock and Election services send the code Unknown themselves.
+  return path.startsWith('/etcdserverpb.') ? errorFromStatus(code, message) : new EtcdError(code, message);
 }
 
 function toEtcdError(error: unknown): EtcdError {

@@ -20,7 +20,9 @@ test('the client takes the same route as etcdctl', async t => {
   const pick = (...choices: string[]): string => choices[prng.nextBelow(choices.length)]!;
   const { port } = new URL((await startTestCluster(t, { members: 1 })).endpoints[0]!);
   let tunnels = 0;
-  const proxy = createServer().on('connect', (_request, near) => {
+  const proxy = createServer().on('connect', ({ url }, near) => {
+    // etcdctl also dials the empty endpoint after a stray comma.
+    if (!url?.endsWith(port)) return void near.destroy();
     tunnels += 1;
     const far = createConnection(Number(port), '127.0.0.1');
     for (const socket of [near, far]) socket.on('error', () => {});
