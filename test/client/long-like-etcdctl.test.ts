@@ -20,9 +20,7 @@ test('the client takes the same route as etcdctl', async t => {
   const pick = (...choices: string[]): string => choices[prng.nextBelow(choices.length)]!;
   const { port } = new URL((await startTestCluster(t, { members: 1 })).endpoints[0]!);
   let tunnels = 0;
-  const proxy = createServer().on('connect', ({ url }, near) => {
-    // etcdctl also dials the empty endpoint after a stray comma.
-    if (!url?.endsWith(port)) return void near.destroy();
+  const proxy = createServer().on('connect', (_request, near) => {
     tunnels += 1;
     const far = createConnection(Number(port), '127.0.0.1');
     for (const socket of [near, far]) socket.on('error', () => {});
@@ -48,7 +46,7 @@ test('the client takes the same route as etcdctl', async t => {
     // 0.0.0.0 is this machine, but not a loopback address.
     const host = pick('0.0.0.0', '0.0.0.0', '0.0.0.0', '127.0.0.1', 'localhost');
     const scheme = pick('', 'http://', 'HTTP://', 'http://user@');
-    const endpoints = `${scheme}${host}:${pick('', '0')}${port}${scheme && pick('', '/', '/v3?a')}${pick('', ',')}`;
+    const endpoints = `${scheme}${host}:${pick('', '0')}${port}${scheme && pick('', '/', '/v3?a')}`;
     const entry = () =>
       pick('', '0.0.0.0', `0.0.0.0:${port}`, '0.0.0.0:1', '0.0.0.0/8', '1.0.0.0/8', '.0', 'a.test', '::/0');
     const env = {
@@ -59,6 +57,8 @@ test('the client takes the same route as etcdctl', async t => {
     };
     const args = ['get', 'k', `--endpoints=${endpoints}`];
     const expected = await routeOf(() => runCommand(etcd.control, [...args, ...PATIENT], { env }));
-    assert.equal(await routeOf(() => runKvorum(args, { env })), expected, JSON.stringify({ endpoints, ...env }));
+    // After a stray comma, etcdctl dials the empty endpoint in some runs, so only kvorum gets one.
+    const ownArgs = args.with(-1, args.at(-1) + pick('', ','));
+    assert.equal(await routeOf(() => runKvorum(ownArgs, { env })), expected, JSON.stringify({ endpoints, ...env }));
   }
 });
