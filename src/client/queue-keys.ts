@@ -15,7 +15,7 @@ import { type Channel, clockOf } from './channel.js';
 import { leave, type QueueStore, readFirst, retryingStore, waitForEvent } from './queue.js';
 import { Scope } from './scope.js';
 
-/** How long a request without a response may be under way. Linux retransmits TCP data for about as long. */
+/** How long a request without a response may be in flight. Linux retransmits TCP data for about as long. */
 const LATE_REQUEST_MS_MAX = 15 * 60_000;
 
 /** The keys that a client's calls use, or that it still has to remove. */

@@ -8,7 +8,7 @@ const NORMAL_DELAY_MS = 0.5;
 export interface LinkConnection {
   /** Discards all further responses. */
   dropResponses(): void;
-  /** Closes both ends. Requests that are under way still arrive. */
+  /** Closes both ends. Requests that are in flight still arrive. */
   reset(): void;
   goAway(): void;
 }
