@@ -1,8 +1,8 @@
 /**
  * Expires leases and checkpoints the remaining time of long ones. Only the leader does either.
  *
- *     new leader ─> lessor.promote: every lease gets its full TTL plus an election timeout. The same happens after the
- *                   thread was paused for a long time, because clients could not renew their leases meanwhile.
+ *     new leader ─> lessor.promote: every lease gets its full TTL plus an election timeout
+ *     long pause ─> every lease gets the length of the pause, because its client could not renew it meanwhile
  *     each turn  ─> a LeaseRevoke entry for every lease that is due; when applied, it deletes the keys in one revision
  *
  * Invariant (L7, V10; etcd #15247): a revocation is proposed in the turn that finds the lease due, by a member that
@@ -57,10 +57,10 @@ export class LeaseExpiry {
   turn(nowMs: number, idleMs = 0): void {
     const { raft, state } = this.#open;
     const { lessor } = state.applier;
-    const wasPaused = nowMs - this.#turnMs - idleMs > this.#extendMs;
+    const pausedMs = nowMs - this.#turnMs - idleMs;
     this.#turnMs = nowMs;
     if (!raft.isLeader || !lessor.isPrimary) return;
-    if (wasPaused) lessor.resetAfterPause(this.#extendMs);
+    if (pausedMs > this.#extendMs) lessor.extendAfterPause(pausedMs);
     const revocations = lessor.dueRevocations();
     if (revocations.length > 0) {
       const restores = state.checkpoints.stateEpoch;

@@ -210,18 +210,13 @@ export class Lessor {
   }
 
   /**
-   * Resets the expiries after the leader's thread was paused, during which no client could renew. Works like `promote`,
-   * but skips leases whose revocation was proposed: it may be in the log, so they must not be renewed (L6).
+   * Postpones the expiries by `pausedMs`, for which the leader's thread was paused and no client could renew. Primary
+   * only. Skips leases whose revocation was proposed: it may be in the log, so they must not be renewed (L6).
    */
-  resetAfterPause(extendMs: number): void {
-    const revoking = [...this.#leases.values()].filter(({ dueMs, expiryMs }) => dueMs > expiryMs);
-    const previous = revoking.map(({ dueMs, expiryMs }) => ({ dueMs, expiryMs }));
-    this.promote(extendMs);
-    revoking.forEach((lease, at) => {
-      const { dueMs, expiryMs } = previous[at]!;
-      lease.expiryMs = expiryMs;
-      this.#expiries.set(lease, dueMs);
-    });
+  extendAfterPause(pausedMs: number): void {
+    for (const lease of this.#leases.values()) {
+      if (!this.#revoking.has(lease.id)) this.#extend(lease, lease.expiryMs + pausedMs);
+    }
   }
 
   /**

@@ -104,7 +104,7 @@ test('with auth on the leader revokes as root, at the current auth revision', ()
   assert.deepEqual([...fixture.identities], ['@0', 'root@3']);
 });
 
-test('a leader whose thread was paused resets the leases that have not expired yet', () => {
+test('a leader whose thread was paused adds the pause to the leases that have not expired yet', () => {
   const fixture = new Fixture();
   fixture.lead(true);
   fixture.lessor.grant(5n, 2n);
@@ -112,8 +112,22 @@ test('a leader whose thread was paused resets the leases that have not expired y
   assert.deepEqual(fixture.pass(2_000), ['revoke 5']);
   assert.deepEqual(fixture.turn(60_000), ['revoke 5'], 'the pending revocation is retried');
   assert.equal(fixture.lessor.renew(5n), 'expired');
-  assert.deepEqual(fixture.pass(62_999), []);
-  assert.deepEqual(fixture.pass(64_000).sort(), ['revoke 5', 'revoke 6']);
+  assert.deepEqual(fixture.pass(60_999), []);
+  assert.deepEqual(fixture.pass(61_000), ['revoke 6']);
+});
+
+test('repeated pauses keep a renewed lease, and an abandoned one only for its TTL outside the pauses', () => {
+  const fixture = new Fixture();
+  fixture.turn(0);
+  fixture.lead(true);
+  fixture.lessor.grant(5n, 10n);
+  fixture.lessor.grant(6n, 3n);
+  const proposed = [0, 1, 2, 3, 4].map(round => {
+    const afterPause = fixture.turn(round * 7_000 + 5_000);
+    fixture.lessor.renew(6n);
+    return [...afterPause, ...fixture.pass((round + 1) * 7_000)];
+  });
+  assert.deepEqual(proposed, [[], [], [], [], ['revoke 5']]);
 });
 
 test('lease checkpoints are proposed when enabled, and a renewal clears them', () => {

@@ -226,18 +226,18 @@ test('a checkpoint that is cleared after the promotion does not shorten the leas
   assert.deepEqual(dueAt(lessor, 21_000), [8n]);
 });
 
-test('resetAfterPause extends leases, except those whose revocation may be in the log (L6)', () => {
+test('extendAfterPause adds the pause to leases, except those whose revocation may be in the log (L6)', () => {
   const lessor = createPrimary();
   lessor.grant(5n, 2n);
-  lessor.grant(6n, 3n);
+  lessor.grant(6n, 4n);
   assert.deepEqual(dueAt(lessor, 2_000), [5n]);
-  lessor.advance(4_000);
-  lessor.resetAfterPause(EXTEND_MS);
+  lessor.advance(4_500);
+  lessor.extendAfterPause(2_500);
   assert.equal(lessor.renew(5n), 'expired');
-  assert.equal(lessor.timeToLive(6n)?.remainingSeconds, 4);
+  assert.equal(lessor.timeToLive(6n)?.remainingSeconds, 2);
   assert.deepEqual(dueAt(lessor, 5_000), [5n], 'revocation must be retried on schedule');
-  assert.deepEqual(dueAt(lessor, 7_999), []);
-  assert.deepEqual(dueAt(lessor, 8_001), [6n, 5n].sort());
+  assert.deepEqual(dueAt(lessor, 6_499), []);
+  assert.deepEqual(dueAt(lessor, 6_500), [6n]);
 });
 
 test('dueCheckpoints returns at most 1000 checkpoints per call', () => {
