@@ -50,6 +50,8 @@ export class RaftCore {
   persisted: HardState;
   /** The log may have lost acknowledged entries of terms up to this one (uncertain-log.ts); 0 for none. */
   uncertainTerm = 0;
+  /** The last term that this member has led since its start (uncertain-log.ts); 0 for none. */
+  ledTerm = 0;
   /** The last leader whose committed entries differed from this member's (committed-conflict.ts). */
   committedConflict: CommittedConflict | undefined = undefined;
 
@@ -156,6 +158,7 @@ export class RaftCore {
     this.#reset(this.term);
     this.role = Role.Leader;
     this.leader = this.id;
+    this.ledTerm = this.term;
     this.termStartIndex = this.log.lastIndex() + 1;
     // Any conf change in the log must be applied before the next one is accepted (I11), and so must the first entry of
     // this term (I12).

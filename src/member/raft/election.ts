@@ -65,7 +65,7 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
   // behind.
   response.term = granted ? message.term : core.term;
   response.reject = !granted;
-  response.uncertain = granted && mayHaveLostMoreThan(core, message.logTerm);
+  response.uncertain = granted && mayHaveLostMoreThan(core, message.logTerm, message.context);
   if (!granted) addCommit(core, response);
   core.outbox.put(response);
   if (!granted || preVote) return;
@@ -94,6 +94,7 @@ export function flushVoteRequests(core: RaftCore): void {
     message.term = preVote ? core.term + 1 : core.term;
     message.index = core.log.lastIndex();
     message.logTerm = lastTerm;
+    message.context = core.ledTerm;
     message.campaignTransfer = core.campaignTransfer;
     addCommit(core, message);
     core.outbox.put(message);

@@ -176,7 +176,7 @@ export interface Message {
   readonly rejectHint: number;
   /**
    * The leader's read position in Heartbeat and HeartbeatResp; the requesting member's context in ReadIndex and
-   * ReadIndexResp; 0 for none.
+   * ReadIndexResp; the last term that the candidate has led since its start in Vote and PreVote; 0 for none.
    */
   readonly context: number;
   /** Vote only: the leader requested this election for a transfer, so its lease does not apply. */

@@ -7,11 +7,17 @@
  *   - A heartbeat refers to an acknowledged entry that the log lacks: an old copy of the directory was restored.
  *
  * The lost entries are of the member's term or an earlier one. The member stores that term as `uncertainTerm` and moves
- * to the next. A leader of the old term then steps down, which discards its Progress for this member. Every later
- * leader has all committed entries, so a log that ends in a later term has them, too.
+ * to the next. A leader of the old term then steps down, which discards its Progress for this member. Only leaders of
+ * terms up to `uncertainTerm` can therefore have counted a lost entry. Two kinds of candidate have every entry that
+ * those leaders commit:
  *
- * I25: the member's vote for a candidate whose log ends in `uncertainTerm` or before counts only if all voters grant
- * theirs. One of them then has the entry, unless every copy is lost. Logs that were all torn still elect a leader.
+ *   - One whose log ends in a later term. The leader of that term had them (I4) before its own entries (I3).
+ *   - One that has led `uncertainTerm` or a later term. It had those of earlier terms (I4), created those of its own,
+ *     and no later leader replaces a committed entry. It must not have restarted since: a leader sends entries before
+ *     its own fsync, and its disk may be damaged, too. `ledTerm` is therefore kept only in memory.
+ *
+ * I25: the member's vote for any other candidate counts only if all voters grant theirs. One of them then has the
+ * entry, unless every copy is lost. Logs that were all torn still elect a leader.
  */
 import type { RaftCore } from './core.js';
 import { type Message, NO_MEMBER } from './types.js';
@@ -22,9 +28,12 @@ export function markUncertain(core: RaftCore, term: number): void {
   if (core.term <= term) core.becomeFollower(term + 1, NO_MEMBER);
 }
 
-/** Whether this member may have lost a committed entry that is not in a log whose last entry has `lastTerm`. */
-export function mayHaveLostMoreThan(core: RaftCore, lastTerm: number): boolean {
-  return core.uncertainTerm > 0 && lastTerm <= core.uncertainTerm;
+/**
+ * Whether this member may have lost a committed entry that a candidate lacks. The candidate's last entry has
+ * `lastTerm`, and `ledTerm` is the last term that it has led since its start.
+ */
+export function mayHaveLostMoreThan(core: RaftCore, lastTerm: number, ledTerm = 0): boolean {
+  return ledTerm < core.uncertainTerm && lastTerm <= core.uncertainTerm;
 }
 
 /**

@@ -2,7 +2,8 @@
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 
-const CONSEQUENCE = 'until a leader has restored the log, this member only helps to elect a leader if all members run';
+const CONSEQUENCE =
+  'until a leader has restored the log, this member only helps to elect a new leader if all members run';
 
 /** Logs a warning if the member starts with an uncertain log. */
 export function warnIfUncertain({ boot, log, raft }: OpenMember, host: HostLink): void {
