@@ -2,7 +2,7 @@
  * The Raft log and hard state of one member: a write-ahead log (WAL) in front of LMDB, the newest entries in memory.
  *
  *   append ──> WAL file ──────────> memory ──later, in batches──> LMDB
- *              one write, one sync                               one synced transaction each
+ *              one record, one sync                              one synced transaction each
  *                     └──── reused only after LMDB holds its records ────┘
  *
  * Durability on return:

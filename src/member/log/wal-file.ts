@@ -22,6 +22,9 @@
  *   unreadable if none does, but a part of its header is right. It was torn and never acknowledged, or acknowledged and
  *              damaged later. It is dropped, and the member's log is uncertain (raft/uncertain-log.ts);
  *   unwritten  otherwise.
+ *
+ * SIGKILL can end a write between two pages. A record that spans pages therefore gets its header last, so that a killed
+ * process leaves it unwritten and the log certain. A power cut keeps no such order.
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
@@ -38,6 +41,8 @@ const HEADER_BYTES = 64;
 const HEADER_SECOND_COPY = 4096;
 const MAGIC = 0x6c776b76;
 const FORMAT = 1;
+/** The smallest page size of any supported system. */
+const PAGE_BYTES = 4096;
 const FILL_CHUNK_BYTES = 1 << 20;
 
 export interface WalHeader {
@@ -197,7 +202,7 @@ export class WalFile {
 
   /**
    * Writes the record whose payload is in `scratch` between WAL_RECORD_HEADER_BYTES and `scratch.length`; the header is
-   * added before it. One write and one sync. Durable on return.
+   * added before it. Durable on return, with one sync.
    */
   append(scratch: Scratch, type: number, sequence: number): void {
     const payloadBytes = scratch.length - WAL_RECORD_HEADER_BYTES;
@@ -215,8 +220,7 @@ export class WalFile {
     const crc = crc32cAround(bytes, 4, scratch.length, gaps, this.#seed);
     view.setUint32(0, crc, true);
     const beganMs = performance.now();
-    if (gaps.length === 0) writeFully(this.#files, this.#handle, bytes, total, this.#position);
-    else checkFullWrite(this.#files.writeChunks(this.#handle, splitAtGaps(scratch, total), this.#position), total);
+    this.#writeRecord(scratch, total);
     const writtenMs = performance.now();
     this.#files.datasync(this.#handle);
     this.#wrote?.(total, writtenMs - beganMs, performance.now() - writtenMs);
@@ -226,6 +230,19 @@ export class WalFile {
 
   close(): void {
     this.#files.close(this.#handle);
+  }
+
+  #writeRecord(scratch: Scratch, total: number): void {
+    const position = this.#position;
+    const isInOnePage = (position % PAGE_BYTES) + total <= PAGE_BYTES;
+    if (isInOnePage && scratch.gaps.length === 0) {
+      writeFully(this.#files, this.#handle, scratch.bytes, total, position);
+      return;
+    }
+    const payload = splitPayload(scratch, total);
+    const written = this.#files.writeChunks(this.#handle, payload, position + WAL_RECORD_HEADER_BYTES);
+    checkFullWrite(written, total - WAL_RECORD_HEADER_BYTES);
+    writeFully(this.#files, this.#handle, scratch.bytes, WAL_RECORD_HEADER_BYTES, position);
   }
 }
 
@@ -244,10 +261,10 @@ function checkFullWrite(written: number, length: number): void {
   if (written !== length) throw new Error(`short write: ${written} of ${length} bytes`);
 }
 
-/** The first `length` bytes of `scratch`, with the data that belong into its gaps. */
-function splitAtGaps({ bytes, gaps }: Scratch, length: number): Uint8Array[] {
+/** Returns the payload of a record of `length` bytes in chunks, with the data that belong into the gaps. */
+function splitPayload({ bytes, gaps }: Scratch, length: number): Uint8Array[] {
   const chunks: Uint8Array[] = [];
-  let next = 0;
+  let next = WAL_RECORD_HEADER_BYTES;
   for (const { at, data } of gaps) {
     chunks.push(bytes.subarray(next, at), data);
     next = at + data.length;

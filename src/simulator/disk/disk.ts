@@ -15,15 +15,21 @@ import type { Prng } from '../../base/prng.js';
 import { WAL_RECORD_HEADER_BYTES, WAL_RECORDS_START } from '../../member/log/wal-file.js';
 import type { Disk, Environment, EnvironmentOptions } from '../../member/store/disk.js';
 import type { Files } from '../../member/store/files.js';
+import { viewOf } from '../../member/store/numbers.js';
 import { StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
 import { SimulatedEnvironment, SimulatedTree } from './environment.js';
-import { SimulatedFile } from './file.js';
+import { PAGE_BYTES, SimulatedFile } from './file.js';
 import { damagePage, type PageDamage, validate } from './page-damage.js';
 import { type TreeRoot, TreeWriter, treeScan } from './tree.js';
 
 /** The power failed during this call. The member must not catch this error and continue. */
 export class PowerCut extends Error {
   override readonly name = 'PowerCut';
+}
+
+/** The process was killed during this call. */
+export class ProcessKill extends Error {
+  override readonly name = 'ProcessKill';
 }
 
 /** Free space that commits and log files leave for each other. */
@@ -33,6 +39,7 @@ const RESERVE_BYTES = 256 << 10;
 const WRITE_AMPLIFICATION = 16;
 /** The name of a complete index snapshot ends with its checksum (member/store/index-snapshot-file.ts). */
 const INDEX_SNAPSHOT = /index-([0-9a-f]{8})$/;
+const UNFINISHED_INDEX_SNAPSHOT = 'index-new';
 
 type Content = SimulatedFile | SimulatedTree;
 
@@ -59,6 +66,7 @@ export class SimulatedDisk implements Disk {
   #cutAtCall = Number.POSITIVE_INFINITY;
   #failAtCall = Number.POSITIVE_INFINITY;
   #tearsNextRecord = false;
+  #killsInLargeRecord = false;
   /** If false, a power cut keeps all of a file's unsynced writes or none. */
   mayTear = true;
   /** If true, syncs report success without persisting anything. */
@@ -85,26 +93,19 @@ export class SimulatedDisk implements Disk {
       return handle;
     },
     write: (handle, bytes, length, position) => {
-      const file = this.#fileOf(handle);
-      const { name } = this.#handles.get(handle)!;
-      if (this.#tearsNextRecord && this.mayTear && isWalRecord(name, bytes, position)) {
-        file.write(bytes, WAL_RECORD_HEADER_BYTES + this.#prng.nextBelow(length - WAL_RECORD_HEADER_BYTES), position);
-        file.sync();
+      this.#write(handle, bytes, length, position);
+      // The last write of a WAL record begins with its header.
+      if (this.#tearsNextRecord && this.mayTear && this.#isWalRecord(handle, bytes, position)) {
+        const payloadBytes = viewOf(bytes).getUint32(4, true);
+        this.#fileOf(handle).syncOnly(position, WAL_RECORD_HEADER_BYTES + this.#prng.nextBelow(payloadBytes));
         throw new PowerCut('in the middle of a WAL record');
       }
-      // An index snapshot is written in hundreds of chunks and never synced. Only the first takes time and can fail.
-      const isCut = (name !== 'index-new' || position === 0) && this.#countCall();
-      const longer = position + length - file.length;
-      if (longer > 0 && longer > this.#freeBytes()) {
-        throw systemError('ENOSPC', 'no space left on device, write');
-      }
-      file.write(bytes, length, position);
-      if (isCut) throw new PowerCut('in a write');
       return length;
     },
     writeChunks: (handle, pieces, position) => {
       const bytes = concatBytes(...pieces);
-      return this.files.write(handle, bytes, bytes.length, position);
+      this.#write(handle, bytes, bytes.length, position);
+      return bytes.length;
     },
     truncate: (handle, length) => {
       const file = this.#fileOf(handle);
@@ -197,6 +198,10 @@ export class SimulatedDisk implements Disk {
     return (this.#freeBytes() - RESERVE_BYTES) / WRITE_AMPLIFICATION;
   }
 
+  get isWritingIndexSnapshot(): boolean {
+    return [...this.#handles.values()].some(({ name }) => name === UNFINISHED_INDEX_SNAPSHOT);
+  }
+
   /** Persists a commit of an environment. */
   commit(tree: SimulatedTree, root: TreeRoot): void {
     const isCut = this.#countCall();
@@ -216,6 +221,11 @@ export class SimulatedDisk implements Disk {
     this.#tearsNextRecord = true;
   }
 
+  /** The process is killed between two pages of the next WAL record that is larger than a page. */
+  killInLargeRecord(): void {
+    this.#killsInLargeRecord = true;
+  }
+
   /** Lets `calls` more calls succeed and fails the next one with EIO. */
   failAfter(calls: number): void {
     this.#failAtCall = this.calls + calls + 1;
@@ -231,6 +241,7 @@ export class SimulatedDisk implements Disk {
     this.#cutAtCall = Number.POSITIVE_INFINITY;
     this.#failAtCall = Number.POSITIVE_INFINITY;
     this.#tearsNextRecord = false;
+    this.#killsInLargeRecord = false;
     this.ignoresSyncs = false;
     this.capacityBytes = Number.POSITIVE_INFINITY;
   }
@@ -318,6 +329,28 @@ export class SimulatedDisk implements Disk {
     return name;
   }
 
+  #write(handle: number, bytes: Uint8Array, length: number, position: number): void {
+    const file = this.#fileOf(handle);
+    if (this.#killsInLargeRecord && length > PAGE_BYTES && this.#isWalRecord(handle, bytes, position)) {
+      this.#killsInLargeRecord = false;
+      file.write(bytes, PAGE_BYTES - (position % PAGE_BYTES), position);
+      throw new ProcessKill('killed in the middle of a WAL record');
+    }
+    // An index snapshot is written in hundreds of chunks and never synced. Only the first takes time and can fail.
+    const isCut =
+      (this.#handles.get(handle)!.name !== UNFINISHED_INDEX_SNAPSHOT || position === 0) && this.#countCall();
+    const longer = position + length - file.length;
+    if (longer > 0 && longer > this.#freeBytes()) throw systemError('ENOSPC', 'no space left on device, write');
+    file.write(bytes, length, position);
+    if (isCut) throw new PowerCut('in a write');
+  }
+
+  /** Distinguishes a record from the file's header and from the zeros that extend the file. */
+  #isWalRecord(handle: number, bytes: Uint8Array, position: number): boolean {
+    const hasContent = bytes.subarray(0, WAL_RECORD_HEADER_BYTES).some(byte => byte !== 0);
+    return this.#handles.get(handle)!.name.startsWith('wal-') && position >= WAL_RECORDS_START && hasContent;
+  }
+
   #freeBytes(): number {
     return this.capacityBytes === Number.POSITIVE_INFINITY
       ? this.capacityBytes
@@ -358,12 +391,6 @@ export class SimulatedDisk implements Disk {
 function apply(names: Map<string, Content>, { remove, set }: NameChange): void {
   if (remove !== undefined) names.delete(remove);
   if (set !== undefined) names.set(set[0], set[1]);
-}
-
-/** Distinguishes a record from the file's header and from the zeros that extend the file. */
-function isWalRecord(name: string, bytes: Uint8Array, position: number): boolean {
-  const header = bytes.subarray(0, WAL_RECORD_HEADER_BYTES);
-  return name.startsWith('wal-') && position >= WAL_RECORDS_START && header.some(byte => byte !== 0);
 }
 
 function systemError(code: string, text: string): Error {

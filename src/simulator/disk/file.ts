@@ -9,7 +9,7 @@
 import type { Prng } from '../../base/prng.js';
 
 const SECTOR_BYTES = 512;
-const PAGE_BYTES = 4096;
+export const PAGE_BYTES = 4096;
 /** Longer writes are lost entirely in a power cut. They are zeros that extend a file. */
 const KEPT_BYTES_MAX = 32 << 10;
 const NOTHING = new Uint8Array(0);
@@ -57,6 +57,15 @@ export class SimulatedFile {
   sync(): void {
     if (this.#dropped.size > 0) for (const page of this.#dirtyPages()) this.#dropped.delete(page);
     this.#unsynced = [];
+  }
+
+  /** Syncs the `length` bytes at `position`, and undoes all other unsynced writes. */
+  syncOnly(position: number, length: number): void {
+    const kept = this.#bytes.slice(position, position + length);
+    this.#takeBack();
+    this.#unsynced = [];
+    this.write(kept, kept.length, position);
+    this.sync();
   }
 
   failSync(): void {

@@ -62,6 +62,27 @@ describe('WAL file', () => {
     );
   });
 
+  test('a kill before any page of a write leaves the record unwritten', () => {
+    for (const length of [200, 4_096, 15_000]) {
+      const { files, wal } = fresh();
+      append(wal, 10, payloadOf(10, 3_900));
+      const tails: string[] = [];
+      const write = files.write.bind(files);
+      files.write = (handle, bytes, count, position) => {
+        for (let at = 0; at < count; ) {
+          tails.push(readWalFile(files, FILE, STAMP).tail);
+          const inPage = Math.min(count - at, 4_096 - ((position + at) % 4_096));
+          at += write(handle, bytes.subarray(at), inPage, position + at);
+        }
+        return count;
+      };
+      append(wal, 11, payloadOf(11, length));
+      assert.ok(tails.length > 1 + length / 4_096);
+      assert.deepEqual(new Set(tails), new Set(['unwritten']));
+      assert.deepEqual(sequences(files), [10, 11]);
+    }
+  });
+
   test('a last record cut at any byte is dropped, the ones before stay', () => {
     const { files, wal } = fresh();
     append(wal, 10, payloadOf(10, 100));
