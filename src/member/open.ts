@@ -28,7 +28,7 @@ import { type Disk, dataFileIn } from './store/disk.js';
 import { mapSizeFor } from './store/sizes.js';
 import { FORMAT_VERSION, inspectStamp, STAMP_FILE, type Stamp } from './store/stamp.js';
 import { stateDirectory } from './store/state-directory.js';
-import { StateStore } from './store/state-store.js';
+import { type CommitLimits, StateStore } from './store/state-store.js';
 import { isOutOfSpace, StorageError, StorageErrorKind } from './store/storage-error.js';
 import { checkTableKeys } from './table-keys.js';
 import { StateExporter } from './transfer/exporter.js';
@@ -47,13 +47,20 @@ const INFLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum size of a leader's uncommitted entries, which bounds memory use. Beyond it, clients wait. */
 const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Limits that a simulation lowers to make rare events frequent. */
-export interface MemberLimits extends Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
+/** Limits that a simulation varies to make rare events frequent. */
+export interface MemberLimits
+  extends CommitLimits,
+    Pick<RaftLogOptions, 'cacheBytesMax' | 'walFileBytes' | 'moveEntriesMax'> {
+  readonly indexSnapshotIntervalMs?: number;
+  readonly indexSnapshotIdleDelayMs?: number;
+  readonly indexSnapshotBytesPerRecord?: number;
   readonly indexSnapshotRecordsMin?: number;
   readonly indexSnapshotBytesPerTurn?: number;
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
   readonly burstWrites?: number;
+  readonly burstGapMs?: number;
+  readonly coalescedPollMs?: number;
   readonly groupCommitDelayMs?: number;
   readonly deferMs?: number;
 }
@@ -62,6 +69,7 @@ export interface OpenMember {
   /** The boot config, with `directory` pointing to the files in the current format. */
   readonly boot: MemberBoot;
   readonly disk: Disk;
+  readonly limits: MemberLimits;
   readonly cells: MetricCells;
   readonly identity: MemberIdentity;
   readonly stamp: Stamp;
@@ -109,6 +117,7 @@ export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimi
     return {
       boot,
       disk,
+      limits,
       cells,
       identity,
       stamp,

@@ -52,6 +52,9 @@ export class IndexSnapshotWriter {
   readonly #open: OpenMember;
   readonly #recordsMin: number;
   readonly #bytesPerTurn: number;
+  readonly #bytesPerRecord: number;
+  readonly #intervalMs: number;
+  readonly #idleDelayMs: number;
   #store: StateStore | undefined;
   /** The directory of the current state. Defragmentation changes it. */
   #directory = '';
@@ -70,21 +73,24 @@ export class IndexSnapshotWriter {
     this.#open = open;
     this.#recordsMin = limits.indexSnapshotRecordsMin ?? RECORDS_MIN;
     this.#bytesPerTurn = limits.indexSnapshotBytesPerTurn ?? BYTES_PER_TURN;
+    this.#bytesPerRecord = limits.indexSnapshotBytesPerRecord ?? BYTES_PER_RECORD;
+    this.#intervalMs = limits.indexSnapshotIntervalMs ?? INTERVAL_MS;
+    this.#idleDelayMs = limits.indexSnapshotIdleDelayMs ?? IDLE_DELAY_MS;
   }
 
   /** Writes a slice of a snapshot, if one is due. Returns whether there is more of it. */
   turn(nowMs: number): boolean {
     if (!this.#open.disk.durable) return false;
     this.#trackState();
-    this.#dueMs ??= nowMs + INTERVAL_MS;
+    this.#dueMs ??= nowMs + this.#intervalMs;
     const { addedRecords } = this.#open.state.applier.mvcc;
-    if (addedRecords !== this.#records.seen) this.#idleAtMs = nowMs + IDLE_DELAY_MS;
+    if (addedRecords !== this.#records.seen) this.#idleAtMs = nowMs + this.#idleDelayMs;
     this.#records.seen = addedRecords;
     const isIdle = nowMs >= this.#idleAtMs;
     const intervalRecords = INTERVAL_RECORDS_FACTOR * this.#recordsMin;
     const isDue = isIdle || nowMs >= this.#dueMs || addedRecords - this.#records.begun >= intervalRecords;
     if (this.#pending === undefined && isDue && this.#isWorthwhile(isIdle ? IDLE_SHARE_MIN : RECORDS_SHARE_MIN)) {
-      this.#dueMs = nowMs + INTERVAL_MS;
+      this.#dueMs = nowMs + this.#intervalMs;
       this.#idleAtMs = Number.POSITIVE_INFINITY;
       this.#begin();
     }
@@ -102,7 +108,7 @@ export class IndexSnapshotWriter {
   get #dueBytes(): number {
     if (this.#pending === undefined) return 0;
     const records = this.#open.state.applier.mvcc.addedRecords - this.#pending.records;
-    return Math.min(records * BYTES_PER_RECORD, BYTES_PER_TURN_MAX);
+    return Math.min(records * this.#bytesPerRecord, BYTES_PER_TURN_MAX);
   }
 
   /** Called when the member stops and everything is committed: writes a snapshot if worthwhile. */
@@ -211,10 +217,10 @@ export class IndexSnapshotWriter {
   #commitReference(indexSnapshot: IndexSnapshotRef): void {
     const { disk, state } = this.#open;
     const { store } = state;
-    const previous = store.indexSnapshot;
     store.setIndexSnapshot(indexSnapshot);
     if (store.tryCommit()) this.#records.committed = this.#records.begun;
-    else store.setIndexSnapshot(previous);
+    // Not the previous one, which an uncommitted rollback may have invalidated.
+    else store.setIndexSnapshot(undefined);
     removeOtherIndexSnapshots(disk.files, this.#directory, store.indexSnapshot);
   }
 

@@ -28,9 +28,9 @@ export class Batcher {
   /** `send` sends an acknowledgement that was deferred. */
   constructor(open: OpenMember, send: (message: Message) => void, limits?: MemberLimits) {
     this.#open = open;
-    this.#burst = new BurstDetector(limits?.burstWrites);
+    this.#burst = new BurstDetector(limits?.burstWrites, limits?.burstGapMs);
     this.#groupCommit = new GroupCommitDelay(limits?.groupCommitDelayMs);
-    this.#wakeups = new WakeupCoalescer(new Doorbell(open.boot.doorbell), limits?.burstWrites);
+    this.#wakeups = new WakeupCoalescer(new Doorbell(open.boot.doorbell), limits?.burstWrites, limits?.coalescedPollMs);
     this.#deferred = new DeferredAppend(open.log, send, limits?.deferMs);
   }
 

@@ -1,20 +1,20 @@
 /** Detects a burst of writes. Batching only adds latency to occasional writes. */
 
-/** A gap of this length ends a burst. */
-const GAP_MS = 10;
-
 export class BurstDetector {
   readonly #writesMin: number;
+  readonly #gapMs: number;
   #writes = 0;
   #lastMs = Number.NEGATIVE_INFINITY;
 
-  constructor(writesMin = 32) {
+  /** A burst begins with `writesMin` writes, and ends with a gap of `gapMs`. */
+  constructor(writesMin = 32, gapMs = 10) {
+    this.#gapMs = gapMs;
     this.#writesMin = writesMin;
   }
 
   /** Counts an append of the turn that began at `nowMs`. */
   appended(nowMs: number): void {
-    this.#writes = nowMs - this.#lastMs < GAP_MS ? this.#writes + 1 : 1;
+    this.#writes = nowMs - this.#lastMs < this.#gapMs ? this.#writes + 1 : 1;
     this.#lastMs = nowMs;
   }
 

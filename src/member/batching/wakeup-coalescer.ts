@@ -21,14 +21,16 @@ const POLL_MS = 10;
 export class WakeupCoalescer {
   readonly #doorbell: Doorbell;
   readonly #afterTurns: number;
+  readonly #pollMs: number;
   #turns = 0;
   #appendedMs = Number.NEGATIVE_INFINITY;
   isCoalescing = false;
 
   /** Coalescing begins after `afterTurns` consecutive turns with appends. */
-  constructor(doorbell: Doorbell, afterTurns = 32) {
+  constructor(doorbell: Doorbell, afterTurns = 32, pollMs = POLL_MS) {
     this.#doorbell = doorbell;
     this.#afterTurns = afterTurns;
+    this.#pollMs = pollMs;
     // The flag is in shared memory, and is still set if the member was killed while it coalesced.
     doorbell.setCoalescing(false);
   }
@@ -41,11 +43,11 @@ export class WakeupCoalescer {
 
   /** Called at the end of a turn. Returns how long the member may sleep, in milliseconds. */
   sleepMs(nowMs: number, hasWaiters: boolean): number {
-    if (hasWaiters || nowMs - this.#appendedMs >= POLL_MS) this.#turns = 0;
+    if (hasWaiters || nowMs - this.#appendedMs >= this.#pollMs) this.#turns = 0;
     const wasCoalescing = this.isCoalescing;
     this.isCoalescing = this.#turns >= this.#afterTurns;
     if (this.isCoalescing !== wasCoalescing) this.#doorbell.setCoalescing(this.isCoalescing);
-    if (this.isCoalescing) return POLL_MS;
+    if (this.isCoalescing) return this.#pollMs;
     return wasCoalescing ? 0 : Number.POSITIVE_INFINITY;
   }
 }

@@ -9,8 +9,9 @@
  *   leased keys    slot and lease id; a key written since is omitted, because its newer record has the lease
  *
  * Startup replays the records that are newer than the snapshot. The snapshot may therefore be older than the store, but
- * no newer record may be missing: a compaction above the snapshot's revision invalidates it. Until it is swept
- * (retained-revisions.ts), the index may list records that compactions up to that revision have since removed.
+ * no newer record may be missing: a compaction above the snapshot's revision invalidates it, and so does the rollback
+ * of a change that was made before the snapshot was complete. Until it is swept (retained-revisions.ts), the index may
+ * list records that compactions up to the snapshot's revision have since removed.
  *
  * A snapshot can only be read with the layout that wrote it. LAYOUT is the version of that layout.
  */

@@ -27,7 +27,7 @@ import { Doorbell } from '../../transport/doorbell.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import type { Batcher } from '../batching/batcher.js';
-import { type MemberLimits, type OpenMember, openMember } from '../open.js';
+import { type MemberLimits, type OpenMember, type OpenState, openMember } from '../open.js';
 import type { PeerGuard, PeerHandler } from '../peer-links.js';
 import { PeerRequest } from '../pending/peer-calls.js';
 import { type Message, MessageType } from '../raft/types.js';
@@ -278,6 +278,11 @@ export class Member implements LoopMember, PeerHandler {
 
   readable(principal: Uint8Array | undefined, spans: readonly KeySpan[]): ReadableSpans {
     return checkReadable(this.#services.principals, principal, spans);
+  }
+
+  /** The replicated state, for the simulator's checks. */
+  get state(): OpenState {
+    return this.#open.state;
   }
 
   /** Whether the log may lack entries that this member has acknowledged (raft/uncertain-log.ts). */

@@ -24,10 +24,10 @@ export class StorageMaintenance {
 
   /** Does the work that is due. The log is not compacted while the receiver of a snapshot needs it. */
   run(nowMs: number, isLogNeeded: boolean): void {
-    const { log, state, boot } = this.#open;
+    const { log, state, boot, limits } = this.#open;
     const { store } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
-    store.commitIfDue(nowMs);
+    store.commitIfDue(nowMs, limits);
     if (!isLogNeeded) this.#compactLargeEntries();
     this.#hasFlushed = log.flushIfDue(nowMs);
     this.#reportSpace(store.noSpaceReason);

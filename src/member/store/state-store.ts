@@ -79,6 +79,14 @@ export interface StateStoreOptions {
   readonly committed?: CommitObserver;
 }
 
+/** Overrides of the limits at which a commit is due. */
+export interface CommitLimits {
+  readonly commitIntervalMs?: number;
+  readonly commitRecordsMax?: number;
+  readonly commitChangesMax?: number;
+  readonly commitBytesMax?: number;
+}
+
 /** The milliseconds for deletions, for puts, and for LMDB's own work including the sync. */
 export type CommitObserver = (deleteMs: number, putMs: number, commitMs: number) => void;
 
@@ -126,6 +134,11 @@ export class StateStore {
   /** The index snapshot that the next commits will reference, and the one that the last commit references. */
   #indexSnapshot: IndexSnapshotRef | undefined;
   #durableIndexSnapshot: IndexSnapshotRef | undefined;
+  /**
+   * The newest revision on which the index snapshot may depend. It omits the lease of a key that changed while it was
+   * written, so it needs the record of that change.
+   */
+  #indexSnapshotEndMain = 0;
   /** The highest revision of which a record was deleted. */
   #deletedMain = 0;
   /** The highest revision ever put. It makes sure that records ascend across commits. */
@@ -176,13 +189,13 @@ export class StateStore {
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     this.#durableIndex = index;
-    this.#indexSnapshot = indexSnapshot;
     this.#durableIndexSnapshot = indexSnapshot;
     const lastRecord = environment.lastKey(new Uint8Array([RECORD_PREFIX]), END_KEY);
     if (lastRecord !== undefined) {
       this.#lastMain = mainOf(lastRecord);
       this.#lastSub = subOf(lastRecord);
     }
+    this.setIndexSnapshot(indexSnapshot);
   }
 
   // Records.
@@ -232,8 +245,7 @@ export class StateStore {
     });
     this.#lastMain = main;
     this.#lastSub = Number.MAX_SAFE_INTEGER;
-    // Later commits may reuse revisions that are in the index snapshot and are deleted here.
-    if (this.#indexSnapshot !== undefined && this.#indexSnapshot.revision > main) this.#indexSnapshot = undefined;
+    if (this.#indexSnapshotEndMain > main) this.#indexSnapshot = undefined;
     this.#deletedMain = Math.min(this.#deletedMain, main);
   }
 
@@ -353,9 +365,10 @@ export class StateStore {
     return this.#durableIndexSnapshot;
   }
 
-  /** Sets the index snapshot that the next commit references; undefined for none. Its revision must be applied. */
+  /** Sets the index snapshot that the next commit references; undefined for none. Its file must be complete. */
   setIndexSnapshot(indexSnapshot: IndexSnapshotRef | undefined): void {
     this.#indexSnapshot = indexSnapshot;
+    this.#indexSnapshotEndMain = Math.max(this.#lastMain, indexSnapshot?.revision ?? 0);
   }
 
   /** Reads the referenced index snapshot. Returns undefined if it is missing or damaged. */
@@ -381,7 +394,7 @@ export class StateStore {
    * than a turn may. `nowMs` is on any monotonic clock. Returns whether it committed. Without free space it retries
    * later, as long as the buffer fits into memory. Throws like commit().
    */
-  commitIfDue(nowMs: number): boolean {
+  commitIfDue(nowMs: number, limits: CommitLimits = {}): boolean {
     if (this.#rejection !== undefined && nowMs - this.#rejectionCheckedMs >= SPACE_CHECK_INTERVAL_MS)
       this.#recheckRejection(nowMs);
     if (this.#appliedIndex === this.#durableIndex && this.pendingOperations === 0) {
@@ -389,11 +402,11 @@ export class StateStore {
       return false;
     }
     this.#pendingSinceMs ??= nowMs;
-    const isLate = nowMs - this.#pendingSinceMs >= COMMIT_INTERVAL_MS;
+    const isLate = nowMs - this.#pendingSinceMs >= (limits.commitIntervalMs ?? COMMIT_INTERVAL_MS);
     const isLarge =
-      this.#records.length >= COMMIT_RECORDS_MAX ||
-      this.#deletions.size + this.#small.size >= COMMIT_CHANGES_MAX ||
-      this.pendingBytes >= COMMIT_BYTES_MAX;
+      this.#records.length >= (limits.commitRecordsMax ?? COMMIT_RECORDS_MAX) ||
+      this.#deletions.size + this.#small.size >= (limits.commitChangesMax ?? COMMIT_CHANGES_MAX) ||
+      this.pendingBytes >= (limits.commitBytesMax ?? COMMIT_BYTES_MAX);
     if (!isLate && (!isLarge || this.#noSpaceReason !== undefined)) return false;
     if (this.tryCommit()) return true;
     this.#pendingSinceMs = nowMs;

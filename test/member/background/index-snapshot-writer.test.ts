@@ -213,6 +213,47 @@ test('records that a checkpoint restore rolled back do not count toward the inde
   await run.close();
 });
 
+for (const restarts of [false, true]) {
+  const when = restarts ? 'after a restart' : 'in the same run';
+  test(`a key that was deleted during an index snapshot keeps its lease if that is rolled back ${when}`, async t => {
+    const directory = join(temporaryDirectory(t), 'm1');
+    let run = new MemberRun(directory);
+    run.put(0, MANY);
+    const { currentRevision, compactRevision } = run.mvcc;
+    assert.equal(run.writer.turn(intervalMs), true);
+    run.mvcc.begin();
+    run.mvcc.deleteRange(Buffer.from('key 10'), Buffer.from('key 11'));
+    run.mvcc.end();
+    run.turns();
+    assert.equal(run.snapshotRevision, currentRevision);
+    if (restarts) {
+      await run.close();
+      run = new MemberRun(directory);
+    }
+    run.mvcc.rollBack(currentRevision, compactRevision);
+    run.member.state.store.commit();
+    await run.close();
+    await assertSameAsRebuild(directory, when);
+  });
+}
+
+test('a commit that does not fit brings back no index snapshot that a rollback has invalidated', async t => {
+  const directory = join(temporaryDirectory(t), 'm1');
+  const run = new MemberRun(directory);
+  const { store } = run.member.state;
+  run.put(0, MANY);
+  run.turns();
+  t.mock.method(store, 'tryCommit', () => false);
+  const commit = t.mock.method(store, 'commit', () => {});
+  run.mvcc.rollBack(MANY - 10, run.mvcc.compactRevision);
+  run.put(100, MANY);
+  run.turns();
+  commit.mock.restore();
+  store.commit();
+  await run.close();
+  await assertSameAsRebuild(directory, 'after a full disk');
+});
+
 test('an index snapshot is written early at a high write rate', async t => {
   const run = new MemberRun(join(temporaryDirectory(t), 'm1'));
   const snapshotRevision: (number | undefined)[] = [];
