@@ -12,6 +12,7 @@ import { Prng } from '../base/prng.js';
 import { createLink, KvorumError, MEMBER_DEFAULTS } from '../internal.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
+import { Ticker } from '../member/server/ticker.js';
 import { isOutOfSpace, StorageError } from '../member/store/storage-error.js';
 import { ClockOffset } from '../transport/clock-offset.js';
 import {
@@ -27,7 +28,7 @@ import { createDoorbell, Doorbell, RUNG } from '../transport/doorbell.js';
 import { type Faults, LinkFaultCells } from '../transport/faults.js';
 import { CELL_TAIL, type LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
-import { PowerCut } from './disk/disk.js';
+import { PowerCut, ProcessKill } from './disk/disk.js';
 import { SimulatedMember } from './member.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
@@ -73,7 +74,11 @@ export class SimulatedCluster {
   readonly #durations: Prng;
   #hostBusyMs = 0;
   turns = 0;
-  /** Called when a member has crashed, because of a power cut during a disk call or a disk error. */
+  /** Number of ticks after which a member was idle. */
+  idleTicks = 0;
+  /** Called when a member has opened its files, before its first turn. */
+  onStart: (member: SimulatedMember) => void = () => {};
+  /** Called when a member has crashed, because of a power cut or a kill during a disk call, or a disk error. */
   onEnd: (member: SimulatedMember, cause: Error) => void = () => {};
   /** Called after the host has drained the members' rings. */
   onDrained: () => void = () => {};
@@ -171,17 +176,19 @@ export class SimulatedCluster {
     member.port.attach(fromHost, toHost, member.incarnation, new Doorbell(member.bell), member.metrics);
     member.busyMs = nowMs + 5 + this.#durations.nextBelow(50);
     member.pausedUntilMs = 0;
-    member.tickedMs = nowMs;
+    member.ledTerm = 0;
     member.wakeMs = nowMs;
     try {
       member.running = new Member(boot, member.disk, this.#options.limits);
-      member.wasBootstrapped = true;
-      if (member.running.uncertain) member.uncertainStarts += 1;
-      return true;
     } catch (error) {
       this.#handleCrash(member, error as Error);
       return false;
     }
+    member.ticker = new Ticker(member.running, new Doorbell(member.bell), boot, nowMs);
+    member.wasBootstrapped = true;
+    if (member.running.uncertain) member.uncertainStarts += 1;
+    this.onStart(member);
+    return true;
   }
 
   /** Cuts the power of a member's machine between two turns. */
@@ -198,8 +205,14 @@ export class SimulatedCluster {
     this.#takeDown(member, 'process');
   }
 
-  /** Pauses a member for `forMs`. The member is not notified. */
+  /** Pauses a member for `forMs`. As in a real cluster, this ends the idle time of all members. */
   pause(member: SimulatedMember, forMs: number): void {
+    this.#requestTicks();
+    this.hang(member, forMs);
+  }
+
+  /** Runs no turn of a member for `forMs`. No member is notified. */
+  hang(member: SimulatedMember, forMs: number): void {
     this.log(`${member.identity.name} is paused for ${forMs} ms`);
     member.busyMs = Math.max(member.busyMs, this.time.nowMs + forMs);
     member.pausedUntilMs = member.busyMs;
@@ -236,6 +249,7 @@ export class SimulatedCluster {
       const [from, to] = name.split('>').map(Number) as [number, number];
       new LinkFaultCells(link).set(faultsOf(from, to));
     }
+    this.#requestTicks();
   }
 
   /** Delivers the messages in transit on every link whose delay is above `delayMs`. */
@@ -250,6 +264,10 @@ export class SimulatedCluster {
   run(untilMs: number, done: () => boolean): boolean {
     while (!done()) if (!this.#step(untilMs)) return false;
     return true;
+  }
+
+  #requestTicks(): void {
+    for (const { bell } of this.up) new Doorbell(bell).requestTicks();
   }
 
   #createMember(identity: MemberIdentity, joins: boolean): SimulatedMember {
@@ -319,16 +337,16 @@ export class SimulatedCluster {
 
   #turn(member: SimulatedMember): void {
     const { nowMs } = this.time;
-    const { heartbeatIntervalMs } = this.settings;
+    const ticker = member.ticker!;
     member.bellCell[0] = 0;
-    const isTick = nowMs - member.tickedMs >= heartbeatIntervalMs;
-    if (isTick) member.tickedMs = nowMs;
     const callsBefore = member.disk.calls;
     let sleepMs: number;
     try {
       const running = member.running!;
       const { uncertainTerm } = running;
-      sleepMs = running.turn(nowMs, isTick);
+      ticker.beginTurn(nowMs);
+      sleepMs = running.turn(nowMs, ticker.isTick, ticker.isRaftTick);
+      ticker.endTurn(nowMs);
       // A member recovers from lost entries, which would hide the bug that lost them.
       const hasLostEntries = running.uncertainTerm !== uncertainTerm;
       assert(!hasLostEntries || member.disk.isCorrupted, 'I10: an intact disk keeps acknowledged entries');
@@ -339,7 +357,9 @@ export class SimulatedCluster {
     const calls = member.disk.calls - callsBefore;
     const diskMs = calls * this.#durations.nextFloat() * member.diskCallMs;
     member.busyMs = Math.max(member.busyMs, nowMs + 0.01 + this.#durations.nextFloat() / 10 + diskMs);
-    member.wakeMs = sleepMs > 0 ? Math.min(nowMs + sleepMs, member.tickedMs + heartbeatIntervalMs) : member.busyMs;
+    member.wakeMs = sleepMs > 0 ? Math.min(nowMs + sleepMs, ticker.dueMs) : member.busyMs;
+    if (member.cells.get(Cell.role) === Role.leader) member.ledTerm = member.cells.get(Cell.term);
+    if (ticker.isTick && ticker.dueMs > nowMs + this.settings.heartbeatIntervalMs) this.idleTicks += 1;
     this.turns += 1;
     this.trace.add(member.position);
     this.trace.add(Math.floor(nowMs * 1_000));
@@ -365,12 +385,12 @@ export class SimulatedCluster {
     // Not `code`: failed assertions and Node's own TypeErrors have one, too.
     const isDiskError = 'syscall' in cause || isOutOfSpace(error);
     const isDetectedCorruption = member.disk.isCorrupted && error instanceof StorageError;
-    if (!isCut && !isDiskError && !isDetectedCorruption) {
+    if (!isCut && !(cause instanceof ProcessKill) && !isDiskError && !isDetectedCorruption) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });
     }
     member.running?.flushAfterFailure();
     this.#takeDown(member, isCut ? 'power' : 'process');
-    this.onEnd(member, error);
+    this.onEnd(member, cause);
   }
 
   #takeDown(member: SimulatedMember, kind: 'power' | 'process'): void {

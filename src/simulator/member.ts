@@ -4,6 +4,7 @@ import { sep } from 'node:path';
 import { Prng } from '../base/prng.js';
 import { type Clock, MemberPort, type PortEvents } from '../internal.js';
 import type { Member } from '../member/server/member.js';
+import type { Ticker } from '../member/server/ticker.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
 import { MetricCells } from '../transport/metric-cells.js';
@@ -21,6 +22,8 @@ export class SimulatedMember {
   metrics = new MetricCells();
   /** The running member, or undefined while it is down. */
   running: Member | undefined;
+  /** Decides which turns of the running member are ticks. */
+  ticker: Ticker | undefined;
   /** Whether the member has a leader and has published its attributes. */
   isReady = false;
   /** Whether the member has ever started successfully. From then on, an empty disk means data loss. */
@@ -34,7 +37,8 @@ export class SimulatedMember {
   incarnation = 0;
   /** How often it started with a log that may lack acknowledged entries. */
   uncertainStarts = 0;
-  tickedMs = 0;
+  /** The last term that the member has led since its start; 0 for none. */
+  ledTerm = 0;
   wakeMs = 0;
   /** The time until which the member is busy or paused. */
   busyMs = 0;

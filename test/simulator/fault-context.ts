@@ -22,6 +22,8 @@ export const EVENTS = [
   'last records with damaged bytes',
   'starts with an uncertain log',
   'starts refused after damage',
+  'kills during a write',
+  'idle ticks',
 ] as const;
 export type EventName = (typeof EVENTS)[number];
 
@@ -71,6 +73,13 @@ export class FaultContext {
       if (!this.isOver && !member.isUp && prng.nextBelow(4) === 0) member.disk.cutAfter(prng.nextBelow(20));
       this.cluster.start(member);
     });
+  }
+
+  /** Ends the faults of a member's disk, and starts the member. */
+  heal(member: SimulatedMember): void {
+    member.disk.heal();
+    member.diskCallMs = 1;
+    this.cluster.start(member);
   }
 
   links(forMs: number, faultsOf: (from: number, to: number) => Partial<LinkFault>): void {

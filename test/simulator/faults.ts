@@ -1,6 +1,7 @@
 /** The faults of a simulation run. Each one ends after a while, and `heal()` ends all of them. */
 import { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
+import { ProcessKill } from '../../src/simulator/disk/disk.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { encodeMessage } from '../support/messages.js';
@@ -8,15 +9,18 @@ import type { Caller } from './caller.js';
 import type { FaultContext } from './fault-context.js';
 import { Violation } from './history.js';
 import type { Lab } from './lab.js';
+import { MajorityProgress, type WriteFault } from './majority-progress.js';
 import { FAULT_KINDS, type Fault, type FaultKind } from './plan.js';
 import { Replacements } from './replacements.js';
 import { campaignStaleMember, churnLeaders, delayHeartbeats, divergeLogs, raceCandidates } from './targeted-faults.js';
-import { WalDamage } from './wal-damage.js';
+import { hasUnreadableRecord, WalDamage } from './wal-damage.js';
 import type { Watchers } from './watchers.js';
 
 const LOSSY = { dropPermille: 50, delayMsMin: 0, delayMsMax: 20, duplicatePermille: 50, reorderPermille: 100 };
-/** Time within which a healthy majority must elect a leader and commit a write. */
-const PROGRESS_TIMEOUT_MS = 30_000;
+/** Members are idle four election timeouts after the last fault, and leases keep the leader awake for longer. */
+const IDLE_MS = { min: 5_000, spread: 8_000 } as const;
+/** The faults that a storm or an idle time may start. */
+const NESTED_KINDS = FAULT_KINDS.filter(kind => kind !== 'storm' && !kind.endsWith('replacement'));
 const PAGE_DAMAGES = [
   ['missing entries', 'pages with missing entries'],
   ['unreadable page', 'unreadable pages'],
@@ -31,8 +35,8 @@ export class Faults {
   readonly #lab: Lab;
   readonly #replacements: Replacements;
   readonly #walDamage: WalDamage;
-  /** Whether a majority is being checked for progress. No fault begins meanwhile. */
-  #isCheckingProgress = false;
+  /** The latest check of a majority's progress. No fault begins while it runs. */
+  #progress: MajorityProgress | undefined;
   /** Number of injected faults, by kind. */
   readonly counts = new Map<string, number>();
 
@@ -45,8 +49,9 @@ export class Faults {
     this.#context = context;
     this.#replacements = new Replacements(this.#context);
     this.#walDamage = new WalDamage(context, this.#replacements);
-    cluster.onEnd = member => {
+    cluster.onEnd = (member, cause) => {
       if (member.isRetired) this.#replacements.replace(member);
+      else if (cause instanceof ProcessKill) this.#restartKilled(member);
       else this.#context.restart(member, 3_000);
     };
   }
@@ -58,7 +63,7 @@ export class Faults {
 
   begin({ kind, seed }: Fault): void {
     const context = this.#context;
-    if (context.isOver || this.#isCheckingProgress) return;
+    if (context.isOver || this.#progress?.isRunning) return;
     context.prng = new Prng(seed);
     this.#cluster.log(`fault: ${kind}`);
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
@@ -70,14 +75,8 @@ export class Faults {
     this.#context.isOver = true;
     this.#cluster.time.wallErrorMs = 0;
     this.#cluster.setLinkFaults(() => ({}));
-    for (const member of this.#cluster.present) this.#healMember(member);
+    for (const member of this.#cluster.present) this.#context.heal(member);
     this.#replacements.finish();
-  }
-
-  #healMember(member: SimulatedMember): void {
-    member.disk.heal();
-    member.diskCallMs = 1;
-    this.#cluster.start(member);
   }
 
   readonly #kinds: Record<FaultKind, (prng: Prng) => void> = {
@@ -92,6 +91,20 @@ export class Faults {
     pause: prng => {
       const member = this.#context.pickMember();
       if (member !== undefined) this.#cluster.pause(member, prng.nextBelow(6_000));
+    },
+    hang: prng => {
+      const member = this.#context.pickMember();
+      if (member !== undefined) this.#cluster.hang(member, prng.nextBelow(6_000));
+    },
+    suspension: prng => {
+      const forMs = prng.nextBelow(6_000);
+      for (const member of this.#cluster.up) this.#cluster.hang(member, forMs);
+    },
+    'idle time': prng => {
+      const forMs = IDLE_MS.min + prng.nextBelow(IDLE_MS.spread);
+      this.#lab.clientsWaitUntilMs = this.#cluster.time.nowMs + forMs;
+      const kinds = prng.nextBelow(3) === 0 ? (['hang'] as const) : NESTED_KINDS;
+      this.#context.later(forMs - prng.nextBelow(1_000), () => this.#beginOneOf(kinds, prng));
     },
     isolated: prng => this.#cut(prng, (from, to, one) => from === one || to === one),
     'inbound cut': prng => this.#cut(prng, (_, to, one) => to === one),
@@ -143,6 +156,14 @@ export class Faults {
     'damaged last holder': prng => this.#walDamage.lastHolder(prng),
     'damaged vote': prng => this.#walDamage.vote(prng),
     'torn blackout': () => this.#walDamage.tearAll(),
+    'torn write in a bare majority': prng =>
+      this.#checkMajorityProgress(prng, majority => {
+        for (const member of majority) if (member !== this.#cluster.leader) member.disk.tearNextRecord();
+      }),
+    'killed write in a bare majority': prng =>
+      this.#checkMajorityProgress(prng, majority => {
+        for (const { disk } of majority.slice(prng.nextBelow(majority.length))) disk.killInLargeRecord();
+      }),
     clock: prng => {
       this.#cluster.time.wallErrorMs = (prng.nextFloat() - 0.5) * 1e11;
     },
@@ -194,15 +215,17 @@ export class Faults {
     },
     checkpoints: prng => this.#lab.checkpoints(prng),
     'twin checkpoints': prng => this.#lab.twinCheckpoints(prng),
+    'checkpoint in an index snapshot': prng => this.#lab.checkpointInIndexSnapshot(prng),
     'clock jump': prng => this.#lab.jump(prng),
     storm: prng => {
-      const kinds = FAULT_KINDS.filter(kind => kind !== 'storm' && !kind.endsWith('replacement'));
-      for (let left = 2 + prng.nextBelow(3); left > 0; left -= 1) {
-        this.begin({ kind: kinds[prng.nextBelow(kinds.length)]!, after: 0, seed: prng.nextUint32() });
-      }
+      for (let left = 2 + prng.nextBelow(3); left > 0; left -= 1) this.#beginOneOf(NESTED_KINDS, prng);
       this.#context.later(prng.nextBelow(4_000), () => this.#checkMajorityProgress(prng));
     },
   };
+
+  #beginOneOf(kinds: readonly FaultKind[], prng: Prng): void {
+    this.begin({ kind: kinds[prng.nextBelow(kinds.length)]!, after: 0, seed: prng.nextUint32() });
+  }
 
   #cut(prng: Prng, isCut: (from: number, to: number, one: number) => boolean): void {
     const one = this.#context.pickMember()?.position ?? 0;
@@ -237,45 +260,14 @@ export class Faults {
     return member;
   }
 
-  /**
-   * Heals and isolates a majority, which must then accept a write. Members with an uncertain log do not count
-   * toward that
-   * majority, so the group may grow until it has all members.
-   */
-  #checkMajorityProgress(prng: Prng): void {
-    const cluster = this.#cluster;
-    const { present, time } = cluster;
-    if (!this.areOver) return;
-    this.#isCheckingProgress = true;
-    const first = prng.nextBelow(present.length);
-    const needed = Math.floor(present.length / 2) + 1;
-    const left: SimulatedMember[] = [];
-    const certain = (): number => left.filter(({ running }) => running?.uncertain === false).length;
-    const isLeft = (position: number): boolean => left.some(member => member.position === position);
-    const growGroup = (): void => {
-      if (certain() >= needed || left.length === present.length) return;
-      while (certain() < needed && left.length < present.length) {
-        const member = present[(first + left.length) % present.length]!;
-        left.push(member);
-        this.#healMember(member);
-      }
-      cluster.log(`${left.map(({ identity }) => identity.name)} are healed and isolated from the rest`);
-      cluster.setLinkFaults((from, to) => ({ cut: isLeft(from) !== isLeft(to) }));
-    };
-    const untilMs = time.nowMs + PROGRESS_TIMEOUT_MS;
-    const write = (): void => {
-      if (this.#context.isOver) return;
-      if (time.nowMs > untilMs) throw new Violation('progress', 'a healthy majority makes no progress');
-      // A fault that began earlier may still damage a log.
-      if (left.length === 0 || left.some(({ running }) => running?.uncertain)) growGroup();
-      const onResponse = (): void => {
-        this.#isCheckingProgress = false;
-        cluster.setLinkFaults(() => ({}));
-      };
-      const retry = (): void => void time.after(100, write);
-      const request = { key: Buffer.from('alone'), value: Buffer.from(`${time.nowMs}`) };
-      this.#caller.call(left[prng.nextBelow(needed)]!, 'Put', request, { onResponse, onError: retry });
-    };
-    write();
+  #checkMajorityProgress(prng: Prng, fault?: WriteFault): void {
+    if (this.areOver && !this.#progress?.isRunning) this.#progress = new MajorityProgress(this.#context, prng, fault);
+  }
+
+  /** Restarts a member whose process was killed during a write. Only a power cut may tear a record. */
+  #restartKilled(member: SimulatedMember): void {
+    this.#context.count('kills during a write');
+    if (hasUnreadableRecord(member)) throw new Violation('logs', `a kill tore a record of ${member.identity.name}`);
+    this.#context.restart(member, 500);
   }
 }

@@ -37,7 +37,7 @@ export class Lab {
   readonly #checkpoints: Checkpoint[] = [];
   readonly #queue: Step[] = [];
   #number = 0;
-  /** Clients start no calls before this time, so that two checkpoints get the same revision. */
+  /** Clients start no calls before this time, so that members become idle or two checkpoints get one revision. */
   clientsWaitUntilMs = 0;
 
   constructor(context: FaultContext, leaseClients: LeaseClients, logins: Logins) {
@@ -66,16 +66,31 @@ export class Lab {
 
   /** Takes two checkpoints of one revision with a compaction between them, and restores both in either order. */
   twinCheckpoints(prng: Prng): void {
-    const clientsWait =
-      (forMs: number): Step =>
-      done => {
-        this.clientsWaitUntilMs = this.#context.cluster.time.nowMs + forMs;
-        done();
-      };
     const first = prng.nextBelow(3) === 0 ? -1 : -2;
-    this.#enqueue(clientsWait(1_000), this.#write(prng), this.#take, this.#compact(prng), this.#take, clientsWait(0));
+    this.#enqueue(this.#holdClients(1_000), this.#write(prng));
+    this.#enqueue(this.#take, this.#compact(prng), this.#take, this.#holdClients(0));
     if (prng.nextBelow(2) === 0) this.#enqueue(this.#restart(prng));
     this.#enqueue(this.#restoreAt(first), this.#restoreAt(-3 - first), this.#restart(prng));
+  }
+
+  /** Takes a checkpoint and revokes a lease while the leader writes an index snapshot, and then undoes the revocation. */
+  checkpointInIndexSnapshot(prng: Prng): void {
+    const { leader } = this.#context.cluster;
+    if (leader === undefined) return;
+    const clients = this.#leaseClients;
+    let position = 0;
+    const grant: Step = done => {
+      position = clients.leases.length;
+      clients.lease(leader, done);
+    };
+    const revoke: Step = done => {
+      clients.revoke(leader, clients.leases[position]!);
+      done();
+    };
+    const isWriting = (): boolean => leader.disk.isWritingIndexSnapshot;
+    const [begun, written] = [this.#waitUntil(isWriting), this.#waitUntil(() => !isWriting())];
+    this.#enqueue(this.#holdClients(2_000), grant, begun, this.#take, revoke, written);
+    this.#enqueue(this.#restoreAt(-1), this.#restart(prng), this.#holdClients(0));
   }
 
   /** Advances the clock of leases and tokens in steps, as `cluster.advance()` does. */
@@ -128,6 +143,23 @@ export class Lab {
       done();
     });
   };
+
+  #holdClients(forMs: number): Step {
+    return done => {
+      this.clientsWaitUntilMs = this.#context.cluster.time.nowMs + forMs;
+      done();
+    };
+  }
+
+  /** Waits for a condition, but only as long as the clients wait. */
+  #waitUntil(isMet: () => boolean): Step {
+    const { time } = this.#context.cluster;
+    const poll: Step = done => {
+      if (isMet() || time.nowMs >= this.clientsWaitUntilMs) done();
+      else time.after(1, () => poll(done));
+    };
+    return poll;
+  }
 
   /** Restores one of the last three checkpoints, which may have been released. */
   #restore(prng: Prng): Step {

@@ -74,6 +74,11 @@ export class LeaseClients {
     this.#grant(member, 'lease-', attach, ended);
   }
 
+  revoke(member: SimulatedMember, lease: LeaseRecord): void {
+    lease.revoked = true;
+    this.#caller.send(member, Method.LeaseRevoke, encodeMessage('LeaseRevokeRequest', { ID: lease.id }));
+  }
+
   /** Waits for the lock, holds it for a while and releases it. The lease may expire first. */
   lock(member: SimulatedMember, ended: () => void): void {
     const enter = (lease: LeaseRecord): void => {
@@ -159,9 +164,7 @@ export class LeaseClients {
       const member = this.#pickMember();
       if (member === undefined) return;
       if (times === 0) {
-        if (this.#prng.nextBelow(2) === 0) return;
-        lease.revoked = true;
-        this.#caller.send(member, Method.LeaseRevoke, encodeMessage('LeaseRevokeRequest', { ID: lease.id }));
+        if (this.#prng.nextBelow(2) !== 0) this.revoke(member, lease);
         return;
       }
       const extend = this.#beginRenewal(lease);

@@ -41,13 +41,24 @@ type CheckerName =
   | 'snapshots'
   | 'checkpoints'
   | 'logs'
+  | 'index'
   | 'leaks';
 
 /** Client calls in a run of `npm run simulate`. */
 export const DEFAULT_CALLS = 200;
 
 const ANY_READ = ['real time', 'search', 'responses'] as const;
-const ANY_LOSS = ['invariant', 'disk', 'events', 'responses', 'hashes', 'logs', 'progress', 'checkpoints'] as const;
+const ANY_LOSS = [
+  'invariant',
+  'disk',
+  'events',
+  'responses',
+  'hashes',
+  'logs',
+  'index',
+  'progress',
+  'checkpoints',
+] as const;
 const LOST_WRITE = [...ANY_LOSS, ...ANY_READ];
 
 /**
@@ -57,6 +68,12 @@ const LOST_WRITE = [...ANY_LOSS, ...ANY_READ];
 const STALE_LEADERS = [30, 70, 110, 150, 180].flatMap((after): Fault[] => [
   { kind: 'isolated', after, seed: 32 },
   { kind: 'pause', after, seed: 67 },
+]);
+
+/** Damages a record while a member that has led an earlier term lacks it. */
+const FORMER_LEADERS = [10, 50, 90, 130, 170].flatMap((after): Fault[] => [
+  { kind: 'leader transfer', after, seed: after },
+  { kind: 'damaged last holder', after: after + 10, seed: after },
 ]);
 
 /** A plan that repeats one kind of fault, for mutants that only this fault exposes. */
@@ -453,6 +470,30 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     plan: repeated('torn blackout'),
     seed: 1,
   },
+  'uncertain votes do not count for the leader of the uncertain term': {
+    file: 'raft/election',
+    from: 'message.context = core.ledTerm;',
+    to: '',
+    by: ['progress'],
+    plan: repeated('torn write in a bare majority'),
+    seed: 1,
+  },
+  'uncertain votes count for the leader of any term': {
+    file: 'raft/uncertain-log',
+    from: 'ledTerm < core.uncertainTerm',
+    to: 'ledTerm === 0',
+    by: LOST_WRITE,
+    plan: { members: 3, thinkTimeMs: 200, faults: FORMER_LEADERS },
+    seed: 1,
+  },
+  'the header of a WAL record is written first': {
+    file: 'log/wal-file',
+    from: 'isInOnePage && ',
+    to: '',
+    by: ['logs'],
+    plan: repeated('killed write in a bare majority'),
+    seed: 1,
+  },
   'a vote is written once': {
     file: 'log/raft-log',
     from: 'if (hardState !== undefined && this.#changesTermOrVote(hardState))',
@@ -463,10 +504,21 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'a rollback keeps the old index snapshot': {
     file: 'store/state-store',
-    from: 'if (this.#indexSnapshot !== undefined && this.#indexSnapshot.revision > main)',
+    from: 'if (this.#indexSnapshotEndMain > main)',
     to: 'if (false)',
     by: [...LOST_WRITE, 'TypeError'],
     plan: { ...repeated('checkpoints'), limits: { indexSnapshotRecordsMin: 1 } },
+    seed: 1,
+  },
+  'a rollback keeps an index snapshot that was written during the undone changes': {
+    file: 'store/state-store',
+    from: 'if (this.#indexSnapshotEndMain > main)',
+    to: 'if (this.#indexSnapshot?.revision > main)',
+    by: ['index'],
+    plan: {
+      ...repeated('checkpoint in an index snapshot'),
+      limits: { indexSnapshotRecordsMin: 1, indexSnapshotBytesPerTurn: 1 },
+    },
     seed: 1,
   },
   'an index snapshot loses the sign of a lease id': {

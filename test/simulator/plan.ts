@@ -8,6 +8,9 @@ const COMMON_FAULTS = [
   'power in a call',
   'kill',
   'pause',
+  'hang',
+  'suspension',
+  'idle time',
   'isolated',
   'inbound cut',
   'outbound cut',
@@ -33,13 +36,15 @@ const COMMON_FAULTS = [
   'power in a replacement',
 ] as const;
 /** Faults that are drawn in addition to the common ones, so that they do not make those rarer. */
-const LAB_FAULTS = ['checkpoints', 'twin checkpoints', 'clock jump'] as const;
+const LAB_FAULTS = ['checkpoints', 'twin checkpoints', 'checkpoint in an index snapshot', 'clock jump'] as const;
 const DAMAGE_FAULTS = [
   'damaged page',
   'damaged last record',
   'damaged last holder',
   'damaged vote',
   'torn blackout',
+  'torn write in a bare majority',
+  'killed write in a bare majority',
 ] as const;
 export const FAULT_KINDS = [...COMMON_FAULTS, ...LAB_FAULTS, ...DAMAGE_FAULTS];
 export type FaultKind = (typeof FAULT_KINDS)[number];
@@ -103,21 +108,28 @@ export function generatePlan(seed: number, calls = 200): Plan {
           cacheBytesMax: oneOf(0, 4096),
           inflightMessagesMax: oneOf(1, 8, 512),
           messageBytesMax: oneOf(1, 512, 1 << 20),
-          burstWrites: oneOf(1, 4),
           ringBytes: oneOf(2 << 10, 8 << 10, 64 << 10),
-          ...oneOf({ deferMs: 0, groupCommitDelayMs: 0 }, {}, { deferMs: 300, groupCommitDelayMs: 30 }),
+          burstWrites: oneOf(1, 4),
+          burstGapMs: oneOf(2, 10, 200),
+          coalescedPollMs: oneOf(1, 10, 60),
+          deferMs: oneOf(0, 10, 300),
+          groupCommitDelayMs: oneOf(0, 2, 30),
+          commitIntervalMs: oneOf(0, 20, 100, 100, 1_000, 5_000),
+          commitRecordsMax: oneOf(1, 10, 6_000, 6_000),
+          commitChangesMax: oneOf(1, 10, 2_000, 2_000),
+          commitBytesMax: oneOf(1 << 10, 4 << 20, 4 << 20),
+          indexSnapshotRecordsMin: oneOf(1, 3, 20, 5_000),
+          indexSnapshotIntervalMs: oneOf(300, 2_000, 10_000),
+          indexSnapshotIdleDelayMs: oneOf(20, 200, 1_000),
+          indexSnapshotBytesPerTurn: oneOf(1, 32 << 10, 1 << 20),
+          indexSnapshotBytesPerRecord: oneOf(1, 4 << 10, 64 << 10),
         }
       : {},
   };
   const labFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), LAB_FAULTS);
-  const images = {
-    indexSnapshotRecordsMin: oneOf(1, 3, 5_000, 5_000),
-    indexSnapshotBytesPerTurn: oneOf(32 << 10, 1 << 20),
-  };
   const damageFaults = draw(prng.nextBelow(2 + Math.floor(calls / 100)), DAMAGE_FAULTS);
   return {
     ...plan,
     faults: [...faults, ...labFaults, ...damageFaults].sort((a, b) => a.after - b.after),
-    limits: isSmall ? { ...plan.limits, ...images } : {},
   };
 }

@@ -7,11 +7,10 @@ import { generatePlan, type Plan } from './plan.js';
 import { runWorkload } from './workload.js';
 
 test('a leader whose last WAL record has a flipped bit loses no acknowledged write', () => {
-  const { faults, events } = runWorkload(generatePlan(49_530, 50));
-  assert.ok(
-    faults['bit flip'] !== undefined && events['starts with an uncertain log']! > 0,
-    'the seed still has its scenario',
-  );
+  // The seed of the fault selects the leader and a single bit.
+  const faults = [{ kind: 'damaged last record', after: 20, seed: 2 }] as const;
+  const { events } = runWorkload({ ...generatePlan(1, 50), thinkTimeMs: 1, faults, limits: {} });
+  assert.deepEqual([events['last records with a flipped bit'], events['starts with an uncertain log']], [1, 1]);
 });
 
 test('short simulation runs with random faults pass all checkers', () => {

@@ -5,7 +5,7 @@
 
 import { join } from 'node:path';
 import type { Prng } from '../../src/base/prng.js';
-import { readWalFile, WAL_RECORD_HEADER_BYTES } from '../../src/member/log/wal-file.js';
+import { readWalFile, WAL_RECORD_HEADER_BYTES, type WalContent } from '../../src/member/log/wal-file.js';
 import { inspectStamp } from '../../src/member/store/stamp.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import type { FaultContext } from './fault-context.js';
@@ -109,12 +109,9 @@ export class WalDamage {
   }
 
   /** Flips one bit or changes several bytes. Returns false if the newer file has no record. */
-  #damageLastRecord({ disk, directory }: SimulatedMember, prng: Prng): boolean {
-    const stamp = inspectStamp(disk.files, directory)!;
-    const [newer] = [join(directory, 'wal-0'), join(directory, 'wal-1')]
-      .map(file => ({ file, ...readWalFile(disk.files, file, stamp) }))
-      .sort((a, b) => b.header.generation - a.header.generation);
-    const { file, records, last } = newer!;
+  #damageLastRecord(member: SimulatedMember, prng: Prng): boolean {
+    const { disk } = member;
+    const { file, records, last } = readNewerFile(member);
     const record = records.at(-1);
     if (record === undefined) return false;
     const length = WAL_RECORD_HEADER_BYTES + record.payload.length;
@@ -130,4 +127,16 @@ export class WalDamage {
     this.#context.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
     return true;
   }
+}
+
+/** Returns whether the member's next start would find an unreadable last record. */
+export function hasUnreadableRecord(member: SimulatedMember): boolean {
+  return readNewerFile(member).tail === 'unreadable';
+}
+
+function readNewerFile({ disk, directory }: SimulatedMember): WalContent & { readonly file: string } {
+  const stamp = inspectStamp(disk.files, directory)!;
+  return [join(directory, 'wal-0'), join(directory, 'wal-1')]
+    .map(file => ({ file, ...readWalFile(disk.files, file, stamp) }))
+    .sort((a, b) => b.header.generation - a.header.generation)[0]!;
 }

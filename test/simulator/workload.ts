@@ -11,6 +11,7 @@ import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { Caller } from './caller.js';
 import { checkEpochs } from './checkers/epochs.js';
+import { checkKeyIndex } from './checkers/key-index.js';
 import { checkLogs, findLeak } from './checkers/members.js';
 import { type EventName, FaultContext } from './fault-context.js';
 import { Faults } from './faults.js';
@@ -38,7 +39,7 @@ export interface Outcome {
   readonly events: Readonly<Partial<Record<EventName, number>>>;
 }
 
-/** More turns than this in one step of the workload indicate a livelock. An idle minute takes 5,000. */
+/** More turns than this in one step of the workload indicate a livelock. A minute of heartbeats takes 5,000. */
 const MAX_TURNS = 200_000;
 
 export type TraceLog = (nowMs: number, text: string) => void;
@@ -84,6 +85,7 @@ class Workload {
   run(): Outcome {
     const cluster = this.#cluster;
     const { calls, clients, logins } = this.#plan;
+    cluster.onStart = checkKeyIndex;
     cluster.bootstrap();
     this.#until(30_000, 'the cluster is not ready', () => cluster.members.every(({ isReady }) => isReady));
     for (const { position } of cluster.members) this.#watchers.follow(position);
@@ -103,7 +105,9 @@ class Workload {
     const isComplete = this.#check(last);
     checkLogs(cluster.present);
     this.#compareStores();
+    cluster.present.forEach(checkKeyIndex);
     this.#leave();
+    this.#context.count('idle ticks', cluster.idleTicks);
     for (const { disk, uncertainStarts } of cluster.members) {
       this.#context.count('starts with an uncertain log', uncertainStarts);
       this.#context.count('index snapshots written', disk.indexSnapshots.written);
