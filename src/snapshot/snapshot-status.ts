@@ -8,8 +8,10 @@
  *
  * The file is validated while it is read. An invalid file has no status.
  */
+
 import { utf8Decode } from '../base/bytes.js';
 import { crc32c } from '../base/crc32c.js';
+import { humanSize } from '../base/go-format.js';
 import { decodeKeyValue } from '../wire/kv.js';
 import { ProtoError } from '../wire/proto.js';
 import { type CheckVisitor, checkDatabase } from './bbolt/checker.js';
@@ -123,21 +125,6 @@ function latin1(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 1) text += String.fromCharCode(bytes[at]!);
   return text;
-}
-
-/** Formats a size as etcdctl does: `3.6 MB`. */
-export function humanSize(bytes: number): string {
-  if (bytes < 10) return `${bytes} B`;
-  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
-  const exponent = Math.min(Math.floor(Math.log10(bytes) / 3), units.length - 1);
-  const scaled = Math.floor((bytes / 1000 ** exponent) * 10 + 0.5) / 10;
-  return `${scaled < 10 ? scaled.toFixed(1) : roundHalfToEven(scaled)} ${units[exponent]}`;
-}
-
-/** Rounds as Go's `%.0f` does. `toFixed` would round halves up. */
-function roundHalfToEven(value: number): number {
-  const floor = Math.floor(value);
-  return value - floor === 0.5 && floor % 2 === 0 ? floor : Math.round(value);
 }
 
 export const STATUS_FORMATS = ['simple', 'json', 'fields', 'table'] as const;

@@ -15,6 +15,11 @@ export const AlarmAction = { Get: 0, Activate: 1, Deactivate: 2 } as const;
 /** `alarm` can be any number, because requests may contain any. */
 export type AlarmMember = Message<'etcdserverpb.AlarmMember'>;
 
+/** Returns etcd's name of an alarm type, or the number of an unknown one. */
+export function alarmName(alarm: number): string {
+  return ['NONE', 'NOSPACE', 'CORRUPT'][alarm] ?? String(alarm);
+}
+
 export interface AlarmStorage {
   put(table: 'alarm', key: Uint8Array, value: Uint8Array): void;
   delete(table: 'alarm', key: Uint8Array): void;

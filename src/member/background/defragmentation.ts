@@ -11,7 +11,9 @@
  * The state in memory does not change; only its file is replaced. Requests that arrive during a run are served by the
  * next one. If the copy cannot be written, the run fails and the member keeps its file.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import { formatGoDuration } from '../../base/go-format.js';
 import { Histogram, Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { HostLink } from '../host-link.js';
@@ -20,6 +22,7 @@ import { createDefragmenter, type OpenMember } from '../open.js';
 import type { Waiter } from '../pending/open-calls.js';
 import type { Defragmenter } from '../store/defragmenter.js';
 import { isCorruption, StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { describeStoreFile } from './store-fields.js';
 
 /** Keys examined per turn in the search for retained revisions. This takes a few milliseconds. */
 const KEYS_PER_TURN = 20_000;
@@ -29,6 +32,7 @@ interface Run {
   readonly callers: readonly Waiter[];
   readonly startedMs: number;
   readonly bytesBefore: number;
+  readonly bytesInUseBefore: number;
   readonly retained: RetainedRevisions | undefined;
 }
 
@@ -48,6 +52,7 @@ export class Defragmentation {
 
   /** Requests a run. It begins after the current one. */
   request(caller: Waiter): void {
+    this.#host.log('info', 'starting defragment');
     this.#waiting.push(caller);
   }
 
@@ -106,11 +111,13 @@ export class Defragmentation {
     const callers = this.#waiting;
     this.#waiting = [];
     try {
-      const bytesBefore = this.#open.state.store.sizeBytes();
-      this.#host.log('info', 'starting defragmentation', { 'current-db-size-bytes': bytesBefore });
+      const { store } = this.#open.state;
+      const bytesBefore = store.sizeBytes();
+      const bytesInUseBefore = store.sizeInUseBytes();
+      this.#host.log('info', 'defragmenting', describeStoreFile(this.#open));
       const retained = this.#retained;
       const defragmenter = createDefragmenter(this.#open, retained);
-      return { defragmenter, callers, startedMs: nowMs, bytesBefore, retained };
+      return { defragmenter, callers, startedMs: nowMs, bytesBefore, bytesInUseBefore, retained };
     } catch (error) {
       this.#waiting = callers;
       throw error;
@@ -118,7 +125,7 @@ export class Defragmentation {
   }
 
   #switch(run: Run, nowMs: number): void {
-    const { defragmenter, callers, startedMs, bytesBefore, retained } = run;
+    const { defragmenter, callers, startedMs, bytesBefore, bytesInUseBefore, retained } = run;
     const { log, state } = this.#open;
     let environment: ReturnType<Defragmenter['finish']>;
     try {
@@ -135,13 +142,16 @@ export class Defragmentation {
     state.store.adopt(environment).discard();
     if (retained !== undefined) state.applier.removedCompacted(retained.revision);
     this.#retained = undefined;
-    const bytes = state.store.sizeBytes();
-    this.#host.log('info', 'finished defragmentation', {
-      'current-db-size-bytes': bytes,
-      'current-db-size-bytes-diff': bytes - bytesBefore,
-      took: `${Math.round(nowMs - startedMs)}ms`,
+    this.#host.log('info', 'finished defragmenting directory', {
+      ...describeStoreFile(this.#open),
+      'current-db-size-bytes-diff': state.store.sizeBytes() - bytesBefore,
+      'current-db-size-in-use-bytes-diff': state.store.sizeInUseBytes() - bytesInUseBefore,
+      took: formatGoDuration(nowMs - startedMs),
     });
-    for (const caller of callers) caller.reply(EMPTY_BYTES);
+    for (const caller of callers) {
+      this.#host.log('info', 'finished defragment');
+      caller.reply(EMPTY_BYTES);
+    }
   }
 
   /**
@@ -178,7 +188,7 @@ export class Defragmentation {
     this.#retained = undefined;
     run?.defragmenter.abandon();
     if (!(error instanceof StorageError) || isCorruption(error)) throw error;
-    this.#host.log('error', 'defragmentation failed', { error: error.message });
+    this.#host.log('warn', 'failed to defragment', { error: error.message });
     const callers = run?.callers ?? this.#waiting.splice(0);
     for (const caller of callers) caller.end(EtcdErrorCode.DefragmentFailed, error.message);
   }

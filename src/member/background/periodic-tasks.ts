@@ -9,6 +9,7 @@
  * The member itself runs lease-expiry.ts and publisher.ts, because their proposals must be ready before it offers
  * proposals to Raft. calls/ runs compaction-timer.ts, because clients wait for compactions.
  */
+import { formatGoDuration } from '../../base/go-format.js';
 import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { Method } from '../../wire/methods.js';
 import { encode } from '../../wire/schema.js';
@@ -45,6 +46,8 @@ export class PeriodicTasks {
   #nowMs = 0;
   /** The term in which this member last proposed an auto-compaction. */
   #compactionTerm = 0;
+  /** The auto-compaction whose completion is not logged yet. */
+  #proposed: { readonly revision: number; readonly atMs: number } | undefined;
   #wasCompactionHeld = false;
 
   constructor(context: PeriodicTasksContext) {
@@ -97,6 +100,7 @@ export class PeriodicTasks {
   stateReplaced(): void {
     // The samples may be revisions of a history that a restore has undone.
     this.#autoCompaction = new AutoCompaction(this.#context.open.boot.settings.autoCompaction);
+    this.#proposed = undefined;
     this.defragmentation.stateReplaced();
     this.#corruption.stateReplaced();
     this.#compactHashes.stateReplaced();
@@ -104,17 +108,33 @@ export class PeriodicTasks {
 
   /** Auto-compaction. Its proposals are never queued or forwarded, so a deposed leader cannot compact. */
   #compact(nowMs: number): void {
-    const { host, open, idMember, proposals } = this.#context;
+    const { open, idMember, proposals } = this.#context;
     const { raft, state, boot } = open;
     if (boot.settings.autoCompaction.retention <= 0) return;
     const { currentRevision, compactRevision } = state.applier.mvcc;
+    if (this.#proposed !== undefined && compactRevision >= this.#proposed.revision) {
+      const { revision, atMs } = this.#proposed;
+      this.#proposed = undefined;
+      this.#logAutoCompaction('completed', { revision, took: formatGoDuration(this.#nowMs - atMs) });
+    }
     const revision = this.#autoCompaction.turn({ nowMs, currentRevision, compactRevision, leads: raft.isLeader });
     if (revision === undefined) return;
     this.#compactionTerm = raft.term;
-    host.log('info', 'starting auto compaction', { revision });
+    this.#proposed = { revision, atMs: this.#nowMs };
+    this.#logAutoCompaction('starting', { revision });
     const request = encode('kvorumpb.AutoCompaction', { revision, restores: state.checkpoints.stateEpoch });
     const data = encodeInternalRequest(InternalField.Compaction, request, idMember, proposals.nextCounter());
     raft.propose([{ type: EntryType.Normal, data }]);
+  }
+
+  #logAutoCompaction(event: 'starting' | 'completed', fields: Record<string, string | number>): void {
+    const { host, open } = this.#context;
+    const { mode, retention } = open.boot.settings.autoCompaction;
+    const setting =
+      mode === 'periodic'
+        ? { 'compact-period': formatGoDuration(retention) }
+        : { 'revision-compaction-retention': retention };
+    host.log('info', `${event} auto ${mode} compaction`, { ...fields, ...setting });
   }
 
   /** Logs once that a compaction was acknowledged but frees nothing. */

@@ -15,7 +15,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import type { AlarmMember } from '../apply/alarms.js';
+import { type AlarmMember, alarmName } from '../apply/alarms.js';
 import type { Applier } from '../apply/applier.js';
 import { QUOTA_BYTES_DEFAULT } from '../apply/quota.js';
 import type { PeriodicTasks } from '../background/periodic-tasks.js';
@@ -242,9 +242,4 @@ function statusErrors(
   if (noSpaceReason !== undefined) errors.push(noSpaceReason);
   for (const { memberID, alarm } of alarms) errors.push(`memberID:${memberID} alarm:${alarmName(alarm)} `);
   return errors;
-}
-
-function alarmName(alarm: number): string {
-  const names = ['NONE', 'NOSPACE', 'CORRUPT'];
-  return names[alarm] ?? String(alarm);
 }

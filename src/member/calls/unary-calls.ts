@@ -72,7 +72,7 @@ export class UnaryCalls {
 
   constructor(context: RequestContext) {
     this.#context = context;
-    this.#compactionTimer = new CompactionTimer(context.open.cells);
+    this.#compactionTimer = new CompactionTimer(context.host, context.open);
     this.keyReads = new KeyReads(context);
     const { boot, identity } = context.open;
     this.#ids = { cluster_id: boot.clusterId, member_id: identity.id };
@@ -101,10 +101,10 @@ export class UnaryCalls {
    * Runs one step of the compactions and hashes in progress, up to `recordsMax` records, and responds to the
    * compactions that are done. With `compacts` false, compactions make no progress. Returns whether more work is ready.
    */
-  background(recordsMax: number, compacts: boolean): boolean {
+  background(recordsMax: number, compacts: boolean, nowMs: number): boolean {
     const { state, raft } = this.#context.open;
     // Removed records stay in memory until they are committed, so nothing is removed while the disk is full.
-    const more = this.#compactionTimer.step(state.applier, recordsMax, compacts && !state.store.waitsForSpace);
+    const more = this.#compactionTimer.step(recordsMax, compacts && !state.store.waitsForSpace, nowMs);
     if (this.#compactions.length === 0) return more;
     this.#compactions = this.#compactions.filter(({ call }) => !call.closed);
     const done = this.#compactions.filter(({ revision }) => state.applier.compacted(revision));

@@ -66,7 +66,7 @@ export class BackgroundTasks {
     scheduler.countBackgroundTurn();
     this.#snapshots.advance(nowMs);
     // Compactions pause during a defragmentation, which omits the records that they would remove.
-    let more = unaryCalls.background(BACKGROUND_RECORDS_PER_TURN, !periodicTasks.defragmentation.isRunning);
+    let more = unaryCalls.background(BACKGROUND_RECORDS_PER_TURN, !periodicTasks.defragmentation.isRunning, nowMs);
     maintenance.turn(nowMs);
     more = periodicTasks.turn(nowMs, lab.nowMs) || more;
     more = lab.turn() || more;

@@ -4,7 +4,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import { decodeInternalRequest, InternalField, type InternalRequest, newInternalRequest } from '../../wire/internal.js';
 import { ProtoError } from '../../wire/proto.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
-import { AlarmType } from '../apply/alarms.js';
+import { type AlarmMember, AlarmType, alarmName } from '../apply/alarms.js';
 import { isAuthField } from '../apply/auth-requests.js';
 import type { Reply } from '../apply/reply.js';
 import { confChangeFields, memberMessage } from '../membership/members.js';
@@ -125,13 +125,26 @@ export class CommittedEntries {
       applier.applyEmpty(entry);
       return { error: EtcdErrorCode.LeaseNotFound };
     }
+    const alarmsBefore = field === InternalField.Alarm ? applier.alarms() : undefined;
+    const compactedBefore = applier.mvcc.compactRevision;
     const reply = this.#applyRequest(entry, request, proposal);
+    const { compactRevision } = applier.mvcc;
+    if (compactRevision !== compactedBefore) host.log('info', 'compact tree index', { revision: compactRevision });
+    if (alarmsBefore !== undefined) this.#logAlarmChange(alarmsBefore, applier.alarms());
     publisher.applied(field, proposal !== undefined);
     const isPublic = field === InternalField.Alarm || field === InternalField.ClusterVersionSet || isAuthField(field);
     if (isPublic) publishApplied(status, this.#open, host);
     if (field === InternalField.ClusterMemberAttrSet) this.#publishMembers();
     if (isAuthField(field) && principals.changed()) watches.permissionsChanged();
     return reply;
+  }
+
+  #logAlarmChange(before: readonly AlarmMember[], after: readonly AlarmMember[]): void {
+    const raised = after.find(each => !before.includes(each));
+    const changed = raised ?? before.find(each => !after.includes(each));
+    if (changed === undefined) return;
+    const fields = { alarm: alarmName(changed.alarm), from: changed.memberID.toString(16) };
+    this.#services.host.log('warn', raised === undefined ? 'alarm disarmed' : 'alarm raised', fields);
   }
 
   /**

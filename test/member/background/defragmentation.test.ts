@@ -7,6 +7,7 @@ import { readdirSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { Prng } from '../../../src/base/prng.js';
+import { CompactionTimer } from '../../../src/member/background/compaction-timer.js';
 import { Defragmentation } from '../../../src/member/background/defragmentation.js';
 import type { HostLink } from '../../../src/member/host-link.js';
 import type { Mvcc } from '../../../src/member/mvcc/mvcc.js';
@@ -307,4 +308,21 @@ async function checkReplaced(directory: string, member: OpenMember): Promise<voi
   assert.equal(again.log.stateGeneration, generation);
   assert.equal(lastMain(again), 702);
   await closed(again);
+}
+
+for (const defragments of [false, true]) {
+  test(`a compaction logs its end once ${defragments ? 'after' : 'without'} a defragmentation`, async t => {
+    const member = compacted(temporaryDirectory(t), 20);
+    const fixture = new Fixture(member);
+    if (defragments) fixture.request(1);
+    fixture.turns();
+    const logged: unknown[] = [];
+    const log: HostLink['log'] = (_, message, fields) => {
+      if (message === 'finished scheduled compaction') logged.push([fields?.['compact-revision'], fields?.took]);
+    };
+    const timer = new CompactionTimer({ log } as HostLink, member);
+    for (let turn = 1; turn <= 10; turn += 1) timer.step(10, true, turn * 1_000);
+    await closed(member);
+    assert.deepEqual(logged, [[24, defragments ? '0s' : '2s']]);
+  });
 }

@@ -1,0 +1,25 @@
+/** Sizes and durations as etcd and etcdctl print them. */
+
+/** Formats a size as etcdctl does: `3.6 MB`. */
+export function humanSize(bytes: number): string {
+  if (bytes < 10) return `${bytes} B`;
+  const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB'];
+  const exponent = Math.min(Math.floor(Math.log10(bytes) / 3), units.length - 1);
+  const scaled = Math.floor((bytes / 1000 ** exponent) * 10 + 0.5) / 10;
+  return `${scaled < 10 ? scaled.toFixed(1) : roundHalfToEven(scaled)} ${units[exponent]}`;
+}
+
+/** Rounds as Go's `%.0f` does. `toFixed` would round halves up. */
+function roundHalfToEven(value: number): number {
+  const floor = Math.floor(value);
+  return value - floor === 0.5 && floor % 2 === 0 ? floor : Math.round(value);
+}
+
+/** Formats a duration as Go does, rounded to milliseconds: `12ms`, `1.5s`, `1h0m0s`. */
+export function formatGoDuration(durationMs: number): string {
+  const ms = Math.round(durationMs);
+  if (ms > 0 && ms < 1_000) return `${ms}ms`;
+  const hours = ms < 3_600_000 ? '' : `${Math.floor(ms / 3_600_000)}h`;
+  const minutes = ms < 60_000 ? '' : `${Math.floor(ms / 60_000) % 60}m`;
+  return `${hours}${minutes}${(ms % 60_000) / 1_000}s`;
+}
