@@ -44,12 +44,12 @@ export class FramedConnection {
     socket.resume();
   }
 
-  /** Returns a connection on which any frame other than a heartbeat is a failure. */
-  static forHeartbeats(socket: Socket, onFailure: (reason: string) => void): FramedConnection {
+  /** Returns a connection on which the peer may send only heartbeats. */
+  static forHeartbeats(socket: Socket, onDrain: () => void, onFailure: (reason: string) => void): FramedConnection {
     const handler: ConnectionHandler = {
       onFrame: () => onFailure('the peer has sent a message on the connection for heartbeats'),
       onBatchEnd: () => undefined,
-      onDrain: () => undefined,
+      onDrain,
     };
     return new FramedConnection(socket, 0, handler, onFailure);
   }

@@ -1,13 +1,16 @@
 /**
  * The link to one peer: it dials, takes the peer's own connection, and reconnects.
  *
- *     lower id ── dials ──> higher id      carries the frames of both directions, so TCP's acknowledgements ride along
- *     lower id <── dials ── higher id      carries only heartbeats
+ *     this member ── dials ──> peer      carries the peer's messages
+ *     this member <── dials ── peer      carries this member's messages
+ *
+ * As in etcd, all that a member sends passes its own peer port, so blocking that port silences the member at once.
+ * Heartbeats go both ways on both connections. If the peer's greeting lacks `splitsDirections`, the connection that the
+ * lower id has dialed carries the messages of both members.
  *
  * The link is connected while both connections work. Each member has then admitted the other at its own port, by its
  * own TLS flags and its own check of the greeting; one lenient member cannot open the cluster to a caller. When the
- * first connection ends, or either becomes silent, the link closes both and both members dial again. A blocked peer
- * port thus isolates its member, whatever the order of the ids.
+ * connection with the peer's messages ends, or either becomes silent, the link closes both and both members dial again.
  */
 import type { Socket } from 'node:net';
 import type { Logger } from 'pino';
@@ -15,7 +18,7 @@ import type { Timer } from '../../../runtime/clock.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { FramedConnection, TIMEOUT_TICKS } from './connection.js';
 import type { Dialer } from './dialer.js';
-import type { LocalMember, PeerLink, PeerLinkHandler } from './types.js';
+import type { Greeting, LocalMember, PeerLink, PeerLinkHandler } from './types.js';
 
 export interface LinkContext {
   readonly local: LocalMember;
@@ -25,6 +28,15 @@ export interface LinkContext {
   /** Logs a warning unless it was logged recently. */
   readonly warn: (fields: object, message: string) => void;
   readonly onRemoved: () => void;
+}
+
+interface Connections {
+  /** The connection on which the peer sends its messages. */
+  readonly incoming: FramedConnection;
+  /** The connection on which the peer sends only heartbeats. */
+  readonly heartbeats: FramedConnection;
+  /** The one of the two on which this member sends its messages. */
+  readonly outgoing: FramedConnection;
 }
 
 /** The delay before the next dial doubles between these limits. A peer that starts is dialed as soon as it calls. */
@@ -39,14 +51,12 @@ export class Link implements PeerLink {
   readonly #logFields: object;
   /** The URLs in the member table; undefined for a caller that is not listed there. */
   #listedUrls: readonly string[] | undefined;
-  /** The URLs in the peer's last greeting. They are newer than the table if this member has missed an update. */
-  #greetedUrls: readonly string[] = [];
+  /** The peer's last greeting. Its URLs are newer than the table if this member has missed an update. */
+  #greeting: Greeting | undefined;
   #handler: PeerLinkHandler | undefined;
   #dialed: Socket | undefined;
   #accepted: Socket | undefined;
-  #connection: FramedConnection | undefined;
-  /** The second connection. It is defined if and only if `#connection` is. */
-  #heartbeats: FramedConnection | undefined;
+  #connections: Connections | undefined;
   #isDialing = false;
   #urlIndex = 0;
   #redialMs = REDIAL_MS_MIN;
@@ -62,11 +72,11 @@ export class Link implements PeerLink {
   }
 
   get isConnected(): boolean {
-    return this.#connection !== undefined;
+    return this.#connections !== undefined;
   }
 
   get isBackedUp(): boolean {
-    return this.#connection?.isBackedUp === true;
+    return this.#connections?.outgoing.isBackedUp === true;
   }
 
   get isListed(): boolean {
@@ -79,22 +89,22 @@ export class Link implements PeerLink {
   }
 
   send(kind: number, aux: number, id: number, payload: Uint8Array): boolean {
-    this.#connection?.send(kind, aux, id, payload);
-    return this.#connection !== undefined;
+    this.#connections?.outgoing.send(kind, aux, id, payload);
+    return this.#connections !== undefined;
   }
 
   flush(): void {
-    this.#connection?.flush();
+    this.#connections?.outgoing.flush();
   }
 
   pause(): void {
-    this.#connection?.pause();
-    this.#heartbeats?.pause();
+    this.#connections?.incoming.pause();
+    this.#connections?.heartbeats.pause();
   }
 
   resume(): void {
-    this.#connection?.resume();
-    this.#heartbeats?.resume();
+    this.#connections?.incoming.resume();
+    this.#connections?.heartbeats.resume();
   }
 
   reset(reason?: string): void {
@@ -114,20 +124,20 @@ export class Link implements PeerLink {
   }
 
   /** Takes the paused connection that the peer has dialed. It replaces an earlier one. */
-  accept(socket: Socket, peerUrls: readonly string[]): void {
+  accept(socket: Socket, greeting: Greeting): void {
     if (this.isConnected) this.reset();
     this.#accepted?.destroy();
     this.#accepted = socket;
-    this.#greetedUrls = peerUrls;
+    this.#greeting = greeting;
     this.#adopt(socket);
     void this.#dial();
   }
 
   tick(): void {
-    if (this.#connection !== undefined) {
+    if (this.#connections !== undefined) {
       this.#redialMs = REDIAL_MS_MIN;
-      this.#connection.tick();
-      this.#heartbeats?.tick();
+      this.#connections.incoming.tick();
+      this.#connections?.heartbeats.tick();
       return;
     }
     this.#waitingTicks += 1;
@@ -150,12 +160,12 @@ export class Link implements PeerLink {
     this.#redialTimer?.close();
     this.#redialTimer = undefined;
     const { local, dialer, warn, onRemoved } = this.#context;
-    const urls = [...new Set([...(this.#listedUrls ?? []), ...this.#greetedUrls])];
+    const urls = [...new Set([...(this.#listedUrls ?? []), ...(this.#greeting?.peerUrls ?? [])])];
     const { clusterId, id: from, peerUrls, origin } = local;
     const acceptedBefore = this.#accepted;
     this.#isDialing = true;
     const url = urls[this.#urlIndex % urls.length] ?? '';
-    const result = await dialer.greet(url, { clusterId, from, to: this.id, peerUrls, origin });
+    const result = await dialer.greet(url, { clusterId, from, to: this.id, peerUrls, origin, splitsDirections: true });
     this.#isDialing = false;
     if (!('failure' in result)) {
       if (this.#isClosed) return void result.destroy();
@@ -192,18 +202,20 @@ export class Link implements PeerLink {
     if (this.#dialed === undefined || this.#accepted === undefined) return;
     const { local, logger, maxPayloadBytes } = this.#context;
     const isLower = BigInt(`0x${local.id}`) < BigInt(`0x${this.id}`);
-    const [first, second] = isLower ? [this.#dialed, this.#accepted] : [this.#accepted, this.#dialed];
+    const isSplit = this.#greeting?.splitsDirections === true;
+    const [first, second] = isSplit || isLower ? [this.#dialed, this.#accepted] : [this.#accepted, this.#dialed];
     const fail = (reason: string): void => this.reset(reason);
     this.#handler ??= local.attach(this);
-    this.#connection = new FramedConnection(first, maxPayloadBytes, this.#handler, fail);
-    this.#heartbeats = FramedConnection.forHeartbeats(second, fail);
+    const incoming = new FramedConnection(first, maxPayloadBytes, this.#handler, fail);
+    const heartbeats = FramedConnection.forHeartbeats(second, () => this.#handler?.onDrain(), fail);
+    this.#connections = { incoming, heartbeats, outgoing: isSplit ? heartbeats : incoming };
     logger.info(this.#logFields, 'peer became active');
     this.#handler.onConnect();
   }
 
   #lose(socket: Socket): void {
-    // The end of the second connection may overtake the peer's last frames, so only its silence closes the link.
-    if (this.#heartbeats?.uses(socket) === true) return void socket.destroy();
+    // The end of this connection may overtake the peer's last messages, so only its silence closes the link.
+    if (this.#connections?.heartbeats.uses(socket) === true) return void socket.destroy();
     if (this.isConnected) return this.reset();
     socket.destroy();
     if (socket === this.#accepted) this.#accepted = undefined;
@@ -217,8 +229,7 @@ export class Link implements PeerLink {
     const { isConnected } = this;
     this.#dialed = undefined;
     this.#accepted = undefined;
-    this.#connection = undefined;
-    this.#heartbeats = undefined;
+    this.#connections = undefined;
     if (!isConnected) return sockets;
     if (!this.#isClosed) this.#context.logger.info(this.#logFields, 'peer became inactive');
     this.#handler?.onDisconnect();

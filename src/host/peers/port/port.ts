@@ -172,7 +172,7 @@ export class PeerPort {
     this.#listener.release(socket);
     socket.pause().unshift(head);
     confirmUpgrade(socket);
-    this.#linkTo(greeting.from, context).accept(socket, greeting.peerUrls);
+    this.#linkTo(greeting.from, context).accept(socket, greeting);
   }
 
   #reject(socket: Socket, rejection: Rejection): void {

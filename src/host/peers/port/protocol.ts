@@ -45,7 +45,8 @@ export function encodeGreeting(greeting: Greeting): string {
 
 /** Returns the greeting in a header if `local` accepts it, and otherwise the rejection. */
 export function acceptGreeting(header: unknown, local: LocalMember): Greeting | Rejection {
-  const { clusterId, from, to, peerUrls, origin } = parseObject(Buffer.from(String(header), 'base64').toString());
+  const fields = parseObject(Buffer.from(String(header), 'base64').toString());
+  const { clusterId, from, to, peerUrls, origin } = fields;
   if (!isId(clusterId) || !isId(from) || !isId(to) || !areUrls(peerUrls) || !isText(origin)) {
     return reject('malformed greeting');
   }
@@ -61,7 +62,7 @@ export function acceptGreeting(header: unknown, local: LocalMember): Greeting | 
   if (to !== local.id)
     return reject(`member ID mismatch: the called member is ${local.id}, not ${to}; check the peer URLs`);
   if (from === local.id) return reject(`the caller has the ID ${from} of the called member`);
-  const greeting = { clusterId, from, to, peerUrls, origin };
+  const greeting = { clusterId, from, to, peerUrls, origin, splitsDirections: fields.splitsDirections === true };
   const reason = local.checkGreeting(greeting);
   return reason === undefined ? greeting : reject(reason);
 }

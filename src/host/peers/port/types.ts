@@ -45,6 +45,8 @@ export interface Greeting {
   readonly peerUrls: readonly string[];
   /** The caller's {@link LocalMember.origin}. */
   readonly origin: string;
+  /** Whether the caller can use one connection for each direction. Without it, one carries both (link.ts). */
+  readonly splitsDirections?: boolean;
 }
 
 export interface PeerAddress {

@@ -14,12 +14,14 @@ import type { PeerLink } from '../../../../src/host/peers/port/types.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
 import { temporaryDirectory } from '../../../support/directory.js';
 import { needsPosix } from '../../../support/platform.js';
-import { type Relay, startRelay } from '../../../support/relay.js';
+import { startRelay } from '../../../support/relay.js';
 import { eventually } from '../../../support/wait.js';
 import { connected, connectTo, greet, introduce, openPort, type TestPort } from './harness.js';
 
 const { Raft, PeerCall } = EnvelopeKind;
 const KVORUM_HEADERS = { 'kvorum-version': KVORUM_VERSION };
+
+function ignore(): void {}
 
 async function openPair(t: TestContext, urls: readonly string[] = []) {
   const [a, b] = [
@@ -42,18 +44,23 @@ async function deliver(link: PeerLink, receiver: TestPort): Promise<void> {
   );
 }
 
-/** Serves HTTP on a free port. An upgrade gets 101 if `upgrades` is set, and its socket is then only read. */
-async function serveHttp(t: TestContext, listener: RequestListener, upgrades = false): Promise<string> {
+/** Serves HTTP on a free port. An upgrade gets 101 if there is an `onUpgrade`, which gets its socket. */
+async function serveHttp(
+  t: TestContext,
+  listener: RequestListener,
+  onUpgrade?: (socket: Socket) => void,
+): Promise<string> {
   const server = createServer(listener).listen(0, '127.0.0.1');
   const headers = `connection: upgrade\r\nupgrade: kvorum-peer\r\nkvorum-version: ${KVORUM_VERSION}`;
   const response = `HTTP/1.1 101 OK\r\n${headers}\r\n\r\n`;
-  if (upgrades) {
+  if (onUpgrade !== undefined) {
     server.on('upgrade', (_, socket: Socket) => {
       socket
         .on('error', () => undefined)
         .on('end', () => socket.destroy())
         .resume()
         .write(response);
+      onUpgrade(socket);
     });
   }
   t.after(() => server.close().closeAllConnections());
@@ -164,30 +171,60 @@ test('a link stays connected while both members tick', async t => {
   assert.deepEqual([a.events, b.events], [['connect b'], ['connect a']]);
 });
 
-const RELAY_FAULTS = {
-  closes: (relay: Relay) => relay.switchTo(undefined),
-  'becomes silent': (relay: Relay) => relay.dropResponses(),
-};
+/** Connects two members, of which `near` reaches the port of `far` through a relay. */
+async function openRelayedPair(t: TestContext, farId: string, nearId: string) {
+  const [far, near] = [await openPort(t, farId), await openPort(t, nearId)];
+  const relay = await startRelay(t, new URL(far.url).host);
+  near.port.setPeers([{ id: farId, peerUrls: [`http://${relay.endpoint}`] }]);
+  const [toNear, toFar] = await connected(far, near);
+  return { far, near, relay, toNear, toFar };
+}
 
-for (const [name, inject] of Object.entries(RELAY_FAULTS)) {
-  test(`a link closes when its connection for heartbeats ${name}, and delivers frames until then`, async t => {
-    const [a, b] = [await openPort(t, 'a'), await openPort(t, 'b')];
-    const relay = await startRelay(t, new URL(a.url).host);
-    b.port.setPeers([{ id: 'a', peerUrls: [`http://${relay.endpoint}`] }]);
-    const [toB] = await connected(a, b);
-    inject(relay);
+for (const [rank, id, otherId] of [
+  ['lower', 'a', 'b'],
+  ['higher', 'b', 'a'],
+] as const) {
+  test(`no message of the member with the ${rank} id passes its blocked port, and the link times out`, async t => {
+    const { far, near, relay, toNear, toFar } = await openRelayedPair(t, id, otherId);
+    relay.dropResponses();
     for (let round = 0; round <= TIMEOUT_TICKS; round++) {
-      if (round > 0) a.tick(1);
-      await deliver(toB, b);
-      b.tick(1);
+      toNear.send(Raft, 0, 0, Buffer.alloc(1));
+      toNear.flush();
+      if (round > 0) far.tick(1);
+      await deliver(toFar, far);
+      near.tick(1);
     }
-    assert.deepEqual(b.events, ['connect a', 'disconnect a']);
+    assert.deepEqual([near.frames, near.events], [[], [`connect ${id}`, `disconnect ${id}`]]);
+  });
+
+  test(`a link closes without a tick when the connection to the port of the ${rank} id is closed`, async t => {
+    const { far, near, relay } = await openRelayedPair(t, id, otherId);
+    relay.switchTo(undefined);
+    await eventually(() => near.events.includes(`disconnect ${id}`) && far.events.includes(`disconnect ${otherId}`));
+  });
+
+  test(`the ${rank} id sends and receives on one connection if its peer does not split directions`, async t => {
+    const port = await openPort(t, id);
+    const echo = (socket: Socket) => socket.pipe(socket);
+    const url = await serveHttp(t, ignore, socket => rank === 'lower' && echo(socket));
+    const { socket } = await greet(t, port.url, { from: otherId, to: id, peerUrls: [url] });
+    if (rank === 'higher') echo(socket);
+    await deliver(await eventually(() => port.links.get(otherId)), port);
   });
 }
 
+test('a link closes when only the connection for its own messages becomes silent', async t => {
+  const { a, toA, toB } = await openPair(t);
+  for (let round = 0; round <= TIMEOUT_TICKS; round++) {
+    await deliver(toA, a);
+    a.tick(1);
+  }
+  assert.ok(!toB.isConnected);
+});
+
 test('a message on the connection for heartbeats closes the link, and is not delivered', async t => {
   const port = await openPort(t, 'a');
-  const peerUrls = [await serveHttp(t, () => undefined, true)];
+  const peerUrls = [await serveHttp(t, ignore, ignore)];
   const { socket } = await greet(t, port.url, { from: 'b', to: 'a', peerUrls });
   await eventually(
     () => port.events,
@@ -202,7 +239,7 @@ test('a message on the connection for heartbeats closes the link, and is not del
 
 test('an idle link sends a heartbeat in each tick, and bytes that are no frame close it', async t => {
   const port = await openPort(t, 'b');
-  const peerUrls = [await serveHttp(t, () => undefined, true)];
+  const peerUrls = [await serveHttp(t, ignore, ignore)];
   const { socket } = await greet(t, port.url, { from: 'a', to: 'b', peerUrls });
   await eventually(
     () => port.events,
