@@ -125,7 +125,8 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
   const secureMetrics = allMetrics.find(({ secure }) => secure);
   if (secureMetrics !== undefined && tls === undefined) {
     throw invalidOption(
-      `TLS key/cert (${nameOf('certFile')}, ${nameOf('keyFile')}) must be provided for metrics url ${urlOf(secureMetrics)}`,
+      `client TLS key/cert (${nameOf('certFile')}, ${nameOf('keyFile')}) must be provided for metrics secure url ` +
+        urlOf(secureMetrics),
     );
   }
   const advertised = initialMembers.flatMap(({ advertise = [] }) => advertise.map(url => parseClientUrl(url)));

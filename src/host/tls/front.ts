@@ -32,6 +32,8 @@ export interface FrontOptions {
   /** The peer port speaks only HTTP/1.1. The default is `client`. */
   readonly endpoint?: 'client' | 'peer';
   readonly timeoutMs?: number | undefined;
+  /** Closes a connection that is rejected after its handshake. The default destroys it. */
+  readonly closeRejected?: (socket: TLSSocket) => void;
 }
 
 export class TlsFront {
@@ -39,6 +41,7 @@ export class TlsFront {
   readonly #logger: Logger;
   readonly #rejectionLog: ThrottledLog;
   readonly #rejectedMessage: string;
+  readonly #closeRejected: (socket: TLSSocket) => void;
   readonly #server: Server;
   /** By the client's address and port. */
   readonly #handshakes = new Map<string, Socket>();
@@ -49,6 +52,7 @@ export class TlsFront {
   constructor(contexts: TlsSource, logger: Logger, ready: Ready, options: FrontOptions = {}) {
     const { endpoint = 'client', timeoutMs = HANDSHAKE_TIMEOUT_MS } = options;
     this.#rejectedMessage = `rejected connection on ${endpoint} endpoint`;
+    this.#closeRejected = options.closeRejected ?? (socket => socket.destroy());
     this.#contexts = contexts;
     this.#logger = logger;
     this.#rejectionLog = new ThrottledLog(logger);
@@ -110,8 +114,9 @@ export class TlsFront {
 
   /** Closes a connection after its handshake, and logs the reason. */
   reject(socket: TLSSocket, reason: string): void {
-    if (!socket.destroyed) this.#logRejection(nameOf(socket) ?? '', reason, socket.servername, namesOf(socket));
-    socket.destroy();
+    if (socket.destroyed) return;
+    this.#logRejection(nameOf(socket) ?? '', reason, socket.servername, namesOf(socket));
+    this.#closeRejected(socket);
   }
 
   #secured(socket: TLSSocket, ready: Ready): void {

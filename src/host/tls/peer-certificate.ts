@@ -5,7 +5,7 @@
  * clients. What is left are etcd's own checks: that it is not revoked, and that it has an allowed name.
  */
 import { X509Certificate } from 'node:crypto';
-import { isIP, type Socket } from 'node:net';
+import { isIP, type Socket, SocketAddress } from 'node:net';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 
 /** etcd's rules for client certificates besides their chain. */
@@ -57,7 +57,23 @@ export function checkClientCertificate(socket: TLSSocket, rules: ClientRules, no
 export function namesOf(socket: TLSSocket): { readonly 'ip-addresses': string[]; readonly 'dns-names': string[] } {
   const all = (socket.getPeerCertificate().subjectaltname ?? '').split(', ');
   const of = (kind: string): string[] => all.filter(one => one.startsWith(kind)).map(one => one.slice(kind.length));
-  return { 'ip-addresses': of('IP Address:'), 'dns-names': of('DNS:') };
+  return { 'ip-addresses': of('IP Address:').map(shortenAddress), 'dns-names': of('DNS:') };
+}
+
+/** OpenSSL writes `::1` as `0:0:0:0:0:0:0:1`. */
+function shortenAddress(address: string): string {
+  return isIP(address) === 6 ? new SocketAddress({ address, family: 'ipv6' }).address : address;
+}
+
+/** Returns Go's error text if the certificate of the other end is not valid for `host`, and otherwise undefined. */
+export function checkHostName(socket: TLSSocket, host: string): string | undefined {
+  if (matchesHost(new X509Certificate(socket.getPeerCertificate().raw), host)) return undefined;
+  const isAddress = isIP(host) !== 0;
+  const valid = namesOf(socket)[isAddress ? 'ip-addresses' : 'dns-names'];
+  if (valid.length > 0) return `x509: certificate is valid for ${valid.join(', ')}, not ${host}`;
+  return isAddress
+    ? `x509: cannot validate certificate for ${host} because it doesn't contain any IP SANs`
+    : `x509: certificate is not valid for any names, but wanted to match ${host}`;
 }
 
 /** A serial number in a canonical form: lower-case hexadecimal without leading zeros. */

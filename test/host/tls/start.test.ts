@@ -207,7 +207,10 @@ test('members advertise advertiseClientUrls', async () => {
 
 test('an https metrics URL has the certificates and the client checks of the endpoints', async () => {
   const options = { members: 1, listenClientUrls: ['http://127.0.0.1:0'], listenMetricsUrls: ['https://127.0.0.1:0'] };
-  await assert.rejects(startCluster(options), { code: 'KVORUM_INVALID_OPTION', message: /for metrics url/ });
+  await assert.rejects(startCluster(options), {
+    code: 'KVORUM_INVALID_OPTION',
+    message: /^client TLS key\/cert .* must be provided for metrics secure url/,
+  });
   const { certFile, keyFile } = of.server;
   await using cluster = await startCluster({
     ...options,

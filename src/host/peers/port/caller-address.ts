@@ -1,9 +1,8 @@
 /** etcd's check that a peer's certificate names the address from which the peer calls. */
-import { X509Certificate } from 'node:crypto';
 import { lookup, lookupService } from 'node:dns/promises';
 import type { TLSSocket } from 'node:tls';
 import { remoteAddressOf } from '../../../runtime/remote-address.js';
-import { matchesHost, namesOf } from '../../tls/peer-certificate.js';
+import { checkHostName, namesOf } from '../../tls/peer-certificate.js';
 
 /**
  * Returns the reason to reject a caller with a verified certificate, or undefined to accept it. A certificate without
@@ -13,14 +12,16 @@ export async function checkCallerAddress(socket: TLSSocket): Promise<string | un
   const address = remoteAddressOf(socket).replace(/%.*$/, '');
   const { 'ip-addresses': addresses, 'dns-names': names } = namesOf(socket);
   if (address === '' || addresses.length + names.length === 0) return undefined;
-  const certificate = new X509Certificate(socket.getPeerCertificate().raw);
-  if (matchesHost(certificate, address)) return undefined;
+  const mismatch = checkHostName(socket, address);
+  if (mismatch === undefined) return undefined;
   for (const name of names) {
     const isMatch = name.startsWith('*.') ? hasNameIn(address, name.slice(1)) : resolvesTo(name, address);
     if (await isMatch.catch(() => false)) return undefined;
   }
+  const quoted = names.map(name => `"${name}"`).join(' ');
+  const etcdText = names.length === 0 ? mismatch : `tls: "${address}" does not match any of DNSNames [${quoted}]`;
   return (
-    `tls: "${address}" does not match any of the certificate's names (${[...addresses, ...names].join(', ')}); ` +
+    `${etcdText}; the caller does not match any name in its certificate: ` +
     'add the address to the certificate, or set --peer-skip-client-san-verification'
   );
 }

@@ -6,6 +6,8 @@ import { type ListenAddress, urlOf } from '../../config/listen-address.js';
 import { parsePeerUrl } from './address.js';
 import { TIMEOUT_TICKS } from './connection.js';
 import {
+  BAD_CERTIFICATE,
+  BAD_CERTIFICATE_PATH,
   encodeGreeting,
   GREETING_HEADER,
   MEMBERS_PATH,
@@ -27,8 +29,11 @@ export interface DialFailure {
   readonly reason: string;
 }
 
-/** Opens a TLS connection, and calls `onVerified` when the server is accepted. Otherwise the socket emits an error. */
-export type ConnectTls = (address: ListenAddress, onVerified: () => void) => Socket;
+/**
+ * Opens a TLS connection. `onHandshake` gets the reason to reject the server's certificate, or undefined if it is
+ * accepted. If the handshake fails, the socket emits an error.
+ */
+export type ConnectTls = (address: ListenAddress, onHandshake: (rejection?: string) => void) => Socket;
 
 interface Response {
   readonly status: number;
@@ -103,18 +108,23 @@ export class Dialer {
 
   async #get(url: string, path: string, headers: Readonly<Record<string, string>> = {}): Promise<Response> {
     const address = parsePeerUrl(url);
-    const open = address.secure ? await this.#connectTls() : connectPlain;
+    const open: ConnectTls = address.secure ? await this.#connectTls() : connectPlain;
     if (this.#isClosed) throw new Error('the peer port is closed');
     const host = address.path === undefined ? new URL(urlOf(address)).host : address.host;
-    let onReady = ignore;
-    const socket = open(address, () => onReady()).setNoDelay();
+    let onReady: (rejection: string | undefined) => void = ignore;
+    const socket = open(address, rejection => onReady(rejection)).setNoDelay();
     this.#inFlight.set(socket, 0);
     try {
-      await new Promise<void>((resolve, reject) => {
+      const rejection = await new Promise<string | undefined>((resolve, reject) => {
         onReady = resolve;
         socket.on('error', reject).on('close', () => reject(new Error('the connection was closed')));
       });
-      return await exchange(socket, path, { host, [VERSION_HEADER]: KVORUM_VERSION, ...headers });
+      const common = { host, [VERSION_HEADER]: KVORUM_VERSION };
+      if (rejection === undefined) return await exchange(socket, path, { ...common, ...headers });
+      const response = await exchange(socket, BAD_CERTIFICATE_PATH, common).catch(() => undefined);
+      socket.destroy();
+      // The rejection may be mutual. Nothing else in a rejected server's response is used.
+      throw new Error(response?.body === BAD_CERTIFICATE ? `${rejection}; ${BAD_CERTIFICATE}` : rejection);
     } finally {
       this.#inFlight.delete(socket);
     }

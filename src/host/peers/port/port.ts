@@ -20,6 +20,8 @@ import { Link, type LinkContext } from './link.js';
 import { type BoundAddress, PeerListener } from './listener.js';
 import {
   acceptGreeting,
+  BAD_CERTIFICATE,
+  BAD_CERTIFICATE_PATH,
   checkVersion,
   GREETING_HEADER,
   MEMBERS_PATH,
@@ -155,6 +157,11 @@ export class PeerPort {
   #handleRequest({ url: path = '', headers, socket }: IncomingMessage, head?: Buffer): void {
     // A second request on a connection whose response has ended it.
     if (!socket.writable) return void socket.destroy();
+    if (path === BAD_CERTIFICATE_PATH) {
+      const fields = { 'remote-addr': remoteAddressOf(socket), error: BAD_CERTIFICATE };
+      this.#warn(fields, 'rejected connection on peer endpoint');
+      return respond(socket, Status.ok, '');
+    }
     if (path !== MEMBERS_PATH && (path !== PEER_PATH || head === undefined)) {
       const fields = { 'remote-addr': remoteAddressOf(socket), error: NO_MIXED_CLUSTERS };
       if (isEtcdPeerPath(path)) this.#warn(fields, 'rejected a request of etcd on the peer port');

@@ -3,6 +3,7 @@
  *
  *     GET /kvorum/peer, Upgrade: kvorum-peer     101 and then frames; 410 if the caller was removed; 412 with a reason
  *     GET /kvorum/members                        the member table, for a member without data
+ *     GET /kvorum/bad-certificate                reports that the caller rejects the called member's certificate
  *
  * Every request and response names the sender's version of kvorum. The versions must be equal, because the messages of
  * the rings may change with any release. The paths, that header and the status 412 must therefore never change.
@@ -13,6 +14,7 @@ import type { Greeting, LocalMember, MemberTable } from './types.js';
 
 export const PEER_PATH = '/kvorum/peer';
 export const MEMBERS_PATH = '/kvorum/members';
+export const BAD_CERTIFICATE_PATH = '/kvorum/bad-certificate';
 export const UPGRADE_PROTOCOL = 'kvorum-peer';
 export const VERSION_HEADER = 'kvorum-version';
 export const GREETING_HEADER = 'kvorum-greeting';
@@ -20,6 +22,9 @@ export const GREETING_HEADER = 'kvorum-greeting';
 export const Status = { ok: 200, notFound: 404, removed: 410, rejected: 412, unavailable: 503 } as const;
 
 export const NO_MIXED_CLUSTERS = 'kvorum and etcd cannot be members of one cluster; move the data with a snapshot';
+
+/** What etcd logs when a peer rejects its certificate. */
+export const BAD_CERTIFICATE = 'remote error: tls: bad certificate';
 
 /** Why a request is not served. The caller logs `reason`. */
 export interface Rejection {

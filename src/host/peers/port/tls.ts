@@ -4,9 +4,11 @@
  *     a caller's certificate   its chain, revocation, allowed names, and that it names the caller's address
  *     a dialed member's        its chain, revocation, allowed names, and that it names the host of the URL
  *
+ * Node.js cannot send a TLS alert for a check that follows the handshake, so such a rejection is reported over HTTP.
+ *
  * With --peer-auto-tls, as in etcd, the connections are encrypted and no certificate is verified.
  */
-import { X509Certificate } from 'node:crypto';
+
 import { isIP, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import type { Logger } from 'pino';
@@ -16,11 +18,13 @@ import { invalidOption } from '../../start-error.js';
 import { runTask } from '../../tasks.js';
 import { type TlsContext, TlsContexts, type TlsFiles, type TlsSource } from '../../tls/contexts.js';
 import { plainSocketOf, TlsFront } from '../../tls/front.js';
-import { checkClientCertificate, matchesHost } from '../../tls/peer-certificate.js';
+import { checkClientCertificate, checkHostName } from '../../tls/peer-certificate.js';
 import { type ProtocolSettings, protocolSettings } from '../../tls/settings.js';
 import { checkCallerAddress } from './caller-address.js';
 import type { ConnectTls } from './dialer.js';
 import type { AcceptTls } from './listener.js';
+import { BAD_CERTIFICATE, Status } from './protocol.js';
+import { respond } from './responses.js';
 import type { PeerTlsOptions } from './types.js';
 
 export interface PeerTls {
@@ -65,8 +69,8 @@ export async function openPeerTls(
   if (given !== undefined && options.autoTls === true) logger.warn('ignoring peer auto TLS since certs given');
   const client = load(clientCertFile, clientKeyFile, CLIENT_FLAG_NAMES) ?? given;
   const anonymous: TlsContext = { options: protocol, rules: NO_RULES };
-  const connectTls: ConnectTls = (address, onVerified) =>
-    dial(address, client?.current ?? anonymous, !isAuto, onVerified);
+  const connectTls: ConnectTls = (address, onHandshake) =>
+    dial(address, client?.current ?? anonymous, !isAuto, onHandshake);
   const secure = addresses.find(address => address.secure);
   if (secure === undefined) return { accept: undefined, connect: connectTls, verifiesCallers: false };
   const server = isAuto ? await generateCertificate(protocol) : given;
@@ -96,14 +100,22 @@ function createAcceptor(source: TlsSource, checksAddress: boolean, logger: Logge
     if (rejection !== undefined) front.reject(socket, rejection);
     else if (!socket.destroyed) onVerified?.(socket);
   };
-  const front = new TlsFront(source, logger, socket => void onHandshake(socket), { endpoint: 'peer' });
+  const front = new TlsFront(source, logger, socket => void onHandshake(socket), {
+    endpoint: 'peer',
+    closeRejected: socket => respond(socket, Status.unavailable, BAD_CERTIFICATE),
+  });
   return (socket, onVerified) => {
     callbacks.set(socket, onVerified);
     front.accept(socket);
   };
 }
 
-function dial(address: ListenAddress, context: TlsContext, verifies: boolean, onVerified: () => void): Socket {
+function dial(
+  address: ListenAddress,
+  context: TlsContext,
+  verifies: boolean,
+  onHandshake: (rejection?: string) => void,
+): Socket {
   const { host, port, path } = address;
   const socket = connect({
     ...context.options,
@@ -111,12 +123,19 @@ function dial(address: ListenAddress, context: TlsContext, verifies: boolean, on
     ...(isIP(host) === 0 && { servername: host }),
     rejectUnauthorized: verifies,
     allowPartialTrustChain: true,
-    checkServerIdentity: (_, { raw }) =>
-      matchesHost(new X509Certificate(raw), host) ? undefined : new Error(`its certificate is not valid for ${host}`),
+    // checkServerCertificate checks the host.
+    checkServerIdentity: () => undefined,
   });
-  return socket.once('secureConnect', () => {
-    const rejection = checkClientCertificate(socket, context.rules, realClock.wallMs());
-    if (rejection === undefined) onVerified();
-    else socket.destroy(new Error(`its certificate is not accepted: ${rejection}`));
-  });
+  return socket.once('secureConnect', () =>
+    onHandshake(verifies ? checkServerCertificate(socket, host, context) : undefined),
+  );
+}
+
+/** Returns the reason to reject a dialed member whose chain is verified, or undefined to accept it. */
+function checkServerCertificate(socket: TLSSocket, host: string, { rules }: TlsContext): string | undefined {
+  const mismatch = checkHostName(socket, host);
+  if (mismatch !== undefined)
+    return `its certificate is not valid for ${host}: tls: failed to verify certificate: ${mismatch}`;
+  const rejection = checkClientCertificate(socket, rules, realClock.wallMs());
+  return rejection && `its certificate is not accepted: ${rejection}`;
 }

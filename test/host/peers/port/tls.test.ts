@@ -29,6 +29,8 @@ const good = await issuePeer('good', ['127.0.0.1', 'good.test']);
 const plain = await issuePeer('plain', ['127.0.0.1']);
 const named = await issuePeer('named', ['localhost']);
 const remote = await issuePeer('remote', ['192.0.2.1']);
+const mixed = await issuePeer('mixed', ['192.0.2.1', '::2']);
+const wildcard = await issuePeer('wildcard', ['*.a.test', '*.b.test']);
 const foreign = await issuePeer('foreign', ['127.0.0.1'], otherCa);
 const crlFile = join(directory, 'revoked-peers.pem');
 writeFileSync(crlFile, await issueRevocationList(ca, [plain.cert]));
@@ -70,6 +72,31 @@ for (const [title, own, intruding, reason] of RESTRICTIONS) {
     await connected(member, friend);
     await member.logged(reason);
     assert.deepEqual([member.events, intruder.events], [['connect b'], []]);
+  });
+}
+
+const ONLY_GOOD = { allowedCommonNames: ['good'] };
+const NOT_ALLOWED = 'client certificate authentication failed';
+const OTHER_ADDRESSES = 'x509: certificate is valid for 192.0.2.1, ::2, not 127.0.0.1';
+
+const WRONG_NAMES: typeof RESTRICTIONS = [
+  ["a caller's common name", ONLY_GOOD, calling(plain), NOT_ALLOWED],
+  ["a caller's addresses", {}, calling(mixed), OTHER_ADDRESSES],
+  ["a caller's DNS names", {}, calling(wildcard), 'does not match any of DNSNames ["*.a.test" "*.b.test"]'],
+  ["a dialed member's common name", ONLY_GOOD, { ...plain, ...calling(good) }, NOT_ALLOWED],
+  ["a dialed member's addresses", {}, { ...mixed, ...calling(good) }, OTHER_ADDRESSES],
+  ['a dialed member without addresses', {}, { ...named, ...calling(good) }, "doesn't contain any IP SANs"],
+  ["each other's common names", ONLY_GOOD, { ...plain, allowedCommonNames: ['plain'] }, NOT_ALLOWED],
+];
+
+for (const [title, own, other, reason] of WRONG_NAMES) {
+  test(`both members log etcd's texts for a rejection of ${title}`, async t => {
+    const member = await openPort(t, 'a', { url, tls: { ...base, ...own } });
+    const rejected = await openPort(t, 'b', { url, tls: { ...base, ...other } });
+    introduce(member, rejected);
+    await member.logged(reason.replaceAll('"', '\\"'));
+    await rejected.logged('remote error: tls: bad certificate');
+    assert.deepEqual([member.events, rejected.events], [[], []]);
   });
 }
 
