@@ -74,16 +74,8 @@ async function runProgram(endpoint: string): Promise<Exposition> {
   return await read();
 }
 
-/** Sorts the labels of a series, because their order is not significant. */
-function sortLabels(series: string): string {
-  const [, name = series, labels = ''] = /^([^{]+)\{(.*)\}$/.exec(series) ?? [];
-  return labels === '' ? name : `${name}{${labels.split(',').sort().join(',')}}`;
-}
-
 function valueIn(exposition: Exposition, series: string): number | undefined {
-  const family = exposition.families.get(series.split('{')[0] as string);
-  for (const [key, value] of family?.series ?? []) if (sortLabels(key) === series) return value;
-  return undefined;
+  return exposition.families.get(series.split('{')[0] as string)?.series.get(series);
 }
 
 async function compare(t: TestContext, version: EtcdVersion): Promise<void> {
@@ -110,8 +102,7 @@ async function compare(t: TestContext, version: EtcdVersion): Promise<void> {
     // Some are newer than etcd 3.4.
     if (expected !== undefined) assert.equal(valueIn(ours, series), expected, series);
   }
-  const grpcSeries = (of: Exposition) =>
-    [...(of.families.get('grpc_server_handled_total')?.series.keys() ?? [])].map(sortLabels);
+  const grpcSeries = (of: Exposition) => [...(of.families.get('grpc_server_handled_total')?.series.keys() ?? [])];
   const known = new Set(grpcSeries(ours));
   assert.deepEqual(
     grpcSeries(theirs).filter(series => !known.has(series)),

@@ -11,7 +11,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import prometheus from 'prom-client';
 import { realClock } from '../../runtime/real-clock.js';
 import { allBackupCounts } from './backup-counts.js';
-import { type Family, scalarFamily } from './text.js';
+import { type Family, scalarFamily, sortLabels } from './text.js';
 
 const TEXT_CACHE_MS = 500;
 /** etcd refreshes its file descriptor metrics at the same interval. */
@@ -30,7 +30,9 @@ export function processText(): Promise<string> {
   const nowMs = realClock.nowMs();
   if (text !== undefined && nowMs - textMs < TEXT_CACHE_MS) return text;
   textMs = nowMs;
-  text = registry.metrics().then(own => `${own.trimEnd()}\n${FAMILIES.map(family => family.text()).join('\n')}\n`);
+  text = registry
+    .metrics()
+    .then(own => `${sortLabels(own).trimEnd()}\n${FAMILIES.map(family => family.text()).join('\n')}\n`);
   return text;
 }
 

@@ -11,7 +11,7 @@
 
 export type FamilyType = 'counter' | 'gauge' | 'histogram';
 
-/** The names and values, in the order in which they are written. */
+/** The names and values, in any order. */
 export type Labels = readonly (readonly [name: string, value: string])[];
 
 /** Receives the series of a family. */
@@ -96,6 +96,14 @@ export function goNumber(value: number): string {
   return `${mantissa}e${exponent < 0 ? '-' : '+'}${digits}`;
 }
 
+/** Sorts the labels of every series in a text that prom-client has written. */
+export function sortLabels(text: string): string {
+  return text.replace(
+    /^(\w+)\{(.*)\}/gm,
+    (_, name: string, labels: string) => name + joinLabels(labels.match(/\w+="(?:[^"\\]|\\.)*"/g) ?? []),
+  );
+}
+
 interface HistogramHeads {
   readonly buckets: readonly string[];
   readonly sum: string;
@@ -142,8 +150,13 @@ function histogramHeads(
 }
 
 function labelText(labels: Labels): string {
-  if (labels.length === 0) return '';
-  return `{${labels.map(([name, value]) => `${name}="${escaped(value)}"`).join(',')}}`;
+  return labels.length === 0 ? '' : joinLabels(labels.map(([name, value]) => `${name}="${escaped(value)}"`));
+}
+
+/** Joins `name="value"` pairs in etcd's order, because scripts match whole lines: by name, with `le` last. */
+function joinLabels(pairs: readonly string[]): string {
+  const keyOf = (pair: string): string => (pair.startsWith('le=') ? '~' : pair.slice(0, pair.indexOf('=')));
+  return `{${[...pairs].sort((left, right) => (keyOf(left) < keyOf(right) ? -1 : 1)).join(',')}}`;
 }
 
 function escaped(value: string): string {

@@ -15,11 +15,22 @@ import { ONE_THREAD } from '../threads.js';
 import { waitForMetric } from './wait.js';
 
 function kv(name: string, method: string, code?: string): string {
-  const labels = `grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="${method}"`;
-  return `grpc_server_${name}_total{${labels}${code === undefined ? '' : `,grpc_code="${code}"`}}`;
+  const labels = `grpc_method="${method}",grpc_service="etcdserverpb.KV",grpc_type="unary"`;
+  return `grpc_server_${name}_total{${code === undefined ? '' : `grpc_code="${code}",`}${labels}}`;
 }
 
-const DURATION_OF_PUTS = 'etcd_server_apply_duration_seconds_count{version="v3",op="Put",success="true"}';
+const DURATION_OF_PUTS = 'etcd_server_apply_duration_seconds_count{op="Put",success="true",version="v3"}';
+
+test('the labels of every series are sorted by name, with le last', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { families } = await scrape(cluster.members[0]!.endpoint);
+  assert.ok(families.has('nodejs_version_info'));
+  for (const series of [...families.values()].flatMap(family => [...family.series.keys()])) {
+    const names = series.match(/\w+(?==")/g) ?? [];
+    const sorted = names.filter(name => name !== 'le').sort();
+    assert.deepEqual(names, series.includes('_bucket{') ? [...sorted, 'le'] : sorted, series);
+  }
+});
 
 test('calls, writes and proposals are counted once, on the right members', async t => {
   const { members } = await startTestCluster(t, { ...ONE_THREAD, metrics: 'extensive' });
@@ -39,7 +50,7 @@ test('calls, writes and proposals are counted once, on the right members', async
   assert.equal(found.value(kv('msg_sent', 'Put')), puts);
   assert.equal(
     found.value(
-      'grpc_server_handling_seconds_count{grpc_type="unary",grpc_service="etcdserverpb.KV",grpc_method="Range"}',
+      'grpc_server_handling_seconds_count{grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"}',
     ),
     1,
   );
@@ -49,7 +60,7 @@ test('calls, writes and proposals are counted once, on the right members', async
   assert.equal(found.value('etcd_mvcc_range_total'), 1);
   assert.equal(found.value('etcd_server_range_duration_seconds_count{success="true"}'), 1);
   const responded = (type: string): number =>
-    found.value(`etcd_server_request_duration_seconds_count{type="${type}",success="true"}`);
+    found.value(`etcd_server_request_duration_seconds_count{success="true",type="${type}"}`);
   assert.deepEqual(['Put', 'Range'].map(responded), [puts, 1]);
   assert.equal(found.value('etcd_server_proposals_pending'), 0);
   const applied = found.value('etcd_server_proposals_applied_total');

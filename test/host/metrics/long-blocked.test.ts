@@ -91,7 +91,7 @@ describe('scrapes', { concurrency: true }, () => {
     const cluster = await startTestCluster(t, { metrics: 'extensive' });
     const client = cluster.client();
     const leader = leaderOf(cluster);
-    const toMember = 'kvorum_ring_bytes_total{link="host",direction="in"}';
+    const toMember = 'kvorum_ring_bytes_total{direction="in",link="host"}';
     const bytes = async (): Promise<number[]> =>
       await Promise.all(cluster.members.map(async ({ endpoint }) => (await scrape(endpoint)).value(toMember)));
     const puts = async (): Promise<unknown> =>
