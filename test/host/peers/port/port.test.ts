@@ -222,6 +222,20 @@ test('a link closes when only the connection for its own messages becomes silent
   assert.ok(!toB.isConnected);
 });
 
+test("the peer's last message is delivered after the other connection has ended", async t => {
+  const port = await openPort(t, 'b');
+  const dialed: Socket[] = [];
+  const peerUrls = [await serveHttp(t, ignore, socket => dialed.push(socket))];
+  const { socket } = await greet(t, port.url, { from: 'a', to: 'b', peerUrls, splitsDirections: true });
+  await eventually(() => port.events.includes('connect a'));
+  await once(socket.end(), 'close');
+  const encoder = new FrameEncoder();
+  encoder.add(Raft, 0, 0, Buffer.alloc(0));
+  dialed[0]?.end(encoder.take());
+  await eventually(() => port.events.includes('disconnect a'));
+  assert.equal(port.frames.length, 1);
+});
+
 test('a message on the connection for heartbeats closes the link, and is not delivered', async t => {
   const port = await openPort(t, 'a');
   const peerUrls = [await serveHttp(t, ignore, ignore)];
