@@ -16,6 +16,7 @@ import { type ResolvedMember, resolveInitialMembers } from './config/initial-mem
 import {
   checkedPort,
   type ListenAddress,
+  mergeSchemes,
   parseClientUrl,
   parseMetricsUrl,
   rejectDuplicates,
@@ -113,7 +114,8 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
   const listen = listenAddresses(options, members, tls !== undefined);
   const initialMembers = named ?? numberedMembers(members, advertisedUrls(options, members));
   const extraAddresses = initialMembers.flatMap(member => member.extraAddresses);
-  rejectDuplicates([...listen, ...extraAddresses], 'listenClientUrls');
+  const bound = listen.flatMap((first, at) => mergeSchemes([first, ...(initialMembers[at]?.extraAddresses ?? [])]));
+  rejectDuplicates(bound, 'listenClientUrls');
   const secureAddress = [...listen, ...extraAddresses].find(({ secure }) => secure);
   if (secureAddress !== undefined && tls === undefined) {
     throw invalidOption(
@@ -155,11 +157,7 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
       ownHosts: ownAddresses.map(({ host }) => host),
       enableGrpcGateway: options.enableGrpcGateway,
       metrics: options.metrics,
-      limits: connectionLimits(
-        options,
-        members,
-        listen.length + extraAddresses.length + (options.listenMetricsUrls?.length ?? 0),
-      ),
+      limits: connectionLimits(options, members, bound.length + (options.listenMetricsUrls?.length ?? 0)),
     },
     backup: backupSettings(given, options),
   };

@@ -6,6 +6,7 @@
 
 import { platform } from '../../runtime/platform.js';
 import { invalidOption } from '../start-error.js';
+import { reachableHost } from './connection-limits.js';
 import { nameOf } from './option-names.js';
 
 export interface ListenAddress {
@@ -17,6 +18,8 @@ export interface ListenAddress {
   readonly path?: string;
   /** Whether the endpoint uses TLS. */
   readonly secure: boolean;
+  /** Whether the address serves clients with and without TLS. `secure` is then the scheme of its first URL. */
+  readonly hasBothSchemes?: boolean;
   /** If the port is in use, take the next free one. */
   readonly orNextFree?: boolean;
 }
@@ -60,12 +63,38 @@ export function rejectDuplicates(addresses: readonly ListenAddress[], option: Ur
   const seen = new Set<string>();
   for (const address of addresses) {
     const label = formatAddress(address);
-    const isFixed = address.path !== undefined || address.port !== 0;
-    if (isFixed && seen.has(label)) {
+    if (isFixed(address) && seen.has(label)) {
       throw invalidOption(`${nameOf(option)} names ${label} twice; each member needs a unique address`);
     }
     seen.add(label);
   }
+}
+
+/** Merges the pairs among one member's addresses that differ only in their scheme. */
+export function mergeSchemes(addresses: readonly ListenAddress[]): ListenAddress[] {
+  const merged: ListenAddress[] = [];
+  for (const address of addresses) {
+    const other = { ...address, secure: !address.secure };
+    const at = isFixed(address) ? merged.findIndex(each => urlOf(each) === urlOf(other)) : -1;
+    if (at === -1) merged.push(address);
+    else merged[at] = { ...other, hasBothSchemes: true };
+  }
+  return merged;
+}
+
+/** Returns an address once for each of its schemes. */
+export function splitSchemes({ hasBothSchemes, ...address }: ListenAddress): ListenAddress[] {
+  return hasBothSchemes === true ? [address, { ...address, secure: !address.secure }] : [address];
+}
+
+/** Whether an address serves clients with TLS. */
+export function acceptsTls({ secure, hasBothSchemes = false }: ListenAddress): boolean {
+  return secure || hasBothSchemes;
+}
+
+/** Whether an address serves clients without TLS. */
+export function acceptsPlaintext({ secure, hasBothSchemes = false }: ListenAddress): boolean {
+  return !secure || hasBothSchemes;
 }
 
 /** Formats an address as a URL. */
@@ -74,9 +103,18 @@ export function urlOf({ host, port, path, secure }: ListenAddress): string {
   return `${secure ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
+/** Returns the URL to advertise. A wildcard address is replaced, because clients would connect to their own machine. */
+export function advertisedUrlOf(address: ListenAddress): string {
+  return urlOf({ ...address, host: reachableHost(address.host) });
+}
+
 /** Formats an address for a message: `host:port`, or the path of a unix socket. */
 export function formatAddress({ host, port, path }: ListenAddress): string {
   return path ?? `${host}:${port}`;
+}
+
+function isFixed({ path, port }: ListenAddress): boolean {
+  return path !== undefined || port !== 0;
 }
 
 function socketAddress(escaped: string, secure: boolean, text: string, option: UrlOption): ListenAddress {

@@ -1,6 +1,6 @@
 /**
  * One member's client endpoint: a listener on a fixed address, TCP or a unix socket, for gRPC, plain HTTP and JSON,
- * with TLS if its URL says https. It may have extra addresses.
+ * with TLS if its URL says https. It may have extra addresses, and an http and an https URL may share one.
  *
  * The cluster opens an endpoint for each member. router.ts passes gRPC calls to the member, plain-http.ts serves other
  * HTTP requests.
@@ -14,8 +14,16 @@ import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
 import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import { GRPC_OVERHEAD_BYTES, type MemberSettings } from '../../transport/control.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import { isLoopback, reachableHost } from '../config/connection-limits.js';
-import { type ListenAddress, urlOf } from '../config/listen-address.js';
+import { isLoopback } from '../config/connection-limits.js';
+import {
+  acceptsPlaintext,
+  acceptsTls,
+  advertisedUrlOf,
+  type ListenAddress,
+  mergeSchemes,
+  splitSchemes,
+  urlOf,
+} from '../config/listen-address.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
 import { countedService } from '../grpc/counted-call.js';
@@ -75,7 +83,7 @@ export class Endpoint {
     metricsAddresses: readonly ListenAddress[],
     extra: readonly ListenAddress[],
   ) {
-    const isSecure = [address, ...extra].some(({ secure }) => secure);
+    const isSecure = [address, ...extra].some(acceptsTls);
     assert(!isSecure || tls !== undefined, 'an https endpoint without certificates');
     this.#auth = auth;
     this.#address = address;
@@ -113,7 +121,8 @@ export class Endpoint {
     metricsAddresses: readonly ListenAddress[] = [],
     extra: readonly ListenAddress[] = [],
   ): Promise<Endpoint> {
-    const endpoint = new Endpoint(address, settings, http, auth, tls, metricsAddresses, extra);
+    const [first = address, ...others] = mergeSchemes([address, ...extra]);
+    const endpoint = new Endpoint(first, settings, http, auth, tls, metricsAddresses, others);
     try {
       for (const listener of endpoint.#metricsListeners) await listener.open();
       await endpoint.#listen();
@@ -138,17 +147,19 @@ export class Endpoint {
 
   /** {@link url}, and the URLs of the extra addresses. */
   get listenUrls(): string[] {
-    return [this.#address, ...this.#extra.map(({ address }) => address)].map(urlOf);
+    return this.#urlAddresses.map(urlOf);
+  }
+
+  get #urlAddresses(): ListenAddress[] {
+    return [this.#address, ...this.#extra.map(({ address }) => address)].flatMap(splitSchemes);
   }
 
   get isListening(): boolean {
     return this.#listener !== undefined;
   }
 
-  /** The URLs to advertise. A wildcard address is replaced, because clients would connect to their own machine. */
   get advertisedUrls(): string[] {
-    const first = urlOf({ ...this.#address, host: reachableHost(this.#address.host) });
-    return [first, ...this.#extra.map(({ advertisedUrl }) => advertisedUrl)];
+    return this.#urlAddresses.map(advertisedUrlOf);
   }
 
   /** The URL of the additional listener for metrics; undefined if there is none. */
@@ -158,7 +169,7 @@ export class Endpoint {
 
   /** Whether other machines can reach the endpoint without TLS. */
   get isExposed(): boolean {
-    const isFirst = !this.#address.secure && this.#boundTo !== '' && !isLoopback(this.#boundTo);
+    const isFirst = acceptsPlaintext(this.#address) && this.#boundTo !== '' && !isLoopback(this.#boundTo);
     return isFirst || this.#extra.some(({ isExposed }) => isExposed);
   }
 
@@ -173,8 +184,7 @@ export class Endpoint {
   /** Serves a connection that a proxy has accepted. Returns false if the endpoint is not listening. */
   accept(socket: Socket): boolean {
     if (this.#listener === undefined) return false;
-    if (this.#address.secure) this.#front?.accept(socket);
-    else this.#listener.attach(socket, undefined, undefined);
+    serveSocket(socket, this.#address, this.#listener, this.#front);
     return true;
   }
 
@@ -229,12 +239,12 @@ export class Endpoint {
 
   async #listen(): Promise<void> {
     const front = this.#tls?.front((socket, protocol, name) => listener.attach(socket, protocol, name));
-    const listener = createGrpcListener({
+    const listener: GrpcListener = createGrpcListener({
       service: call => this.#open(call),
       httpServer: this.#plainHttp.server,
       acceptPlain: (stream, head, peer) => this.#plainHttp.acceptStream(stream, head, peer),
       receiveBytesMax: this.#receiveBytesMax,
-      encrypt: this.#address.secure ? socket => front?.accept(socket) : undefined,
+      encrypt: acceptsTls(this.#address) ? socket => serveSocket(socket, this.#address, listener, front) : undefined,
       limits: this.#limits,
       counts: this.#counts,
       sources: new Sources((source, isPaused) => this.#handle?.port.pause(source, isPaused)),
@@ -249,9 +259,7 @@ export class Endpoint {
     this.#front = front;
     try {
       for (const extra of this.#extra) {
-        await extra.open(this.#limits.connectionsMax, socket =>
-          extra.isSecure ? front?.accept(socket) : listener.attach(socket, undefined, undefined),
-        );
+        await extra.open(this.#limits.connectionsMax, socket => serveSocket(socket, extra.address, listener, front));
       }
     } catch (error) {
       await this.#stopListening(0);
@@ -259,4 +267,12 @@ export class Endpoint {
     }
     this.onListeningChange();
   }
+}
+
+/** Serves a connection that was accepted at `address`, with or without TLS. */
+function serveSocket(socket: Socket, address: ListenAddress, listener: GrpcListener, front?: TlsFront): void {
+  const servePlaintext = (): void => listener.attach(socket, undefined, undefined);
+  if (address.hasBothSchemes === true) front?.acceptIfTls(socket, servePlaintext);
+  else if (address.secure) front?.accept(socket);
+  else servePlaintext();
 }

@@ -5,8 +5,8 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { TCP_KEEP_ALIVE } from '../../http2/limits.js';
-import { isLoopback, reachableHost } from '../config/connection-limits.js';
-import { type ListenAddress, urlOf } from '../config/listen-address.js';
+import { isLoopback } from '../config/connection-limits.js';
+import { acceptsPlaintext, type ListenAddress } from '../config/listen-address.js';
 import { listenAt } from './listening.js';
 
 export class ExtraAddress {
@@ -24,18 +24,9 @@ export class ExtraAddress {
     return this.#address;
   }
 
-  get isSecure(): boolean {
-    return this.#address.secure;
-  }
-
-  /** The URL to advertise to clients. */
-  get advertisedUrl(): string {
-    return urlOf({ ...this.#address, host: reachableHost(this.#address.host) });
-  }
-
   /** Whether other machines can reach the address without TLS. */
   get isExposed(): boolean {
-    return !this.isSecure && this.#boundTo !== '' && !isLoopback(this.#boundTo);
+    return acceptsPlaintext(this.#address) && this.#boundTo !== '' && !isLoopback(this.#boundTo);
   }
 
   /** Throws StartError if the address cannot be used. */

@@ -8,7 +8,7 @@
  */
 import type { Socket } from 'node:net';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
-import { urlOf } from '../config/listen-address.js';
+import { advertisedUrlOf, urlOf } from '../config/listen-address.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { ExtraAddress } from '../endpoint/extra-address.js';
 import { registerProxyPort } from '../grpc/proxy-ports.js';
@@ -54,7 +54,7 @@ export class ProxyListener {
 
   /** The URL for member lists. */
   get advertisedUrl(): string {
-    return this.#public.advertisedUrl;
+    return advertisedUrlOf(this.#public.address);
   }
 
   /** Stops accepting connections. */

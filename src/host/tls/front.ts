@@ -27,6 +27,8 @@ export type Ready = (socket: TLSSocket, protocol: Protocol, commonName: string |
 
 /** etcd's tlsHandshakeTimeout. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** The first byte that a TLS client sends. No HTTP request begins with it. */
+const HANDSHAKE_RECORD_TYPE = 0x16;
 
 export interface FrontOptions {
   /** The peer port speaks only HTTP/1.1. The default is `client`. */
@@ -43,6 +45,9 @@ export class TlsFront {
   readonly #rejectedMessage: string;
   readonly #closeRejected: (socket: TLSSocket) => void;
   readonly #server: Server;
+  readonly #timeoutMs: number;
+  /** Connections that may or may not use TLS, until their first byte. */
+  readonly #undetected = new Set<Socket>();
   /** By the client's address and port. */
   readonly #handshakes = new Map<string, Socket>();
   /** Addresses of sockets that closed in this event loop iteration and have no logged reason yet. */
@@ -53,6 +58,7 @@ export class TlsFront {
     const { endpoint = 'client', timeoutMs = HANDSHAKE_TIMEOUT_MS } = options;
     this.#rejectedMessage = `rejected connection on ${endpoint} endpoint`;
     this.#closeRejected = options.closeRejected ?? (socket => socket.destroy());
+    this.#timeoutMs = timeoutMs;
     this.#contexts = contexts;
     this.#logger = logger;
     this.#rejectionLog = new ThrottledLog(logger);
@@ -100,6 +106,24 @@ export class TlsFront {
     this.#server.emit('connection', socket);
   }
 
+  /** Like `accept` if the client begins a handshake. Otherwise calls `onPlaintext`, with no byte consumed. */
+  acceptIfTls(socket: Socket, onPlaintext: () => void): void {
+    const timer = realClock.setTimeout(() => socket.destroy(), this.#timeoutMs).unref();
+    const release = (): void => {
+      timer.close();
+      this.#undetected.delete(socket);
+    };
+    this.#undetected.add(socket);
+    socket.on('error', ignore).once('close', release);
+    socket.once('data', (chunk: Buffer) => {
+      release();
+      socket.off('close', release).pause().unshift(chunk);
+      if (chunk[0] === HANDSHAKE_RECORD_TYPE) return this.accept(socket);
+      onPlaintext();
+      socket.resume();
+    });
+  }
+
   /** The number of handshakes in progress. */
   get handshakes(): number {
     return this.#handshakes.size;
@@ -107,7 +131,7 @@ export class TlsFront {
 
   /** Aborts the handshakes in progress. */
   close(): void {
-    const sockets = [...this.#handshakes.values()];
+    const sockets = [...this.#handshakes.values(), ...this.#undetected];
     this.#handshakes.clear();
     for (const socket of sockets) socket.destroy();
   }
