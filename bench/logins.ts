@@ -1,8 +1,7 @@
 /**
  * Measures how logins affect other clients. One client's puts run on the same three members in three alternating
  * phases: alone, with continuous logins, and with a neighbor process. The neighbor burns as much CPU as the logins did,
- * at the same low priority and with pauses, which gives a lower bound that no server can beat. Auth is enabled, so the
- * puts carry a token.
+ * in slices of 1 ms, which shows the cost of that CPU time alone. Auth is enabled, so the puts carry a token.
  *
  * Run: node dist/bench/logins.js [rounds] [seconds per phase] [puts outstanding] [logins outstanding] [kvorum|etcd-3.5]
  *
@@ -12,7 +11,6 @@
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { getPriority, setPriority } from 'node:os';
 import { compareSync, hashSync } from 'bcryptjs';
 import { connect, type EtcdClient } from '../src/index.js';
 import { Histogram } from '../src/load/histogram.js';
@@ -36,7 +34,6 @@ interface Burn {
 
 const PASSWORD = 'secret';
 const value = 'v'.repeat(256);
-const NEIGHBOR_NICE = 10;
 const NEIGHBOR_SLICE_MS = 1;
 /** A server is slow in its first seconds, which would otherwise dominate the pooled p99. */
 const WARM_UP_PHASES = 4;
@@ -44,10 +41,7 @@ const KINDS = ['alone', 'logins', 'neighbor'] as const;
 type Kind = (typeof KINDS)[number];
 
 if (process.send === undefined) await compare();
-else {
-  setPriority(Math.min(getPriority() + NEIGHBOR_NICE, 19));
-  process.on('message', burn);
-}
+else process.on('message', burn);
 
 async function compare(): Promise<void> {
   const [rounds = 12, seconds = 1, puts = 10, logins = 4] = process.argv.slice(2, 6).map(Number);

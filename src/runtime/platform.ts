@@ -57,8 +57,6 @@ export const platform = {
   hasProcFileSystem: isLinux,
   /** systemd may have started the process, and wait for it to report its readiness. */
   hasSystemd: isLinux,
-  /** `os.setPriority` affects only the calling thread, not the whole process. */
-  hasThreadPriorities: isLinux,
   /** Users type commands into a POSIX shell, not into cmd.exe or PowerShell. */
   hasPosixShell: !isWindows,
   /** A command may be a batch file, which only cmd.exe can run. */

@@ -151,14 +151,10 @@ export interface HashPasswordTask {
   readonly password: string;
   /** Base-2 logarithm of the number of rounds, from 4 to 31. */
   readonly cost: number;
-  /** Other clients are being served, so the task sleeps for as long as it computes. */
-  readonly isThrottled: boolean;
 }
 
 /** Checks a password against a bcrypt hash. */
 export interface ComparePasswordTask {
   readonly password: string;
   readonly hash: string;
-  /** Other clients are being served, so the task sleeps for as long as it computes. */
-  readonly isThrottled: boolean;
 }

@@ -5,7 +5,9 @@
  *
  * Endpoints are bound before the description is written, so that a port in use leaves no half-created cluster behind.
  */
+
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
+import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
 import { DataDirectory } from '../data/directory.js';
 import { temporaryPath } from '../data/temporary.js';
@@ -77,9 +79,14 @@ export async function openCluster<Result>(
     const auth = await prepareAuth(resolved.auth, logger);
     discardRestore = await prepareInitialData(options, resolved, path, logger, remote?.initial);
     directory = DataDirectory.open(path, { ephemeral });
-    closed = clusterOpened(() => {
+    const unregister = clusterOpened(() => {
       if (ephemeral) directory?.removeOnExit();
     });
+    const releasePasswordThreads = retainPasswordThreads();
+    closed = () => {
+      unregister();
+      releasePasswordThreads();
+    };
     if (directory.warning !== undefined) logger.warn(directory.warning);
     await parent?.fill(directory);
     const repaired = directory.repair(remote ? { ...remote.initial, complete: true } : initialDescription(resolved));

@@ -22,6 +22,7 @@ import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import type { ReplaceMember } from '../api/replace-member.js';
+import { warmUpPasswordThread } from '../auth/passwords.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { Interceptor } from '../intercept/interceptor.js';
@@ -369,6 +370,9 @@ export class MemberSupervisor implements ClusterMember {
   async #startThread(): Promise<MemberReport | undefined> {
     try {
       const report = await this.handle.start();
+      void this.handle.ready.then(() => {
+        if (this.handle.cells.get(Cell.authEnabled) === 1) warmUpPasswordThread();
+      });
       this.damage = undefined;
       this.#upSinceMs = realClock.nowMs();
       return report;
