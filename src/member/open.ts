@@ -21,6 +21,7 @@ import { forcedChanges } from './membership/forced-cluster.js';
 import { type AppliedConfChange, Members } from './membership/members.js';
 import { migrateDirectory } from './migration.js';
 import type { IndexSnapshot } from './mvcc/index-snapshot.js';
+import { Mvcc } from './mvcc/mvcc.js';
 import { Raft } from './raft/raft.js';
 import { type Entry, EntryType, NO_MEMBER, type SnapshotMetadata } from './raft/types.js';
 import { type CopiedRecords, Defragmenter } from './store/defragmenter.js';
@@ -33,7 +34,7 @@ import { isOutOfSpace, StorageError, StorageErrorKind } from './store/storage-er
 import { checkTableKeys } from './table-keys.js';
 import { StateExporter } from './transfer/exporter.js';
 import { type ForkOptions, forkState } from './transfer/fork.js';
-import { StateImporter } from './transfer/importer.js';
+import { type ImportedState, StateImporter } from './transfer/importer.js';
 import { brokenStream } from './transfer/tuples.js';
 import { WEIGHT_PER_TURN } from './turn-limits.js';
 
@@ -200,27 +201,22 @@ export function applyConfChange({ log, raft, state }: OpenMember, entry: Entry):
 }
 
 /**
- * Loads a state that a remote peer has sent, and closes it again. Once installed, a state that does not load would keep
- * the member from ever starting. Throws StorageError `corrupt`.
+ * Opens a received state before it is installed: afterwards, a state that does not load would keep the member from ever
+ * starting. Throws StorageError, which is `corrupt` if the content is invalid.
  */
-export function checkReceivedState(open: OpenMember, generation: number, { index, term }: SnapshotMetadata): void {
-  const log = { stateGeneration: generation, firstIndex: () => index + 1, writeDeferred: () => undefined };
-  let store: StateStore;
+export function openReceivedState({ boot, disk, stamp, log, cells }: OpenMember, imported: ImportedState): OpenState {
   try {
-    ({ store } = openState(open.boot, open.disk, open.stamp, log, new MetricCells()));
+    return openState(boot, disk, stamp, log, cells, imported);
   } catch (error) {
     if (error instanceof StorageError && (error.kind === StorageErrorKind.Io || isOutOfSpace(error))) throw error;
     throw brokenStream((error as Error).message);
   }
-  const isAnnounced = store.appliedIndex === index && store.appliedTerm === term;
-  void store.close();
-  if (!isAnnounced) throw brokenStream('its applied index differs from the one in the message');
 }
 
-/** Opens the state that the log references after a snapshot was installed, and discards the previous one. */
-export function replaceState(open: OpenMember): void {
+/** Switches to a received state that the log has installed, and discards the previous one. */
+export function replaceState(open: OpenMember, received: OpenState): void {
   const previous = open.state.store;
-  open.state = openState(open.boot, open.disk, open.stamp, open.log, open.cells);
+  open.state = received;
   previous.discard();
 }
 
@@ -233,7 +229,8 @@ export function rollBackState(open: OpenMember, { revision, compactRevision }: K
   const { store, checkpoints, applier: previous } = state;
   previous.mvcc.rollBack(revision, compactRevision);
   const members = new Members(store, boot.settings.maxLearners);
-  open.state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, previous) };
+  const keySpace = { mvcc: previous.mvcc, attachments: previous.lessor.attachments };
+  open.state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, keySpace) };
   holdCompactions(open.state);
 }
 
@@ -246,12 +243,14 @@ function openState(
   boot: MemberBoot,
   disk: Disk,
   stamp: Stamp,
-  log: Pick<RaftLog, 'stateGeneration' | 'firstIndex' | 'writeDeferred'>,
+  log: RaftLog,
   cells: MetricCells,
+  imported?: ImportedState,
 ): OpenState {
   const store = StateStore.open({
     disk,
-    directory: stateDirectory(boot.directory, log.stateGeneration),
+    directory: stateDirectory(boot.directory, imported?.generation ?? log.stateGeneration),
+    environment: imported?.environment,
     stamp,
     // An empty state can replace a missing one only while the log still has every entry.
     mustExist: log.firstIndex() > 1,
@@ -268,7 +267,11 @@ function openState(
     checkTableKeys(store);
     const members = new Members(store, boot.settings.maxLearners);
     const checkpoints = new Checkpoints(store);
-    const state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells) };
+    const keySpace = imported && {
+      mvcc: new Mvcc(store, imported.attachments, cells, imported.loader),
+      attachments: imported.attachments,
+    };
+    const state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, keySpace) };
     holdCompactions(state);
     return state;
   } catch (error) {

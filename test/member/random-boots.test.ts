@@ -13,13 +13,20 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { Defragmentation } from '../../src/member/background/defragmentation.js';
 import type { HostLink } from '../../src/member/host-link.js';
-import { applyConfChange, createImporter, type OpenMember, openMember, replaceState } from '../../src/member/open.js';
+import {
+  applyConfChange,
+  createImporter,
+  type OpenMember,
+  openMember,
+  openReceivedState,
+  replaceState,
+} from '../../src/member/open.js';
 import { OpenCalls } from '../../src/member/pending/open-calls.js';
 import { draftMessage } from '../../src/member/raft/outbox.js';
 import { type Entry, EntryType, MessageType, type Ready } from '../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { StateExporter } from '../../src/member/transfer/exporter.js';
-import type { StateImporter } from '../../src/member/transfer/importer.js';
+import type { ImportedState } from '../../src/member/transfer/importer.js';
 import type { MemberBoot } from '../../src/transport/control.js';
 import { CrashPoints } from '../support/crash-points.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -94,11 +101,11 @@ function checkState(store: OpenMember['state']['store']): void {
 }
 
 /** Processes all pending Ready batches in the same order as the member. */
-function processReady(member: OpenMember, acknowledged: AcknowledgedState, received?: StateImporter): void {
+function processReady(member: OpenMember, acknowledged: AcknowledgedState, received?: ImportedState): void {
   const { raft, log } = member;
   while (raft.hasReady()) {
     const ready = raft.ready();
-    if (ready.snapshot !== undefined) install(member, ready, received as StateImporter);
+    if (ready.snapshot !== undefined) install(member, ready, received as ImportedState);
     else log.append(ready.entries, ready.hardState, ready.mustSync);
     acknowledged.note(member);
     for (const entry of ready.committedEntries) apply(member, entry);
@@ -116,10 +123,11 @@ function apply(member: OpenMember, entry: Entry): void {
   applier.applyEmpty(entry);
 }
 
-function install(member: OpenMember, { snapshot, hardState }: Ready, importer: StateImporter): void {
+function install(member: OpenMember, { snapshot, hardState }: Ready, imported: ImportedState): void {
   assert.ok(snapshot !== undefined);
-  member.log.installSnapshot(snapshot, importer.generation, hardState);
-  replaceState(member);
+  const state = openReceivedState(member, imported);
+  member.log.installSnapshot(snapshot, imported.generation, hardState);
+  replaceState(member, state);
 }
 
 /** Elects the member if necessary, then commits and applies some entries. */
@@ -155,13 +163,13 @@ function defragment(member: OpenMember): void {
 function receive(member: OpenMember, acknowledged: AcknowledgedState, frames: readonly Uint8Array[]): void {
   const importer = createImporter(member);
   for (const frame of frames) importer.write(frame);
-  importer.finish();
+  const imported = importer.finish();
   const confState = { voters: [identity.id], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   member.raft.step({
     ...draftMessage(MessageType.Snap, LEADER_ID, identity.id, SNAPSHOT_AT.term),
     snapshot: { ...SNAPSHOT_AT, confState },
   });
-  processReady(member, acknowledged, importer);
+  processReady(member, acknowledged, imported);
   acknowledged.note(member);
   assert.equal(acknowledged.appliedDurably, SNAPSHOT_AT.index);
 }

@@ -79,13 +79,19 @@ export interface ApplierOptions {
   readonly authTokenTtlSeconds: number;
 }
 
-/** Creates an applier for a member's stores. For `previous` see the constructor of Applier. */
+/** A key space that is already in memory, after a checkpoint restore or a state transfer. */
+export interface LoadedKeySpace {
+  readonly mvcc: Mvcc;
+  readonly attachments: Attachments;
+}
+
+/** Creates an applier for a member's stores. */
 export function createApplier(
   boot: MemberBoot,
   storage: ApplierStorage,
   members: ApplierMembers,
   cells: MetricCells,
-  previous?: Applier,
+  keySpace?: LoadedKeySpace,
 ): Applier {
   const options = {
     clusterId: boot.clusterId,
@@ -97,7 +103,7 @@ export function createApplier(
     cells,
     authTokenTtlSeconds: boot.settings.authTokenTtlSeconds,
   };
-  return new Applier(options, previous);
+  return new Applier(options, keySpace);
 }
 
 /** One and a half election timeouts, in whole ticks and rounded up to seconds as in etcd. */
@@ -129,18 +135,15 @@ export class Applier {
   #top: Layer;
   #wantsNoSpaceAlarm = false;
 
-  /**
-   * Loads the state from the store. After a checkpoint restore, `previous` is the previous applier, whose key space is
-   * reused. No reference to it is retained, so that old appliers can be garbage collected.
-   */
-  constructor(options: ApplierOptions, previous?: Applier) {
+  /** Loads the state from the store, except for a `keySpace` that is given. */
+  constructor(options: ApplierOptions, keySpace?: LoadedKeySpace) {
     const { clusterId, memberId, quotaBackendBytes, storage, cells = new MetricCells() } = options;
     this.#options = options;
     this.#header = new ResponseHeaderTemplate(clusterId, memberId);
     const minimumTtlSeconds = options.minimumLeaseTtlSeconds;
-    const attachments = previous?.lessor.attachments ?? new Attachments();
+    const attachments = keySpace?.attachments ?? new Attachments();
     this.lessor = new Lessor({ storage, minimumTtlSeconds, checkpointPersist: true, attachments });
-    this.mvcc = previous?.mvcc ?? new Mvcc(storage, attachments, cells);
+    this.mvcc = keySpace?.mvcc ?? new Mvcc(storage, attachments, cells);
     this.#leaseStore = new LeaseStore(this.mvcc, this.lessor, this.#header, cells);
     this.#background = new Background(this.mvcc);
     this.#reader = new Reader(this.mvcc, this.#header);

@@ -15,10 +15,11 @@
  */
 import { assert } from '../../base/assert.js';
 import { MetricCells, Scalar } from '../../transport/metric-cells.js';
-import { decodeKeyValue, viewKeyValue } from '../../wire/kv.js';
-import { IndexSnapshot, type LeasedKeys, StoredIndexSnapshot } from './index-snapshot.js';
-import { KeyIndex, type RangeEnd } from './key-index.js';
-import { checksummedValue, copyRecord, recordKey, type Source, tombstoneRecord } from './record.js';
+import { viewKeyValue } from '../../wire/kv.js';
+import { IndexLoader, type LeaseAttachments } from './index-loader.js';
+import { IndexSnapshot, StoredIndexSnapshot } from './index-snapshot.js';
+import type { KeyIndex, RangeEnd } from './key-index.js';
+import { checksummedValue, copyRecord, generationOf, recordKey, type Source, tombstoneRecord } from './record.js';
 import {
   FINISHED_COMPACT_KEY,
   type MvccStorage,
@@ -36,12 +37,6 @@ export interface ChangeListener {
   changed(main: number, sub: number, tombstone: boolean, slot: number, record: Uint8Array): void;
 }
 
-/** Tracks the lease in the newest record of every existing key. */
-export interface LeaseAttachments extends LeasedKeys {
-  /** Called for a put, with the lease in its record (0n for none), and for a deletion, with 0n. */
-  attach(slot: number, lease: bigint): void;
-}
-
 const FIRST_REVISION = 1;
 /** The compact revision of a store that was never compacted. */
 const NEVER_COMPACTED = -1;
@@ -49,7 +44,7 @@ const NO_ATTACHMENTS: LeaseAttachments = { attach() {}, attached: [] };
 
 export class Mvcc {
   readonly storage: MvccStorage;
-  readonly index = new KeyIndex();
+  readonly index: KeyIndex;
   readonly #attachments: LeaseAttachments;
   readonly #cells: MetricCells;
   listener: ChangeListener | undefined;
@@ -60,7 +55,7 @@ export class Mvcc {
   #finishedCompactRevision = NEVER_COMPACTED;
   /** Revision of the snapshot from which the index was restored; 0 if there was none. */
   readonly indexSnapshotRevision: number;
-  #addedRecords = 0;
+  #addedRecords: number;
   #needsSweep = false;
   #writing = false;
   /** The number of changes in the current write. */
@@ -68,17 +63,28 @@ export class Mvcc {
   /** The number of puts, deletions and reads in the current write. */
   #operations = 0;
 
-  /** Restores the index from its snapshot, if there is one, and from the newer records in revision order. */
-  constructor(storage: MvccStorage, attachments: LeaseAttachments = NO_ATTACHMENTS, cells = new MetricCells()) {
+  /**
+   * Restores the index from its snapshot, if there is one, and from the newer records in revision order. For a received
+   * state, which has no index snapshot, `loader` already has the records.
+   */
+  constructor(
+    storage: MvccStorage,
+    attachments: LeaseAttachments = NO_ATTACHMENTS,
+    cells = new MetricCells(),
+    loader = new IndexLoader(attachments),
+  ) {
     this.storage = storage;
+    this.index = loader.index;
     this.#cells = cells;
     this.#attachments = attachments;
     this.#finishedCompactRevision = readMetaRevision(storage, FINISHED_COMPACT_KEY) ?? NEVER_COMPACTED;
     const scheduled = readMetaRevision(storage, SCHEDULED_COMPACT_KEY) ?? NEVER_COMPACTED;
     this.#compactRevision = Math.max(this.#finishedCompactRevision, scheduled);
     this.indexSnapshotRevision = this.#restoreIndexSnapshot();
-    const newest = this.#readRecords(this.indexSnapshotRevision);
-    this.#currentRevision = Math.max(FIRST_REVISION, newest, this.#compactRevision);
+    loader.revision ||= this.indexSnapshotRevision;
+    this.#readRecords(loader);
+    this.#addedRecords = loader.records;
+    this.#currentRevision = Math.max(FIRST_REVISION, loader.revision, this.#compactRevision);
   }
 
   get currentRevision(): number {
@@ -286,32 +292,14 @@ export class Mvcc {
     return snapshot.revision;
   }
 
-  /** Adds the records above a revision to the index and to the attachments. Returns the highest revision. */
-  #readRecords(revision: number): number {
-    let newest = revision;
+  /** Adds the stored records that `loader` lacks. */
+  #readRecords(loader: IndexLoader): void {
+    const { revision } = loader;
     this.storage.scanRecords({ main: revision === 0 ? 0 : revision + 1, sub: 0 }, (main, sub, tombstone, value) => {
-      // A record's checksum covers the low 32 bits of its revision. Only compactions and bumps leave gaps.
-      if (main - Math.max(newest, this.#compactRevision) >= 2 ** 32 && value.length > 0) {
-        throw this.storage.damaged(`revision ${main} cannot follow revision ${newest}`);
-      }
-      newest = main;
-      this.#addedRecords += 1;
-      if (tombstone) {
-        const slot = this.index.restoreTombstone(recordKey(value), main, sub);
-        this.#attachments.attach(slot, 0n);
-      } else {
-        const { key, createRevision, version, lease } = generationOf(main, value);
-        const slot = this.index.restorePut(key, main, sub, createRevision, version);
-        this.#attachments.attach(slot, lease);
-      }
+      loader.add(main, sub, tombstone, value);
       return true;
     });
-    return newest;
+    const problem = loader.findInvalidGap(this.#compactRevision);
+    if (problem !== undefined) throw this.storage.damaged(problem);
   }
-}
-
-/** The creation revision and version in the record of a put at `main`. A record without bytes (record.ts) has none. */
-function generationOf(main: number, record: Uint8Array) {
-  if (record.length === 0) return { key: recordKey(record), createRevision: main, version: 1, lease: 0n };
-  return decodeKeyValue(record);
 }

@@ -20,6 +20,12 @@ export function recordKey(record: Uint8Array): Uint8Array {
   return record.length === 0 ? EMPTY_BYTES : decodeKeyValue(record).key;
 }
 
+/** The creation revision and version in the record of a put at `main`. A record without bytes has none. */
+export function generationOf(main: number, record: Uint8Array) {
+  if (record.length === 0) return { key: recordKey(record), createRevision: main, version: 1, lease: 0n };
+  return decodeKeyValue(record);
+}
+
 /** The bytes of a request, and their crc32c if it is known. */
 export interface Source {
   readonly data: Uint8Array;

@@ -97,8 +97,7 @@ export class BackgroundTasks {
   cancelCopies(): void {
     this.#services.periodicTasks.stateReplaced();
     this.#services.indexSnapshots.abandon();
-    this.#snapshots.sender.abandon();
-    this.#snapshots.receiver.abandon();
+    this.#snapshots.abandon();
   }
 
   #tick(nowMs: number, ticksRaft: boolean): void {

@@ -1,14 +1,23 @@
 /** Sends, receives and installs Raft snapshots. transfer/ moves their bytes. */
 import { assert } from '../../base/assert.js';
 import { Scalar } from '../../transport/metric-cells.js';
-import { checkReceivedState, createImporter, exportState, replaceState } from '../open.js';
+import { createImporter, exportState, type OpenState, openReceivedState, replaceState } from '../open.js';
+import { decodeMessage } from '../raft/codec.js';
 import type { MemberId, Message, Ready, SnapshotMetadata } from '../raft/types.js';
+import type { ImportedState } from '../transfer/importer.js';
 import { SnapshotRecipients } from '../transfer/recipients.js';
-import { type AdmitSnapshot, type ReceivedSnapshot, SnapshotReceiver, SnapshotSender } from '../transfer/snapshots.js';
+import { SnapshotReceiver, SnapshotSender } from '../transfer/snapshots.js';
 import { brokenStream } from '../transfer/tuples.js';
 import { admitMessage } from '../untrusted/messages.js';
 import type { CommittedEntries } from './committed.js';
 import type { Services } from './services.js';
+
+/** A verified and open state, and the MsgSnap that belongs to it. */
+interface ReceivedSnapshot {
+  readonly message: Message;
+  readonly generation: number;
+  readonly state: OpenState;
+}
 
 export class Snapshots {
   readonly sender: SnapshotSender;
@@ -16,8 +25,8 @@ export class Snapshots {
   readonly #recipients: SnapshotRecipients;
   readonly #services: Services;
   readonly #committed: CommittedEntries;
-  /** The snapshots that were completed in this turn. Raft installs at most one of them. */
-  #received: ReceivedSnapshot[] = [];
+  /** The snapshot that was completed in this turn, until Raft installs or ignores it. */
+  #received: ReceivedSnapshot | undefined;
 
   constructor(services: Services, committed: CommittedEntries) {
     const { open, peers, host } = services;
@@ -62,45 +71,65 @@ export class Snapshots {
     payload: Uint8Array,
     isRemote: boolean,
   ): string | undefined {
-    // A snapshot that was completed in this turn still has to be installed. A new transfer would clear its directory.
-    if (this.#received.length > 0) return undefined;
-    const admit = isRemote ? this.#admitRemote : undefined;
+    // A snapshot that was completed in this turn still has to be installed.
+    if (this.#received !== undefined) return undefined;
+    const admit = (imported: ImportedState, bytes: Uint8Array) => this.#admit(from, imported, bytes, isRemote);
     const { acknowledge, received, problem } = this.receiver.take(from, transferId, sequence, payload, admit);
     if (acknowledge) this.#services.peers.sendAck(from, transferId, sequence);
+    if (problem !== undefined && !isRemote) {
+      // The host logs the rejections of remote peers.
+      this.#services.host.log('warn', 'discarded a snapshot', { from: from.toString(16), error: problem });
+    }
     if (received === undefined) return problem;
-    this.#received.push(received);
+    this.#received = received;
     this.#services.open.raft.step(received.message);
     return undefined;
   }
 
-  readonly #admitRemote: AdmitSnapshot = (from, bytes, generation) => {
+  #admit(from: MemberId, imported: ImportedState, bytes: Uint8Array, isRemote: boolean): ReceivedSnapshot {
     const { open } = this.#services;
-    const message = admitMessage(open.raft, from, bytes, true);
+    const message = isRemote ? admitMessage(open.raft, from, bytes, true) : decodeMessage(bytes);
     if (typeof message === 'string') throw brokenStream(message);
-    checkReceivedState(open, generation, message.snapshot as SnapshotMetadata);
-    return message;
-  };
+    const state = openReceivedState(open, imported);
+    const { index, term } = message.snapshot as SnapshotMetadata;
+    if (isRemote && (state.store.appliedIndex !== index || state.store.appliedTerm !== term)) {
+      throw brokenStream('its applied index differs from the one in the message');
+    }
+    return { message, generation: imported.generation, state };
+  }
 
   /** Replaces the log and the state by a received snapshot, and persists the rest of the Ready. */
   install(metadata: SnapshotMetadata, { hardState, entries }: Ready): void {
     const { open, streams, host } = this.#services;
-    const received = this.#received.find(({ message }) => message.snapshot?.index === metadata.index);
-    assert(received !== undefined, 'a snapshot is installed after its state has arrived', { index: metadata.index });
-    this.#received = this.#received.filter(other => other !== received);
+    const received = this.#received;
+    const { index } = metadata;
+    assert(received?.message.snapshot?.index === index, 'a snapshot is installed after its state has arrived', {
+      index,
+    });
     open.cells.set(Scalar.snapshotApplyInProgress, 1);
-    open.log.installSnapshot(metadata, received.importer.generation, hardState);
+    open.log.installSnapshot(metadata, received.generation, hardState);
     if (entries.length > 0) open.log.append(entries, undefined, true);
     this.#committed.replaceState(() => {
       streams.abortSnapshots();
-      replaceState(open);
+      replaceState(open, received.state);
     });
+    this.#received = undefined;
     open.cells.set(Scalar.snapshotApplyInProgress, 0);
-    host.log('info', 'applied snapshot', { 'snapshot-index': metadata.index });
+    host.log('info', 'applied snapshot', { 'snapshot-index': index });
   }
 
-  /** Deletes the received snapshots that Raft has not installed, and sends the next chunks. */
+  /** Deletes a received snapshot that Raft has not installed, and sends the next chunks. */
   advance(nowMs: number): void {
-    for (const { importer } of this.#received.splice(0)) importer.abandon();
+    this.#received?.state.store.discard();
+    this.#received = undefined;
     this.sender.pump(nowMs);
+  }
+
+  /** Aborts all transfers, when the member ends. */
+  abandon(): void {
+    this.sender.abandon();
+    this.receiver.abandon();
+    // After a failed installation the log may already reference this state. If not, the next start removes it.
+    void this.#received?.state.store.close();
   }
 }

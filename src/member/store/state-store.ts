@@ -71,6 +71,8 @@ export interface StateStoreOptions {
   readonly stamp: Stamp;
   /** If true, a missing or empty state is an error instead of a new state. */
   readonly mustExist?: boolean;
+  /** The environment in `directory`, if it is already open. The store then owns it. */
+  readonly environment?: Environment | undefined;
   /** The size to which the map may grow (mapSizeFor()). */
   readonly mapSizeBytes: number;
   /** Called before each commit, to make the applied entries durable in the log. Its error is that of the commit. */
@@ -161,7 +163,7 @@ export class StateStore {
   /** Throws StorageError: `otherCluster`, `otherMember`, `format`, `inconsistent`, `corrupt`, `io`. */
   static open(options: StateStoreOptions): StateStore {
     const { disk, directory, mustExist, mapSizeBytes } = options;
-    const environment = disk.open({ what: 'state', directory, mustExist, mapSizeBytes });
+    const environment = options.environment ?? disk.open({ what: 'state', directory, mustExist, mapSizeBytes });
     try {
       return new StateStore(environment, options);
     } catch (error) {

@@ -2,19 +2,34 @@
  * The receiving side of a state transfer: writes the frames into a new state directory, one generation after the
  * current one.
  *
- *   write(frame)*   verifies and buffers tuples, and commits them in bounded transactions    nothing refers to them yet
+ *   write(frame)*   verifies and indexes tuples, and commits them in bounded transactions    nothing refers to them yet
  *   finish()        checks the end, the count and the checksum; the last commit adds the identity header
  *   log.installSnapshot(metadata, importer.generation)      makes the new state current, atomically
+ *
+ * The key index grows with each frame and the environment stays open, so the last step neither reads the records nor
+ * validates the file. Either would block the member for a time that grows with the state.
  *
  * After a crash before the last step, the old state is still current, and the next open removes the new directory. A
  * state without an identity header is never opened.
  */
 import { assert } from '../../base/assert.js';
+import { Attachments } from '../lease/attachments.js';
+import { IndexLoader } from '../mvcc/index-loader.js';
 import { encodeApplied, isAppliedAt } from '../store/applied.js';
 import type { Disk, Environment } from '../store/disk.js';
 import { encodeStamp, type Stamp } from '../store/stamp.js';
 import { stateDirectory } from '../store/state-directory.js';
-import { APPLIED_KEY, RECORD_PREFIX, STAMP_KEY } from '../store/tables.js';
+import {
+  APPLIED_KEY,
+  isTombstone,
+  isWellFormedKey,
+  mainOf,
+  RECORD_PREFIX,
+  STAMP_KEY,
+  seedOf,
+  subOf,
+  unseal,
+} from '../store/tables.js';
 import { brokenStream, TupleStream } from './tuples.js';
 
 interface StateImporterOptions {
@@ -27,6 +42,14 @@ interface StateImporterOptions {
   readonly mapSizeBytes: number;
   /** The page size of the state that is replaced. */
   readonly pageBytes?: number;
+}
+
+/** A complete state on disk, with the key index and the lease attachments of its records. */
+export interface ImportedState {
+  readonly generation: number;
+  readonly environment: Environment;
+  readonly loader: IndexLoader;
+  readonly attachments: Attachments;
 }
 
 const COMMIT_BYTES_MAX = 1 << 20;
@@ -42,7 +65,10 @@ export class StateImporter {
   readonly #options: StateImporterOptions;
   readonly #target: string;
   readonly #environment: Environment;
+  readonly #attachments = new Attachments();
+  readonly #loader = new IndexLoader(this.#attachments);
   readonly #stream = new TupleStream((key, value) => {
+    if (key[0]! >= RECORD_PREFIX) this.#indexRecord(key, value);
     this.#pending.push({ key, value });
     this.#pendingBytes += key.length + value.length + TUPLE_OVERHEAD_BYTES;
   });
@@ -71,10 +97,10 @@ export class StateImporter {
   }
 
   /**
-   * Verifies and completes the state. On return it is on disk and closed, and log.installSnapshot() can make it
-   * current. Returns the index and term of the exported state. Throws StorageError `corrupt` if a part is missing.
+   * Verifies and completes the state. On return it is on disk, and log.installSnapshot() can make it current. Its
+   * environment is open until the caller closes it or calls abandon(). Throws StorageError `corrupt` if a part is missing.
    */
-  finish(): { appliedIndex: number; appliedTerm: number } {
+  finish(): ImportedState {
     assert(this.#state === 'open', 'state importer used after finish or abandon');
     const end = this.#stream.finish();
     this.#commitPending();
@@ -89,11 +115,15 @@ export class StateImporter {
       writer.put(STAMP_KEY, encodeStamp(this.#options.stamp));
     });
     this.#state = 'finished';
-    void this.#environment.close();
     const { files } = this.#options.disk;
     files.syncDirectory(this.#target);
     files.syncDirectory(this.#options.directory);
-    return { appliedIndex: end.appliedIndex, appliedTerm: end.appliedTerm };
+    return {
+      generation: this.generation,
+      environment: this.#environment,
+      loader: this.#loader,
+      attachments: this.#attachments,
+    };
   }
 
   /** Abandons an import that the log has not installed, finished or not, and removes its directory. */
@@ -102,6 +132,16 @@ export class StateImporter {
     this.#state = 'abandoned';
     void this.#environment.close();
     this.#options.disk.files.remove(this.#target);
+  }
+
+  #indexRecord(key: Uint8Array, stored: Uint8Array): void {
+    if (key[0] !== RECORD_PREFIX || !isWellFormedKey(key)) throw brokenStream('the key of a record is invalid');
+    try {
+      this.#loader.add(mainOf(key), subOf(key), isTombstone(key), unseal(stored, seedOf(key)));
+    } catch (error) {
+      // The index is discarded with the import, so the member can continue even after a failed assertion.
+      throw brokenStream((error as Error).message);
+    }
   }
 
   #commitPending(): void {

@@ -5,7 +5,7 @@
  *
  *     leader                                     follower
  *     export store at its applied index
- *     chunk 0, 1, 2 … (at most WINDOW_CHUNKS unacknowledged)   -->  import into a fresh store
+ *     chunk 0, 1, 2 … (at most WINDOW_CHUNKS unacknowledged)   -->  import into a fresh store and key index
  *                                               <--  acknowledge each
  *     last chunk: the MsgSnap itself            -->  verify, hand MsgSnap to Raft, which installs the store
  *
@@ -18,11 +18,11 @@
 import { assert } from '../../base/assert.js';
 import { Histogram, type MetricCells, PeerHistogram, PeerScalar } from '../../transport/metric-cells.js';
 import type { PeerLinks } from '../peer-links.js';
-import { decodeMessage, MessageEncoder } from '../raft/codec.js';
+import { MessageEncoder } from '../raft/codec.js';
 import type { MemberId, Message } from '../raft/types.js';
 import { isCorruption, isOutOfSpace } from '../store/storage-error.js';
 import type { StateExporter } from './exporter.js';
-import type { StateImporter } from './importer.js';
+import type { ImportedState, StateImporter } from './importer.js';
 
 const WINDOW_CHUNKS = 16;
 /** Chunks sent per turn. Each costs about a millisecond, and the leader has to send heartbeats in time. */
@@ -147,16 +147,8 @@ export class SnapshotSender {
   }
 }
 
-/** A verified store, and the MsgSnap that belongs to it. */
-export interface ReceivedSnapshot {
-  readonly message: Message;
-  readonly importer: StateImporter;
-}
-
-/** Returns the MsgSnap in `bytes`, whose state is complete in `generation`. Throws StorageError `corrupt`. */
-export type AdmitSnapshot = (from: MemberId, bytes: Uint8Array, generation: number) => Message;
-
-const admitTrusted: AdmitSnapshot = (_, bytes) => decodeMessage(bytes);
+/** Opens a complete state, given its encoded MsgSnap. Throws StorageError `corrupt` if either is invalid. */
+type AdmitSnapshot<Snapshot> = (imported: ImportedState, messageBytes: Uint8Array) => Snapshot;
 
 /** The follower's side. A new transfer replaces one that is in progress. */
 export class SnapshotReceiver {
@@ -177,16 +169,16 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Handles a chunk. `acknowledge` is whether to acknowledge it; `received` is the snapshot after the last chunk;
-   * `problem` is why the transfer is invalid. The payload is a view and only valid during the call.
+   * Handles a chunk. `acknowledge` is whether to acknowledge it; `received` is the result of `admit` after the last
+   * chunk; `problem` is why the transfer is invalid. The payload is a view and only valid during the call.
    */
-  take(
+  take<Snapshot>(
     from: MemberId,
     transferId: number,
     sequence: number,
     payload: Uint8Array,
-    admit = admitTrusted,
-  ): { acknowledge: boolean; received?: ReceivedSnapshot; problem?: string } {
+    admit: AdmitSnapshot<Snapshot>,
+  ): { acknowledge: boolean; received?: Snapshot; problem?: string } {
     const fresh = from !== this.#from || transferId !== this.#transferId;
     if (fresh) {
       if (sequence !== 0 || payload[0] !== ChunkKind.state) return { acknowledge: false };
@@ -210,11 +202,10 @@ export class SnapshotReceiver {
         return { acknowledge: true };
       }
       const finishMs = performance.now();
-      importer.finish();
-      const message = admit(from, payload.subarray(1), importer.generation);
+      const received = admit(importer.finish(), payload.subarray(1));
       this.#recordSuccess(finishMs);
       this.#importer = undefined;
-      return { acknowledge: true, received: { message, importer } };
+      return { acknowledge: true, received };
     } catch (error) {
       // A corrupted chunk or a full disk aborts this transfer, not the member. The sender times out and retries.
       if (!isCorruption(error) && !isOutOfSpace(error)) throw error;

@@ -11,7 +11,13 @@ import { CompactionTimer } from '../../../src/member/background/compaction-timer
 import { Defragmentation } from '../../../src/member/background/defragmentation.js';
 import type { HostLink } from '../../../src/member/host-link.js';
 import type { Mvcc } from '../../../src/member/mvcc/mvcc.js';
-import { createImporter, type OpenMember, openMember, replaceState } from '../../../src/member/open.js';
+import {
+  createImporter,
+  type OpenMember,
+  openMember,
+  openReceivedState,
+  replaceState,
+} from '../../../src/member/open.js';
 import { OpenCalls } from '../../../src/member/pending/open-calls.js';
 import { EntryType } from '../../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
@@ -287,11 +293,11 @@ async function snapshotFor(t: TestContext, member: OpenMember, records: number):
   const importer = createImporter(member);
   for (let frame = exporter.next(); frame !== undefined; frame = exporter.next()) importer.write(frame);
   exporter.close();
-  importer.finish();
+  const received = openReceivedState(member, importer.finish());
   await closed(leader);
   return () => {
     member.log.installSnapshot({ index: 500, term: 1, confState: member.raft.confState }, importer.generation);
-    replaceState(member);
+    replaceState(member, received);
   };
 }
 

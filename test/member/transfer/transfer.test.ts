@@ -11,6 +11,7 @@ import { FRAME_BYTES_MAX, StateExporter } from '../../../src/member/transfer/exp
 import { StateImporter } from '../../../src/member/transfer/importer.js';
 import { SnapshotReceiver } from '../../../src/member/transfer/snapshots.js';
 import { MetricCells } from '../../../src/transport/metric-cells.js';
+import { encodeKeyValue } from '../../../src/wire/kv.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { confStateOf, entries, hardState, openLog, STAMP } from '../log/support.js';
 
@@ -30,13 +31,18 @@ function fails(kind: StorageErrorKind): (error: unknown) => boolean {
   return error => error instanceof StorageError && error.kind === kind;
 }
 
+function encodeRecord(main: number, value: Uint8Array): Uint8Array {
+  const key = Buffer.from(`key ${main}`);
+  return encodeKeyValue({ key, createRevision: main, modRevision: main, version: 1, value, lease: 0n });
+}
+
 /** Creates a store at METADATA's index with small tables and records of all sizes, one spanning several frames. */
 function createFilledStore(directory: string): StateStore {
   const store = openStore(directory);
   for (let main = 2; main < 1500; main += 1) {
-    store.putRecord(main, 0, main % 7 === 0, new Uint8Array((main * 37) % 700).fill(main));
+    store.putRecord(main, 0, main % 7 === 0, encodeRecord(main, new Uint8Array((main * 37) % 700).fill(main)));
   }
-  store.putRecord(1500, 0, false, new Uint8Array(900 << 10).fill(0xab));
+  store.putRecord(1500, 0, false, encodeRecord(1500, new Uint8Array(900 << 10).fill(0xab)));
   store.putRecord(1500, 1, false, new Uint8Array(0));
   store.put('lease', new Uint8Array([1, 2, 3]), new Uint8Array([9]));
   store.put('authUsers', new Uint8Array(3000).fill(0x61), new Uint8Array([8]));
@@ -70,7 +76,7 @@ describe('state transfer', () => {
     context.after(() => sender.close());
     const receiver = new SnapshotReceiver(() => createImporter(directory, 2), new MetricCells());
     const beganMs = performance.now();
-    assert.ok(receiver.take(1n, 1, 0, new Uint8Array([0, ...framesOf(sender)[0]!])).acknowledge);
+    assert.ok(receiver.take(1n, 1, 0, new Uint8Array([0, ...framesOf(sender)[0]!]), () => {}).acknowledge);
     receiver.tick(beganMs + 9_000);
     assert.deepEqual(await fs.readdir(directory), ['sender', 'state-2']);
     receiver.tick(performance.now() + 11_000);
@@ -96,7 +102,7 @@ describe('state transfer', () => {
     }
     exporter.close();
     assert.ok(frames > 5, `${frames} frames`);
-    assert.deepEqual(importer.finish(), { appliedIndex: METADATA.index, appliedTerm: METADATA.term });
+    await importer.finish().environment.close();
     assert.deepEqual([exporter.appliedIndex, exporter.appliedTerm], [METADATA.index, METADATA.term]);
     const received = openStore(stateDirectory(directory, 2), RECEIVER);
     assert.deepEqual(contentOf(received), before);
@@ -111,8 +117,10 @@ describe('state transfer', () => {
     const sender = openStore(path.join(directory, 'sender'));
     const importer = createImporter(directory, 3);
     for (const frame of framesOf(sender)) importer.write(frame);
-    assert.deepEqual(importer.finish(), { appliedIndex: 0, appliedTerm: 0 });
-    await sender.close();
+    await importer.finish().environment.close();
+    const received = openStore(stateDirectory(directory, 3), RECEIVER);
+    assert.deepEqual([received.appliedIndex, received.appliedTerm], [0, 0]);
+    await Promise.all([received.close(), sender.close()]);
   });
 
   test('a lost, repeated, damaged or missing frame is detected', async context => {
@@ -186,10 +194,10 @@ describe('state transfer', () => {
     const frames = framesOf(sender);
     const first = createImporter(directory, 2);
     for (const frame of frames) first.write(frame);
-    first.finish();
+    await first.finish().environment.close();
     const second = createImporter(directory, 2);
     for (const frame of frames) second.write(frame);
-    second.finish();
+    await second.finish().environment.close();
     const received = openStore(stateDirectory(directory, 2), RECEIVER);
     assert.deepEqual(contentOf(received), contentOf(sender));
     await Promise.all([received.close(), sender.close()]);
@@ -213,7 +221,7 @@ function crashAfter(step: number, directory: string, log: RaftLog, frames: reado
   const importer = createImporter(directory, 2);
   for (const frame of frames.slice(0, step - 1)) importer.write(frame);
   if (step < frames.length + 2) return;
-  importer.finish();
+  void importer.finish().environment.close();
   if (step < frames.length + 3) return;
   log.installSnapshot(METADATA, importer.generation);
   if (step < frames.length + 4) return;

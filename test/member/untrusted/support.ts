@@ -60,9 +60,9 @@ export class MemberWithRemotePeers {
   #nowMs = 1_000;
   #transferId = 0;
 
-  constructor(directory: string) {
-    const { boot, host, peers } = createBoot(directory, false, true);
-    this.member = new Member(boot, lmdbDiskUnsynced);
+  constructor(directory: string, disk = lmdbDiskUnsynced, isRemote = true) {
+    const { boot, host, peers } = createBoot(directory, false, isRemote);
+    this.member = new Member(boot, disk);
     this.host = host;
     this.#peers = peers;
   }

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
+import { type TestContext, test } from 'node:test';
+import { MessageType } from '../../../src/member/raft/types.js';
+import type { Disk, Environment } from '../../../src/member/store/disk.js';
+import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
+import {
+  APPLIED_KEY,
+  CHECKSUM_BYTES,
+  RECORD_KEY_BYTES,
+  RECORD_PREFIX,
+  recordSeed,
+  seal,
+  writeRecordKey,
+} from '../../../src/member/store/tables.js';
+import { encodeKeyValue } from '../../../src/wire/kv.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import {
+  appliedTuple,
+  MemberWithRemotePeers,
+  message,
+  type Tuple,
+  transferChunks,
+  VOTERS,
+} from '../untrusted/support.js';
+
+const KEY = Buffer.from('key');
+const SNAPSHOT = { index: 9, term: 2, confState: VOTERS };
+
+function encodePutRecord(main: number): Uint8Array {
+  return encodeKeyValue({ key: KEY, createRevision: 2, modRevision: main, version: 1, value: KEY, lease: 0n });
+}
+
+function recordTuple(main: number, record = encodePutRecord(main)): Tuple {
+  const key = new Uint8Array(RECORD_KEY_BYTES);
+  writeRecordKey(key, main, 0);
+  const stored = Buffer.concat([record, Buffer.alloc(CHECKSUM_BYTES)]);
+  seal(stored, recordSeed(main, 0));
+  return [key, stored];
+}
+
+/** Opens a follower on a disk that records its environments, and counts the records that scans read. */
+function openFollower(t: TestContext, isRemote = true) {
+  const opened = { log: [] as Environment[], state: [] as Environment[] };
+  let scannedRecords = 0;
+  const disk: Disk = {
+    ...lmdbDiskUnsynced,
+    open(options) {
+      const environment = lmdbDiskUnsynced.open(options);
+      const scan = environment.scan.bind(environment);
+      environment.scan = (start, end, visit) =>
+        scan(start, end, (key, value) => {
+          if (options.what === 'state' && key[0] === RECORD_PREFIX) scannedRecords += 1;
+          return visit(key, value);
+        });
+      opened[options.what].push(environment);
+      return environment;
+    },
+  };
+  const directory = temporaryDirectory(t);
+  const subject = new MemberWithRemotePeers(directory, disk, isRemote);
+  t.after(() => subject.member.abandon());
+  return {
+    member: subject.member,
+    opened,
+    scannedRecords: () => scannedRecords,
+    listStates: () => readdirSync(directory).filter(name => name.startsWith('state-')),
+    /** Transfers a snapshot with these records. Returns the member's rejections. */
+    transfer(...records: Tuple[]): string[] {
+      const { index, term } = SNAPSHOT;
+      const last = message(MessageType.Snap, term, { snapshot: SNAPSHOT });
+      subject.sendTransfer(2n, transferChunks([appliedTuple(index, term), ...records], index, term, last));
+      return subject.run();
+    },
+  };
+}
+
+for (const peer of ['local', 'remote']) {
+  test(`a follower opens the snapshot of a ${peer} leader once, and reads none of its records again`, t => {
+    const { member, opened, scannedRecords, transfer } = openFollower(t, peer === 'remote');
+    assert.deepEqual(transfer(recordTuple(2), recordTuple(3), recordTuple(4)), []);
+    assert.equal(member.revisions(KEY, 100, 100).length, 3);
+    assert.equal(opened.state.length, 2, 'the initial state and the received one');
+    assert.equal(scannedRecords(), 0);
+  });
+}
+
+test('a follower rejects a snapshot with an invalid record, and keeps its state', t => {
+  const { member, listStates, transfer } = openFollower(t);
+  const [key, stored] = recordTuple(3);
+  const cases: Record<string, Tuple> = {
+    'wrong checksum': [key, recordTuple(4)[1]],
+    'truncated key': [key.subarray(0, 12), stored],
+    'key after all tables': [Uint8Array.of(0xff), stored],
+    'malformed value': recordTuple(3, Uint8Array.of(0xff, 0xff)),
+    'gap in the revisions': recordTuple(2 ** 33),
+  };
+  for (const [name, invalid] of Object.entries(cases)) {
+    assert.equal(transfer(recordTuple(2), invalid).length, 1, name);
+    assert.deepEqual(listStates(), ['state-1'], name);
+    assert.deepEqual(member.revisions(KEY, 100, 100), [], name);
+  }
+});
+
+test('a follower closes and removes a snapshot that Raft ignores', t => {
+  const { opened, listStates, transfer } = openFollower(t);
+  transfer(recordTuple(2));
+  transfer(recordTuple(2));
+  assert.deepEqual(listStates(), ['state-2']);
+  assert.throws(() => opened.state[2]?.get(APPLIED_KEY), { kind: 'unusable' });
+});
+
+test('a follower closes and keeps a snapshot that its failed log may already reference', async t => {
+  const { member, opened, listStates, transfer } = openFollower(t);
+  t.mock.method(opened.log[0] as Environment, 'commit', () => {
+    throw new Error('injected');
+  });
+  assert.throws(() => transfer(recordTuple(2)), /injected/);
+  await member.abandon();
+  assert.deepEqual(listStates(), ['state-1', 'state-2']);
+  assert.throws(() => opened.state[1]?.get(APPLIED_KEY), { kind: 'unusable' });
+});
