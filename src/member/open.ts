@@ -14,6 +14,7 @@ import { Histogram, MetricCells, Scalar } from '../transport/metric-cells.js';
 import { type Applier, createApplier } from './apply/applier.js';
 import { QUOTA_BYTES_DEFAULT } from './apply/quota.js';
 import { Checkpoints, type KeySpaceRevisions } from './lab/checkpoints.js';
+import { forceCommit, readConfChanges } from './log/forced-entries.js';
 import type { RaftLogOptions } from './log/log-open.js';
 import { RaftLog } from './log/raft-log.js';
 import { bootstrapLog } from './membership/bootstrap.js';
@@ -23,7 +24,7 @@ import { migrateDirectory } from './migration.js';
 import type { IndexSnapshot } from './mvcc/index-snapshot.js';
 import { Mvcc } from './mvcc/mvcc.js';
 import { Raft } from './raft/raft.js';
-import { type Entry, EntryType, NO_MEMBER, type SnapshotMetadata } from './raft/types.js';
+import type { Entry, SnapshotMetadata } from './raft/types.js';
 import { type CopiedRecords, Defragmenter } from './store/defragmenter.js';
 import { type Disk, dataFileIn } from './store/disk.js';
 import { mapSizeFor } from './store/sizes.js';
@@ -140,22 +141,12 @@ export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimi
 function forceNewCluster(boot: MemberBoot, log: RaftLog, { store, members }: OpenState): void {
   checkStateIsReplayable(boot, log, store);
   log.reconcile(store.appliedIndex, store.appliedTerm);
-  const end = log.lastIndex() + 1;
-  const unapplied: Entry[] = [];
-  for (let index = store.appliedIndex + 1; index < end; ) {
-    const entries = log.entries(index, end, WEIGHT_PER_TURN);
-    unapplied.push(...entries.filter(({ type }) => type !== EntryType.Normal));
-    index += entries.length;
-  }
-  const changes = forcedChanges(boot.identity.id, members.list(), unapplied);
+  const changes = forcedChanges(boot.identity.id, members.list(), readConfChanges(log, store.appliedIndex));
   if (changes === undefined) {
     const cause = `member ${boot.identity.name} was removed, or has never received the cluster's data`;
     throw new Error(`--force-new-cluster: ${cause}; use the data directory of another member`);
   }
-  if (changes.length === 0) return;
-  const term = log.initialState().hardState.term + 1;
-  const entries = changes.map((change, at) => ({ ...change, term, index: end + at }));
-  log.append(entries, { term, vote: NO_MEMBER, commit: end + entries.length - 1 }, true);
+  forceCommit(log, changes, log.initialState().hardState.term + 1);
 }
 
 function openRaft(boot: MemberBoot, log: RaftLog, state: OpenState, limits: MemberLimits): Raft {
@@ -264,12 +255,14 @@ function openState(
     },
   });
   try {
-    checkTableKeys(store);
+    const content = imported?.content;
+    if (content === undefined) checkTableKeys(store);
     const members = new Members(store, boot.settings.maxLearners);
     const checkpoints = new Checkpoints(store);
-    const keySpace = imported && {
-      mvcc: new Mvcc(store, imported.attachments, cells, imported.loader),
-      attachments: imported.attachments,
+    const keySpace = content && {
+      mvcc: new Mvcc(store, content.attachments, cells, content.keys),
+      attachments: content.attachments,
+      leases: content.leases,
     };
     const state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, keySpace) };
     holdCompactions(state);

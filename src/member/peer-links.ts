@@ -28,7 +28,7 @@ import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
 import { decodeMessage, MessageEncoder } from './raft/codec.js';
 import { type MemberId, type Message, MessageType, NO_MEMBER, totalEntryBytes } from './raft/types.js';
-import { RECORDS_PER_TURN, WEIGHT_PER_TURN } from './turn-limits.js';
+import { RECORDS_PER_TURN, SNAPSHOT_BYTE_WEIGHT, WEIGHT_PER_TURN } from './turn-limits.js';
 
 /** Handles what peers send. `payload` is a view and only valid during the call. */
 export interface PeerHandler {
@@ -334,7 +334,7 @@ export class PeerLinks {
       problem = handler.guard.check(peer.id, kind, aux, id, payload);
       if (problem === undefined) handle(peer.id, handler, kind, aux, id, payload);
     }
-    this.#consumedBytes += payload.length;
+    this.#consumedBytes += weighRecord(kind, payload);
     peer.rejection ??= problem;
   }
 
@@ -444,5 +444,9 @@ function handle(
   else if (kind === EnvelopeKind.SnapshotAck) handler.snapshotAck(from, id, aux);
   else if (kind === EnvelopeKind.PeerCall) handler.peerCall(from, aux, id, payload);
   else if (kind === EnvelopeKind.PeerReply) handler.peerReply(from, id, aux, payload);
-  return payload.length;
+  return weighRecord(kind, payload);
+}
+
+function weighRecord(kind: number, { length }: Uint8Array): number {
+  return kind === EnvelopeKind.SnapshotChunk ? length * SNAPSHOT_BYTE_WEIGHT : length;
 }

@@ -34,11 +34,12 @@ const KEY_CHECKS: Record<Table, KeyCheck> = {
 /** Throws StorageError `corrupt` if a key of a small table is not the one that was written. */
 export function checkTableKeys(store: StateStore): void {
   store.scanTables((table, key, value) => {
-    if (!isValid(table, key, value)) throw store.damaged(`a key of the table ${table} is invalid`);
+    if (!isValidTableKey(table, key, value)) throw store.damaged(`a key of the table ${table} is invalid`);
   });
 }
 
-function isValid(table: Table, key: Uint8Array, value: Uint8Array): boolean {
+/** Returns whether an entry of `table` with this value can have this key. */
+export function isValidTableKey(table: Table, key: Uint8Array, value: Uint8Array): boolean {
   try {
     return KEY_CHECKS[table](key, value);
   } catch (error) {

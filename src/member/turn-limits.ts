@@ -24,6 +24,9 @@ export const BYTES_PER_TURN = 1024 * 1024;
 /** The weight (entryBytes) of entries taken from one peer, sent to one peer in a message, or applied. */
 export const WEIGHT_PER_TURN = 1024 * 1024;
 
+/** The weight of a byte of a snapshot. A full chunk may hold thousands of keys to index, so it fills a turn. */
+export const SNAPSHOT_BYTE_WEIGHT = 4;
+
 /**
  * Maximum weight of this member's own proposals. It exceeds a turn's input from the host, so proposals do not pile up.
  */

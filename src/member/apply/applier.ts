@@ -29,6 +29,7 @@ import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { type AuthStorage, AuthStore, type AuthTable } from '../auth/auth-store.js';
 import { KeyPermissions } from '../auth/key-permissions.js';
 import { Attachments } from '../lease/attachments.js';
+import type { LeaseRecord } from '../lease/lease-record.js';
 import { type LeaseStorage, Lessor } from '../lease/lessor.js';
 import { isAtLeast, shortVersion } from '../membership/downgrade.js';
 import { Background } from '../mvcc/background.js';
@@ -83,6 +84,8 @@ export interface ApplierOptions {
 export interface LoadedKeySpace {
   readonly mvcc: Mvcc;
   readonly attachments: Attachments;
+  /** The content of the lease table; undefined to read it from the store. */
+  readonly leases?: readonly LeaseRecord[];
 }
 
 /** Creates an applier for a member's stores. */
@@ -142,7 +145,7 @@ export class Applier {
     this.#header = new ResponseHeaderTemplate(clusterId, memberId);
     const minimumTtlSeconds = options.minimumLeaseTtlSeconds;
     const attachments = keySpace?.attachments ?? new Attachments();
-    this.lessor = new Lessor({ storage, minimumTtlSeconds, checkpointPersist: true, attachments });
+    this.lessor = new Lessor({ storage, minimumTtlSeconds, checkpointPersist: true, attachments }, keySpace?.leases);
     this.mvcc = keySpace?.mvcc ?? new Mvcc(storage, attachments, cells);
     this.#leaseStore = new LeaseStore(this.mvcc, this.lessor, this.#header, cells);
     this.#background = new Background(this.mvcc);

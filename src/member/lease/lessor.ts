@@ -20,7 +20,7 @@ import { assert } from '../../base/assert.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Attachments } from './attachments.js';
 import { type HeapItem, LeaseHeap } from './lease-heap.js';
-import { decodeLeaseRecord, encodeLeaseRecord, leaseKey } from './lease-record.js';
+import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord, leaseKey } from './lease-record.js';
 
 /** The part of the state store that leases use. */
 export interface LeaseStorage {
@@ -113,12 +113,12 @@ export class Lessor {
   /** Leases revoked on expiry since `planTimeJump`; undefined unless the lab is advancing time. */
   #expired: bigint[] | undefined;
 
-  /** Reads the leases from the store. Their keys are attached later, when the records are read. */
-  constructor(options: LessorOptions) {
+  /** Reads the leases from the store, unless `stored` has them. The key space attaches their keys. */
+  constructor(options: LessorOptions, stored?: readonly LeaseRecord[]) {
     this.#options = options;
     this.attachments = options.attachments ?? new Attachments();
-    for (const [, value] of options.storage.list('lease')) {
-      const { id, ttlSeconds, remainingSeconds } = decodeLeaseRecord(value);
+    const records = stored ?? options.storage.list('lease').map(([, value]) => decodeLeaseRecord(value));
+    for (const { id, ttlSeconds, remainingSeconds } of records) {
       this.#leases.set(id, new Lease(id, ttlSeconds, options.minimumTtlSeconds, remainingSeconds));
     }
   }

@@ -27,6 +27,7 @@ import { admissibleBytes, checkSpace, explainRejection, FileReservation } from '
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
 import { lockFileIn, prepareLockFile } from './lock-file.js';
+import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
@@ -301,7 +302,7 @@ export class LmdbEnvironment implements Environment {
 
   /** Closes the environment permanently, and removes its directory once no view is open. */
   discard(): void {
-    const remove = () => rmSync(this.directory, { recursive: true, force: true });
+    const remove = () => removeEnvironment(this.directory);
     const closed = this.close();
     if (this.#views === 0) remove();
     else void closed.then(remove);

@@ -13,23 +13,12 @@
  * state without an identity header is never opened.
  */
 import { assert } from '../../base/assert.js';
-import { Attachments } from '../lease/attachments.js';
-import { IndexLoader } from '../mvcc/index-loader.js';
 import { encodeApplied, isAppliedAt } from '../store/applied.js';
 import type { Disk, Environment } from '../store/disk.js';
 import { encodeStamp, type Stamp } from '../store/stamp.js';
 import { stateDirectory } from '../store/state-directory.js';
-import {
-  APPLIED_KEY,
-  isTombstone,
-  isWellFormedKey,
-  mainOf,
-  RECORD_PREFIX,
-  STAMP_KEY,
-  seedOf,
-  subOf,
-  unseal,
-} from '../store/tables.js';
+import { APPLIED_KEY, RECORD_PREFIX, STAMP_KEY } from '../store/tables.js';
+import { ContentLoader } from './content-loader.js';
 import { brokenStream, TupleStream } from './tuples.js';
 
 interface StateImporterOptions {
@@ -44,12 +33,11 @@ interface StateImporterOptions {
   readonly pageBytes?: number;
 }
 
-/** A complete state on disk, with the key index and the lease attachments of its records. */
+/** A complete state on disk, with its keys and leases in memory. */
 export interface ImportedState {
   readonly generation: number;
   readonly environment: Environment;
-  readonly loader: IndexLoader;
-  readonly attachments: Attachments;
+  readonly content: ContentLoader;
 }
 
 const COMMIT_BYTES_MAX = 1 << 20;
@@ -65,10 +53,9 @@ export class StateImporter {
   readonly #options: StateImporterOptions;
   readonly #target: string;
   readonly #environment: Environment;
-  readonly #attachments = new Attachments();
-  readonly #loader = new IndexLoader(this.#attachments);
+  readonly #content = new ContentLoader();
   readonly #stream = new TupleStream((key, value) => {
-    if (key[0]! >= RECORD_PREFIX) this.#indexRecord(key, value);
+    this.#content.add(key, value);
     this.#pending.push({ key, value });
     this.#pendingBytes += key.length + value.length + TUPLE_OVERHEAD_BYTES;
   });
@@ -118,30 +105,14 @@ export class StateImporter {
     const { files } = this.#options.disk;
     files.syncDirectory(this.#target);
     files.syncDirectory(this.#options.directory);
-    return {
-      generation: this.generation,
-      environment: this.#environment,
-      loader: this.#loader,
-      attachments: this.#attachments,
-    };
+    return { generation: this.generation, environment: this.#environment, content: this.#content };
   }
 
   /** Abandons an import that the log has not installed, finished or not, and removes its directory. */
   abandon(): void {
     if (this.#state === 'abandoned') return;
     this.#state = 'abandoned';
-    void this.#environment.close();
-    this.#options.disk.files.remove(this.#target);
-  }
-
-  #indexRecord(key: Uint8Array, stored: Uint8Array): void {
-    if (key[0] !== RECORD_PREFIX || !isWellFormedKey(key)) throw brokenStream('the key of a record is invalid');
-    try {
-      this.#loader.add(mainOf(key), subOf(key), isTombstone(key), unseal(stored, seedOf(key)));
-    } catch (error) {
-      // The index is discarded with the import, so the member can continue even after a failed assertion.
-      throw brokenStream((error as Error).message);
-    }
+    this.#environment.discard();
   }
 
   #commitPending(): void {

@@ -1,16 +1,18 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { encodeLeaseRecord, leaseKey } from '../../../src/member/lease/lease-record.js';
 import { MessageType } from '../../../src/member/raft/types.js';
 import type { Disk, Environment } from '../../../src/member/store/disk.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import {
   APPLIED_KEY,
   CHECKSUM_BYTES,
+  encodeSmallValue,
   RECORD_KEY_BYTES,
-  RECORD_PREFIX,
   recordSeed,
   seal,
+  smallKey,
   writeRecordKey,
 } from '../../../src/member/store/tables.js';
 import { encodeKeyValue } from '../../../src/wire/kv.js';
@@ -39,10 +41,15 @@ function recordTuple(main: number, record = encodePutRecord(main)): Tuple {
   return [key, stored];
 }
 
-/** Opens a follower on a disk that records its environments, and counts the records that scans read. */
+function leaseTuple(id: bigint, key = leaseKey(id)): Tuple {
+  const treeKey = smallKey('lease', key);
+  return [treeKey, encodeSmallValue(treeKey, key, encodeLeaseRecord({ id, ttlSeconds: 60, remainingSeconds: 0 }))];
+}
+
+/** Opens a follower on a disk that records its environments, and counts the state's entries that scans read. */
 function openFollower(t: TestContext, isRemote = true) {
   const opened = { log: [] as Environment[], state: [] as Environment[] };
-  let scannedRecords = 0;
+  let scannedEntries = 0;
   const disk: Disk = {
     ...lmdbDiskUnsynced,
     open(options) {
@@ -50,7 +57,7 @@ function openFollower(t: TestContext, isRemote = true) {
       const scan = environment.scan.bind(environment);
       environment.scan = (start, end, visit) =>
         scan(start, end, (key, value) => {
-          if (options.what === 'state' && key[0] === RECORD_PREFIX) scannedRecords += 1;
+          if (options.what === 'state') scannedEntries += 1;
           return visit(key, value);
         });
       opened[options.what].push(environment);
@@ -63,32 +70,34 @@ function openFollower(t: TestContext, isRemote = true) {
   return {
     member: subject.member,
     opened,
-    scannedRecords: () => scannedRecords,
+    scannedEntries: () => scannedEntries,
     listStates: () => readdirSync(directory).filter(name => name.startsWith('state-')),
-    /** Transfers a snapshot with these records. Returns the member's rejections. */
-    transfer(...records: Tuple[]): string[] {
+    /** Transfers a snapshot with these tuples. Returns the member's rejections. */
+    transfer(...tuples: Tuple[]): string[] {
       const { index, term } = SNAPSHOT;
       const last = message(MessageType.Snap, term, { snapshot: SNAPSHOT });
-      subject.sendTransfer(2n, transferChunks([appliedTuple(index, term), ...records], index, term, last));
+      subject.sendTransfer(2n, transferChunks([appliedTuple(index, term), ...tuples], index, term, last));
       return subject.run();
     },
   };
 }
 
 for (const peer of ['local', 'remote']) {
-  test(`a follower opens the snapshot of a ${peer} leader once, and reads none of its records again`, t => {
-    const { member, opened, scannedRecords, transfer } = openFollower(t, peer === 'remote');
-    assert.deepEqual(transfer(recordTuple(2), recordTuple(3), recordTuple(4)), []);
+  test(`a follower opens the snapshot of a ${peer} leader once, and reads no record or lease again`, t => {
+    const { member, opened, scannedEntries, transfer } = openFollower(t, peer === 'remote');
+    const before = scannedEntries();
+    assert.deepEqual(transfer(leaseTuple(1n), recordTuple(2), recordTuple(3), recordTuple(4)), []);
     assert.equal(member.revisions(KEY, 100, 100).length, 3);
     assert.equal(opened.state.length, 2, 'the initial state and the received one');
-    assert.equal(scannedRecords(), 0);
+    assert.equal(scannedEntries(), before);
   });
 }
 
-test('a follower rejects a snapshot with an invalid record, and keeps its state', t => {
+test('a follower rejects a snapshot with an invalid record or lease, and keeps its state', t => {
   const { member, listStates, transfer } = openFollower(t);
   const [key, stored] = recordTuple(3);
   const cases: Record<string, Tuple> = {
+    'lease under the key of another': leaseTuple(1n, leaseKey(2n)),
     'wrong checksum': [key, recordTuple(4)[1]],
     'truncated key': [key.subarray(0, 12), stored],
     'key after all tables': [Uint8Array.of(0xff), stored],
@@ -96,7 +105,7 @@ test('a follower rejects a snapshot with an invalid record, and keeps its state'
     'gap in the revisions': recordTuple(2 ** 33),
   };
   for (const [name, invalid] of Object.entries(cases)) {
-    assert.equal(transfer(recordTuple(2), invalid).length, 1, name);
+    assert.equal(transfer(invalid).length, 1, name);
     assert.deepEqual(listStates(), ['state-1'], name);
     assert.deepEqual(member.revisions(KEY, 100, 100), [], name);
   }

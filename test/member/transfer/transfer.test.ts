@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { describe, test } from 'node:test';
+import { encodeLeaseRecord, leaseKey } from '../../../src/member/lease/lease-record.js';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { stateDirectory } from '../../../src/member/store/state-directory.js';
@@ -44,8 +45,8 @@ function createFilledStore(directory: string): StateStore {
   }
   store.putRecord(1500, 0, false, encodeRecord(1500, new Uint8Array(900 << 10).fill(0xab)));
   store.putRecord(1500, 1, false, new Uint8Array(0));
-  store.put('lease', new Uint8Array([1, 2, 3]), new Uint8Array([9]));
-  store.put('authUsers', new Uint8Array(3000).fill(0x61), new Uint8Array([8]));
+  store.put('lease', leaseKey(1n), encodeLeaseRecord({ id: 1n, ttlSeconds: 9, remainingSeconds: 0 }));
+  store.put('meta', new Uint8Array(3000).fill(0x61), new Uint8Array([8]));
   store.setApplied(METADATA.index, METADATA.term);
   store.commit();
   return store;
@@ -65,7 +66,7 @@ function contentOf(store: StateStore): unknown {
     records.push(`${main}_${sub}_${tombstone}_${Buffer.from(value).toString('hex')}`);
     return true;
   });
-  const tables = (['meta', 'lease', 'authUsers'] as const).map(table => store.list(table));
+  const tables = (['meta', 'lease'] as const).map(table => store.list(table));
   return { records, tables, applied: [store.appliedIndex, store.appliedTerm] };
 }
 
