@@ -6,11 +6,13 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { connect, type EtcdClient, startCluster } from 'kvorum';
+import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
 import { certificates } from '../../support/certificates.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { type RunningCommand, startKvorum } from '../../support/command.js';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
 import { withDeadline } from '../../support/wait.js';
+import { assertSameContent, connectFor, mirrorOnce, startSingle } from './mirror-support.js';
 
 const everything = { prefix: '' } as const;
 
@@ -111,6 +113,22 @@ test("migrate --live leaves other clients' data at the target alone, unless --ov
 
   const itself = new Mirror(t, old.endpoints, old.endpoints);
   await itself.logs(/--to and --endpoints are the same cluster/);
+});
+
+test('migrate --live copies between separate clusters that have the same id', async t => {
+  const [{ client: source }, { client: target }] = await Promise.all([startSingle(t), startSingle(t)]);
+  assert.equal((await source.status()).clusterId, (await target.status()).clusterId);
+  await source.put('a', 'v');
+  await mirrorOnce({ source, target });
+  await assertSameContent(source, target);
+});
+
+test('migrate --live rejects two members of one cluster, and leaves no key or lease there', async t => {
+  const { endpoints } = await startTestCluster(t);
+  const [source, target] = [connectFor(t, endpoints.slice(0, 1)), connectFor(t, endpoints.slice(1))];
+  await assert.rejects(mirrorOnce({ source, target, mayOverwrite: true }), { code: 'KVORUM_INVALID_OPTION' });
+  assert.equal((await source.getAll(everything)).revision, 1);
+  assert.deepEqual([...(await listLeases(source))], []);
 });
 
 /** Three concurrent writers that run puts, deletes and two-key transactions on separate prefixes. */

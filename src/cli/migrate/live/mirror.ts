@@ -16,6 +16,7 @@ import { migrationError } from './errors.js';
 import { LeaseExpiredError, type LeaseTtls, MirroredLeases } from './leases.js';
 import type { Origin } from './origin.js';
 import { isServerError, isTransient, type Log } from './retry.js';
+import { isSameCluster } from './same-cluster.js';
 import { Target, TXN_CHANGES_MAX } from './target.js';
 
 export interface MirrorOptions extends Origin {
@@ -43,8 +44,8 @@ const VERIFICATIONS_MAX = 5;
 export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
   const { source, target, log } = options;
   const { clusterId } = await source.status();
-  if ((await target.status()).clusterId === clusterId) {
-    throw invalidOption('--to and --endpoints are the same cluster');
+  if ((await target.status()).clusterId === clusterId && (await isSameCluster(source, target))) {
+    throw invalidOption('--to and --endpoints are the same cluster; give the client URLs of the new etcd with --to');
   }
   const migration = new Migration(options, clusterId);
   try {
