@@ -92,19 +92,18 @@ export class Replacer {
   }
 
   #check(member: MemberSupervisor): void {
-    const { membership, damage } = this.#context;
+    const { membership, damage, requests } = this.#context;
     const { name } = member;
     if (this.#isClosed) throw new ClosedError();
     if (member.removed) throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
     damage.checkReplaceable(name);
     if (damage.isQuorumLost) throw damage.noQuorumError();
-    const { voterIds, members } = membership;
-    const others = members.filter(other => other !== member && voterIds.includes(other.id));
-    if (others.filter(({ running, paused }) => running && !paused).length > voterIds.length / 2) return;
-    const roles = members.map(other => `${other.name} ${other.role}`).join(', ');
+    if (requests.topology.hasQuorumWithout(member)) return;
+    const roles = membership.members.map(other => `${other.name} ${other.role}`).join(', ');
     throw new StartError(
       'KVORUM_NO_LEADER',
-      `cannot replace member ${name}: the other members have no quorum without it (${roles}); start or replace them first`,
+      `cannot replace member ${name}: the other members have no quorum without it (${roles}); ` +
+        'first start, resume or replace them, and heal their network and disk faults',
     );
   }
 

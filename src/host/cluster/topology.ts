@@ -62,6 +62,20 @@ export class Topology {
     return connected.length > voterIds.length / 2 ? leader : undefined;
   }
 
+  /**
+   * Returns whether one of the other voters reaches a majority without `member`. If `member` is active, the cluster
+   * may depend on it, so the others must also keep up with each other.
+   */
+  hasQuorumWithout(member: MemberSupervisor): boolean {
+    const { voterIds, members } = this.#membership;
+    const voters = members.filter(other => other !== member && voterIds.includes(other.id));
+    const reaches = (from: MemberSupervisor, to: MemberSupervisor): boolean =>
+      (isActive(member) ? this.keepingUpWith(from) : this.connectedTo(from)).includes(to);
+    return voters.some(
+      leader => voters.filter(other => reaches(leader, other) && reaches(other, leader)).length > voterIds.length / 2,
+    );
+  }
+
   /** Returns the active members that exchange messages with `leader`, including the leader. */
   connectedTo(leader: MemberSupervisor): MemberSupervisor[] {
     return this.#membership.members.filter(

@@ -113,6 +113,20 @@ test('a replaced member has the entries that it acknowledged, and has used its v
   assert.equal((await cluster.client({ member: replaced }).get('k'))?.value, 'v');
 });
 
+test('replaceMember does not stop a member that the quorum needs because of a fault of another', async t => {
+  const cluster = await startTestCluster(t, ONE_THREAD);
+  const leader = leaderOf(cluster) as MemberSupervisor;
+  const [healthy, faulty] = cluster.members.filter(member => member !== leader) as [MemberSupervisor, MemberSupervisor];
+  for (const injectFault of [() => cluster.partition([faulty]), () => faulty.disk({ full: true })]) {
+    injectFault();
+    for (const member of [healthy, leader]) {
+      await assert.rejects(cluster.replaceMember(member), { code: 'KVORUM_NO_LEADER' });
+      assert.deepEqual([member.running, member.handle.starts], [true, 1]);
+    }
+    cluster.heal();
+  }
+});
+
 test('a replacement that was killed between its renames starts over', async t => {
   const dataDir = await stoppedCluster();
   renameSync(join(dataDir, 'm2'), join(dataDir, '.m2.rebuilding'));
