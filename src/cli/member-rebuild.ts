@@ -7,7 +7,12 @@ import { findMember } from '../host/cluster/arguments.js';
 import { currentMembers, hasRemoteMembers, memberFolderName, peekDescription } from '../host/data/description.js';
 import { DataDirectory } from '../host/data/directory.js';
 import { ReplaceRequest } from '../host/data/replace-request.js';
-import { type RebuiltMember, remoteReplacementError, StoppedCluster } from '../host/data/stopped-cluster.js';
+import {
+  type RebuildResult,
+  type RebuiltMember,
+  remoteReplacementError,
+  StoppedCluster,
+} from '../host/data/stopped-cluster.js';
 import { StartError } from '../host/start-error.js';
 import { GrpcCode } from '../wire/errors.js';
 import { MEMBER_REPLACE } from '../wire/methods.js';
@@ -105,7 +110,7 @@ function isInUse(dataDir: string): boolean {
 
 async function rebuildStopped(
   dataDirs: readonly string[],
-  rebuild: (cluster: StoppedCluster) => Promise<RebuiltMember[]>,
+  rebuild: (cluster: StoppedCluster) => Promise<RebuildResult>,
   print: Printer,
 ): Promise<void> {
   if (!dataDirs.some(path => statSync(path, { throwIfNoEntry: false }))) {
@@ -114,8 +119,9 @@ async function rebuildStopped(
   const directories: DataDirectory[] = [];
   try {
     for (const path of dataDirs) directories.push(DataDirectory.open(resolve(path), { ephemeral: false }));
-    const rebuilt = await rebuild(new StoppedCluster(directories));
+    const { rebuilt, warnings } = await rebuild(new StoppedCluster(directories));
     for (const member of rebuilt) printRebuilt(member, print);
+    for (const warning of warnings) print.error(`warning: ${warning}\n`);
     print.out(rebuilt.length === 0 ? 'no member needs to be rebuilt\n' : 'start the cluster as before\n');
   } finally {
     for (const directory of directories) directory.close();

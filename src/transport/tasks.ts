@@ -102,23 +102,55 @@ export interface StoredMember {
   readonly directory: string;
 }
 
-/** The log of a member whose files can be opened. */
-export interface IntactMember {
+/** The current term of a member, and the end of its log. */
+export interface LogEnd {
   readonly term: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
+  readonly commitIndex: number;
+}
+
+/** A member in a member table. Its name is empty until it has started. */
+interface ListedMember {
+  readonly id: bigint;
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+}
+
+/** The log of a member whose files can be opened. */
+export interface IntactMember extends LogEnd {
+  readonly appliedIndex: number;
   /** The log may have lost acknowledged entries of terms up to this one; 0 for none. */
   readonly uncertainTerm: number;
   readonly voterIds: readonly bigint[];
+  /** The members at the end of the log. */
+  readonly members: readonly (ListedMember & { readonly isLearner: boolean })[];
+  /** The members that are removed at the end of the log. */
+  readonly removedIds: readonly bigint[];
 }
 
-export type InspectedMember = IntactMember | { readonly damage: string };
+/** A member whose files cannot be opened. */
+export interface DamagedMember {
+  readonly damage: string;
+  /** Undefined if the log is unreadable too. */
+  readonly log?: LogEnd | undefined;
+}
+
+export type InspectedMember = IntactMember | DamagedMember;
+
+/** A configuration change that is committed without a quorum. */
+export interface MembershipChange {
+  readonly kind: 'promote' | 'remove' | 'addLearner';
+  readonly member: ListedMember;
+}
 
 /** Copies one member's state and log to other members. */
 export interface RebuildTask {
   readonly source: StoredMember;
   /** The directories must not exist. */
   readonly targets: readonly { readonly id: bigint; readonly directory: string }[];
+  /** Committed in the source's log before the copy, in `term`, which must then be a new one. */
+  readonly changes: readonly MembershipChange[];
   /** The term in which the copies start. */
   readonly term: number;
 }

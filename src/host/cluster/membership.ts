@@ -326,10 +326,9 @@ export class MembershipManager {
       { member: name, 'local-member-id': id },
       'the member has been permanently removed from the cluster; stopping it',
     );
-    const wasInitial = this.#description.members.some(other => other.id === id);
     this.record({
       ...this.#description,
-      removed: [...(this.#description.removed ?? []), ...(wasInitial ? [id] : [])],
+      removed: [...(this.#description.removed ?? []), id],
       added: (this.#description.added ?? []).filter(other => other.id !== id),
       membersIndex: this.#membersIndex,
     });

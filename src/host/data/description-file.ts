@@ -34,7 +34,7 @@ export interface ClusterDescription {
   readonly clusterId: string;
   readonly token: string;
   readonly members: readonly DescribedMember[];
-  /** The ids of initial members that were removed; with `peers`, of all removed members. */
+  /** The ids of removed members. Without `peers`, earlier releases listed only initial members. */
   readonly removed?: readonly string[];
   readonly added?: readonly AddedMember[];
   /** The log index up to which membership changes are included. */

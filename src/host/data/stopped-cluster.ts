@@ -1,12 +1,15 @@
 /** Rebuilds members in the data directories of a stopped cluster: `kvorum member replace` and `kvorum member recover`. */
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import type { IntactMember, StoredMember } from '../../transport/tasks.js';
+import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
+import { idToHex } from '../../wire/ids.js';
 import { StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { type ClusterDescription, currentMembers, memberFolderName } from './description.js';
+import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import type { DataDirectory } from './directory.js';
 import { shellQuote } from './files.js';
+import { describeLostChange, findLostChanges } from './lost-membership.js';
 import { clearStaging, installStaging } from './member-directory.js';
 
 /** A member and the path of its files. */
@@ -26,11 +29,18 @@ export interface RebuiltMember {
   readonly previousFiles: string | undefined;
 }
 
+/** The members that were rebuilt, and one line for each loss or membership change. */
+export interface RebuildResult {
+  readonly rebuilt: readonly RebuiltMember[];
+  readonly warnings: readonly string[];
+}
+
 type Survivor = IntactMember & { readonly member: LocatedMember };
+type Inspection = Survivor | (DamagedMember & { readonly member: LocatedMember });
 
 export class StoppedCluster {
   readonly members: readonly LocatedMember[];
-  readonly #description: ClusterDescription;
+  #description: ClusterDescription;
   readonly #directories: readonly DataDirectory[];
 
   /** `directories` are locked: the cluster's directory, or one for each `kvorum-etcd` process. Throws StartError. */
@@ -62,19 +72,12 @@ export class StoppedCluster {
   }
 
   /** Rebuilds one member. Rejects with StartError unless the others are a majority, so that no write can be lost. */
-  async replace(member: LocatedMember): Promise<RebuiltMember[]> {
-    const { survivors, damages } = await this.#inspect(this.members.filter(other => other !== member));
+  async replace(member: LocatedMember): Promise<RebuildResult> {
+    const { survivors, damages } = classify(await this.#inspect(this.members.filter(other => other !== member)));
+    if (haveQuorum(survivors)) return { rebuilt: await this.#rebuild([member], survivors), warnings: [] };
     const [best] = survivors;
-    const voterIds = best?.voterIds ?? [];
-    const isCertain = ({ uncertainTerm }: Survivor) => (best?.lastTerm ?? 0) > uncertainTerm;
-    const voters = survivors.filter(each => isCertain(each) && voterIds.includes(BigInt(`0x${each.member.id}`)));
-    if (voters.length > voterIds.length / 2) return await this.#rebuild([member], survivors);
-    const causes = [
-      ...damages,
-      ...survivors.flatMap(each =>
-        isCertain(each) ? [] : `member ${each.member.name} may have lost its last entries`,
-      ),
-    ];
+    const uncertain = survivors.filter(each => !isCertain(each, best as Survivor));
+    const causes = [...damages, ...uncertain.map(each => `member ${each.member.name} may have lost its last entries`)];
     const command = recoverCommand(
       survivors.map(each => each.member.name),
       this.#directories.map(({ path }) => path),
@@ -86,33 +89,81 @@ export class StoppedCluster {
 
   /**
    * Rebuilds every member except `retained`; if that is empty, every damaged member. Writes that only the rebuilt
-   * members had are lost. Rejects with StartError.
+   * members had are lost, but the cluster keeps its members. Rejects with StartError.
    */
-  async recover(retained: readonly LocatedMember[]): Promise<RebuiltMember[]> {
-    const { survivors, damages } = await this.#inspect(retained.length > 0 ? retained : this.members);
+  async recover(retained: readonly LocatedMember[]): Promise<RebuildResult> {
+    const candidates = await this.#inspect(retained.length > 0 ? retained : this.members);
+    const { survivors, damages } = classify(candidates);
     if (survivors.length < Math.max(1, retained.length)) {
       const remedy = retained.length > 0 ? 'name only intact members, or none' : RESTORE_REMEDY;
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...damages, remedy].join('; '));
     }
     const targets = this.members.filter(member => !survivors.some(each => each.member === member));
-    return await this.#rebuild(targets, survivors);
-  }
-
-  /** Opens `members`. The survivors are sorted with the most recent log first. */
-  async #inspect(members: readonly LocatedMember[]): Promise<{ survivors: Survivor[]; damages: string[] }> {
-    const survivors: Survivor[] = [];
-    const damages: string[] = [];
-    for (const member of members) {
-      const found = await runTask('inspectMember', this.#toStoredMember(member));
-      if ('damage' in found) damages.push(`member ${member.name} is damaged: ${found.damage}`);
-      else survivors.push({ ...found, member });
+    if (targets.length === 0) return { rebuilt: [], warnings: [] };
+    const source = survivors[0] as Survivor;
+    const { id, name } = source.member;
+    if (![...source.members.map(member => member.id), ...source.removedIds].map(idToHex).includes(id)) {
+      const cause = `member ${name} has never received the cluster's data`;
+      throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${cause}; name another member, ${RESTORE_REMEDY}`);
     }
-    return { survivors: survivors.sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex), damages };
+    const discarded =
+      retained.length > 0 ? await this.#inspectDiscarded(targets) : candidates.filter(each => 'damage' in each);
+    const removedIds = discarded.flatMap(each => ('damage' in each ? [] : each.removedIds));
+    const changes = findLostChanges(this.#description, id, source, removedIds);
+    this.#recordMembership(source, changes);
+    return {
+      rebuilt: await this.#rebuild(targets, survivors, changes),
+      warnings: [
+        ...discarded.flatMap(each => describeLoss(each, survivors) ?? []),
+        ...changes.map(change => describeLostChange(change, name)),
+      ],
+    };
   }
 
-  async #rebuild(members: readonly LocatedMember[], survivors: readonly Survivor[]): Promise<RebuiltMember[]> {
+  async #inspect(members: readonly LocatedMember[]): Promise<Inspection[]> {
+    const found: Inspection[] = [];
+    for (const member of members)
+      found.push({ ...(await runTask('inspectMember', this.#toStoredMember(member))), member });
+    return found;
+  }
+
+  /** Inspects members that the operator has chosen to rebuild. No error in their files prevents that. */
+  async #inspectDiscarded(members: readonly LocatedMember[]): Promise<Inspection[]> {
+    const found: Inspection[] = [];
+    for (const member of members) {
+      found.push(...(await this.#inspect([member]).catch(({ message }: Error) => [{ damage: message, member }])));
+    }
+    return found;
+  }
+
+  /**
+   * Gives every directory the membership that the log of `source` has after `changes`. A host ignores member tables
+   * below `membersIndex`, so that index must be in the log, and not before a change.
+   */
+  #recordMembership(source: Survivor, changes: readonly MembershipChange[]): void {
+    const { membersIndex, peers, removed = [] } = this.#description;
+    if (membersIndex === undefined && changes.length === 0) return;
+    const removals = changes.flatMap(({ kind, member }) => (kind === 'remove' ? idToHex(member.id) : []));
+    const end = source.lastIndex + changes.length;
+    const membership = {
+      ...(peers && { peers }),
+      removed: [...new Set([...removed, ...removals])],
+      membersIndex: changes.length > 0 ? end : Math.min(membersIndex ?? end, end),
+    };
+    this.#description = { ...this.#description, ...membership };
+    for (const directory of this.#directories) {
+      const own = directory.describe();
+      if (own !== undefined) directory.record({ ...own, ...membership });
+    }
+  }
+
+  async #rebuild(
+    members: readonly LocatedMember[],
+    survivors: readonly Survivor[],
+    changes: readonly MembershipChange[] = [],
+  ): Promise<RebuiltMember[]> {
     const source = (survivors[0] as Survivor).member;
-    const term = Math.max(1, ...survivors.map(each => each.term));
+    const term = Math.max(1, ...survivors.map(each => each.term)) + (changes.length > 0 ? 1 : 0);
     const stored = members.map(member => this.#toStoredMember(member));
     // A member whose directory is missing after a kill must not start empty.
     for (const { name, directory } of this.members) {
@@ -123,7 +174,7 @@ export class StoppedCluster {
     }
     try {
       const targets = stored.map(({ id, directory }) => ({ id, directory: clearStaging(directory) }));
-      await runTask('rebuildMembers', { source: this.#toStoredMember(source), targets, term });
+      await runTask('rebuildMembers', { source: this.#toStoredMember(source), targets, changes, term });
       return stored.map(({ name, directory }) => ({
         name,
         source: source.name,
@@ -165,13 +216,58 @@ export function recoverCommand(retained: readonly string[], dataDirs: readonly s
   return `kvorum member recover ${words.map(shellQuote).join(' ')}`;
 }
 
+/** Separates intact members, with the most recent log first, from the damage of the others. */
+function classify(found: readonly Inspection[]): { survivors: Survivor[]; damages: string[] } {
+  return {
+    survivors: found.flatMap(each => ('damage' in each ? [] : each)).sort((a, b) => compareLogs(b, a)),
+    damages: found.flatMap(each => ('damage' in each ? `member ${each.member.name} is damaged: ${each.damage}` : [])),
+  };
+}
+
+/** Returns a positive number if `left` is more up to date, as in an election. */
+function compareLogs(left: LogEnd, right: LogEnd): number {
+  return left.lastTerm - right.lastTerm || left.lastIndex - right.lastIndex;
+}
+
+function isCertain({ uncertainTerm }: Survivor, best: Survivor): boolean {
+  return best.lastTerm > uncertainTerm;
+}
+
+/** Returns whether the first of `survivors` must have every committed entry. */
+function haveQuorum(survivors: readonly Survivor[]): boolean {
+  const [best] = survivors;
+  if (best === undefined) return false;
+  const voters = survivors.filter(
+    each => isCertain(each, best) && best.voterIds.includes(BigInt(`0x${each.member.id}`)),
+  );
+  return voters.length > best.voterIds.length / 2;
+}
+
+/** Returns a warning if the log of `discarded` has, or may have, entries that `survivors` lack. */
+function describeLoss(discarded: Inspection, survivors: readonly Survivor[]): string | undefined {
+  const source = survivors[0] as Survivor;
+  const { name } = discarded.member;
+  const log = 'damage' in discarded ? discarded.log : discarded;
+  const loss = `writes that ${source.member.name} had not received are lost`;
+  if (log === undefined) {
+    return haveQuorum(survivors) ? undefined : `the log of ${name} is unreadable and may have been newer; any ${loss}`;
+  }
+  if (compareLogs(log, source) <= 0 && log.commitIndex <= source.lastIndex) return undefined;
+  const formatEnd = ({ lastIndex, lastTerm }: LogEnd) => `index ${lastIndex} of term ${lastTerm}`;
+  const ends = `it ends at ${formatEnd(log)}, and that of ${source.member.name} at ${formatEnd(source)}`;
+  const remedy =
+    'damage' in discarded ? '' : `; to keep them, move the previous files of ${name} back and recover from ${name}`;
+  return `discarded the newer log of ${name}: ${ends}; the ${loss}${remedy}`;
+}
+
 /** After `sudo kvorum member ...`, the cluster's own user must still be able to open the files. */
 function inheritOwner(directory: string): void {
   const { uid, gid } = statSync(dirname(directory));
   if (process.getuid?.() !== 0 || uid === 0 || !existsSync(directory)) return;
-  for (const name of ['', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]) {
+  const descriptions = [DESCRIPTION_FILE, COPY_FILE].map(name => join('..', name));
+  for (const name of ['', ...descriptions, ...readdirSync(directory, { recursive: true, encoding: 'utf8' })]) {
     const path = join(directory, name);
-    if (lstatSync(path).uid === 0) lchownSync(path, uid, gid);
+    if (lstatSync(path, { throwIfNoEntry: false })?.uid === 0) lchownSync(path, uid, gid);
   }
 }
 

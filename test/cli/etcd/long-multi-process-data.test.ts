@@ -31,6 +31,20 @@ test('a damaged member exits with the remedy, and the last intact member recover
   assert.equal(await cluster.read(2, 'greeting'), 'hello');
 });
 
+test('recover from a process that has missed a removal keeps that member removed', async t => {
+  const cluster = await MemberProcesses.create(t);
+  await cluster.startAll(ALL, () => ['--strict-reconfig-check=false']);
+  const id = (await cluster.idOf(2, 0)) as bigint;
+  await cluster.end([0], 'SIGTERM');
+  await cluster.call(1, async client => {
+    if ((await cluster.idOf(2, 1, { serializable: true })) !== undefined) await client.memberRemove(id);
+  });
+  await cluster.end([1, 2], 'SIGTERM');
+  await runSubcommand(memberCommand, 'recover', 'n0', ...[0, 1].map(at => `--data-dir=${cluster.dataDir(at)}`));
+  await cluster.startAll([0, 1]);
+  assert.deepEqual(await cluster.list(0), ['n0', 'n1']);
+});
+
 test('kvorum snapshot restore for each member gives one cluster, which can share a backup directory', async t => {
   const cluster = await MemberProcesses.create(t);
   const file = join(cluster.directory, 'backup.db');
