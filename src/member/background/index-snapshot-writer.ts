@@ -16,7 +16,7 @@
  */
 import type { HostLink } from '../host-link.js';
 import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
-import type { MemberLimits, OpenMember } from '../open.js';
+import type { OpenMember } from '../open.js';
 import { IndexSnapshotFile, type IndexSnapshotRef, removeOtherIndexSnapshots } from '../store/index-snapshot-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import type { StateStore } from '../store/state-store.js';
@@ -68,7 +68,8 @@ export class IndexSnapshotWriter {
   /** When the idle time since the last record makes a snapshot due. */
   #idleAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(host: HostLink, open: OpenMember, limits: MemberLimits = {}) {
+  constructor(host: HostLink, open: OpenMember) {
+    const { limits } = open;
     this.#host = host;
     this.#open = open;
     this.#recordsMin = limits.indexSnapshotRecordsMin ?? RECORDS_MIN;

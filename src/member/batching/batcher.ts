@@ -7,7 +7,7 @@
  *     non-quorum follower with clients       deferred-append.ts
  */
 import { Doorbell } from '../../transport/doorbell.js';
-import type { MemberLimits, OpenMember } from '../open.js';
+import type { OpenMember } from '../open.js';
 import { type Message, type Ready, Role } from '../raft/types.js';
 import { BurstDetector } from './burst-detector.js';
 import { DeferredAppend } from './deferred-append.js';
@@ -26,12 +26,13 @@ export class Batcher {
   #delayMs = 0;
 
   /** `send` sends an acknowledgement that was deferred. */
-  constructor(open: OpenMember, send: (message: Message) => void, limits?: MemberLimits) {
+  constructor(open: OpenMember, send: (message: Message) => void) {
+    const { limits } = open;
     this.#open = open;
-    this.#burst = new BurstDetector(limits?.burstWrites, limits?.burstGapMs);
-    this.#groupCommit = new GroupCommitDelay(limits?.groupCommitDelayMs);
-    this.#wakeups = new WakeupCoalescer(new Doorbell(open.boot.doorbell), limits?.burstWrites, limits?.coalescedPollMs);
-    this.#deferred = new DeferredAppend(open.log, send, limits?.deferMs);
+    this.#burst = new BurstDetector(limits.burstWrites, limits.burstGapMs);
+    this.#groupCommit = new GroupCommitDelay(limits.groupCommitDelayMs);
+    this.#wakeups = new WakeupCoalescer(new Doorbell(open.boot.doorbell), limits.burstWrites, limits.coalescedPollMs);
+    this.#deferred = new DeferredAppend(open.log, send, limits.deferMs);
   }
 
   /** Whether the member may be behind its peers' messages, and must catch up before it accepts a call. */

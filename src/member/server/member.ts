@@ -75,7 +75,7 @@ export class Member implements LoopMember, PeerHandler {
         this.#requestTicks();
       },
     };
-    const services = createServices(open, callbacks, limits);
+    const services = createServices(open, callbacks);
     const leadership = new Leadership(services);
     const committed = new CommittedEntries(services, leadership);
     const snapshots = new Snapshots(services, committed);
@@ -88,7 +88,7 @@ export class Member implements LoopMember, PeerHandler {
     this.#services = services;
     this.#leadership = leadership;
     this.#snapshots = snapshots;
-    this.#ready = new ReadyProcessor({ services, leadership, committed, snapshots }, limits);
+    this.#ready = new ReadyProcessor({ services, leadership, committed, snapshots });
     this.#batcher = this.#ready.batcher;
     this.#background = new BackgroundTasks(services, leadership, snapshots);
     publishRaft(services.status, open, services.peers);

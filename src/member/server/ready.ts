@@ -2,7 +2,7 @@
 import { Cell } from '../../transport/control.js';
 import { LogSummary } from '../../transport/log-summary.js';
 import { Batcher } from '../batching/batcher.js';
-import type { MemberLimits, OpenMember } from '../open.js';
+import type { OpenMember } from '../open.js';
 import { type Entry, EntryType, type Message, MessageType, type Ready, Role, totalEntryBytes } from '../raft/types.js';
 import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import type { CommittedEntries } from './committed.js';
@@ -28,13 +28,13 @@ export class ReadyProcessor {
   readonly #snapshots: Snapshots;
   readonly #outline: LogSummary;
 
-  constructor({ services, leadership, committed, snapshots }: ReadyParts, limits?: MemberLimits) {
+  constructor({ services, leadership, committed, snapshots }: ReadyParts) {
     this.#services = services;
     this.#open = services.open;
     this.#leadership = leadership;
     this.#committed = committed;
     this.#snapshots = snapshots;
-    this.batcher = new Batcher(this.#open, message => this.#send([message]), limits);
+    this.batcher = new Batcher(this.#open, message => this.#send([message]));
     this.#outline = new LogSummary(services.status, Cell.logSummary);
     publishLog(this.#outline, this.#open.log);
   }

@@ -15,7 +15,7 @@ import { Principals } from '../calls/principals.js';
 import { Streams } from '../calls/streams.js';
 import { UnaryCalls } from '../calls/unary-calls.js';
 import { HostLink } from '../host-link.js';
-import type { MemberLimits, OpenMember } from '../open.js';
+import type { OpenMember } from '../open.js';
 import { type PeerHandler, PeerLinks } from '../peer-links.js';
 import { OpenCalls } from '../pending/open-calls.js';
 import { PeerCalls } from '../pending/peer-calls.js';
@@ -35,7 +35,7 @@ interface ServiceCallbacks {
 
 export type Services = Readonly<ReturnType<typeof createServices>>;
 
-export function createServices(open: OpenMember, callbacks: ServiceCallbacks, limits?: MemberLimits) {
+export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   const { boot } = open;
   const { peerHandler, isLearner, hasLeader, peerGone } = callbacks;
   const scheduler = new Scheduler();
@@ -57,7 +57,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks, li
     idMember: Number(open.identity.id & 0xffffn),
     requestTimeoutMs: requestTimeoutMs(boot.settings),
   };
-  const indexSnapshots = new IndexSnapshotWriter(host, open, limits);
+  const indexSnapshots = new IndexSnapshotWriter(host, open);
   const publisher = new Publisher(boot, proposals);
   const leaseExpiry = new LeaseExpiry(open, proposals, shared.idMember);
   const leases = new LeaseCalls({ ...shared, header, clearCheckpoint: id => leaseExpiry.clearCheckpoint(id) });
