@@ -35,6 +35,7 @@ import type { PeerCalls } from '../pending/peer-calls.js';
 import type { Reads } from '../pending/reads.js';
 import { NO_MEMBER } from '../raft/types.js';
 import type { Principals } from './principals.js';
+import { RenewedLeases } from './renewed-leases.js';
 
 /** Special values in the response to a round, in place of a TTL. */
 const UNKNOWN_LEASE = 0n;
@@ -72,8 +73,7 @@ class KeepAliveStream implements CallHandler {
   readonly call: OpenCall;
   /** Earliest time at which a renewal of this stream may be retried. */
   notBeforeMs = 0;
-  /** For each lease renewed on this stream, the real time until which it counts as kept alive. */
-  readonly keptAliveUntilMs = new Map<bigint, number>();
+  readonly leases = new RenewedLeases();
   readonly #calls: KeepAliveCalls;
   #pendingResponses = 0;
   #isHalfClosed = false;
@@ -89,6 +89,7 @@ class KeepAliveStream implements CallHandler {
   }
 
   message(payload: Uint8Array, nowMs: number): void {
+    this.leases.isCutOff = false;
     this.renew(decode('etcdserverpb.LeaseKeepAliveRequest', payload).ID, nowMs);
   }
 
@@ -153,11 +154,10 @@ export class LeaseCalls {
     const keptAlive = new Set<bigint>();
     const canRenew = (stream: KeepAliveStream): boolean => stream.canRenew && !cutStreams.has(stream.call.id);
     for (const stream of this.#streams) {
-      const { keptAliveUntilMs } = stream;
-      for (const [leaseId, untilMs] of keptAliveUntilMs) {
-        if (untilMs <= nowMs) keptAliveUntilMs.delete(leaseId);
-        else if (canRenew(stream)) keptAlive.add(leaseId);
-      }
+      const { leases } = stream;
+      leases.isCutOff = cutStreams.has(stream.call.id);
+      leases.removeLapsed(nowMs);
+      if (canRenew(stream)) for (const leaseId of leases.untilMs.keys()) keptAlive.add(leaseId);
     }
     // A first renewal may still wait for the leader.
     for (const renewal of [...this.#queue, ...(this.#round ?? [])]) {
@@ -173,7 +173,7 @@ export class LeaseCalls {
   repeatRenewals(leaseIds: ReadonlySet<bigint>, streamIds: ReadonlySet<number>, nowMs: number): void {
     for (const stream of this.#streams) {
       if (!stream.canRenew || !streamIds.has(stream.call.id)) continue;
-      for (const leaseId of stream.keptAliveUntilMs.keys()) if (leaseIds.has(leaseId)) stream.renew(leaseId, nowMs);
+      for (const leaseId of stream.leases.untilMs.keys()) if (leaseIds.has(leaseId)) stream.renew(leaseId, nowMs);
     }
   }
 
@@ -204,9 +204,12 @@ export class LeaseCalls {
     for (const request of this.#ttlRequests) if (!request.isInFlight) this.#sendTtlRequest(request);
   }
 
-  /** Called each tick. Ends the calls that have waited for `timeoutMs`, with or without a leader. */
+  /** Called each tick. Forgets revoked leases, and ends the calls that have waited for `timeoutMs`. */
   tick(nowMs: number, timeoutMs: number): void {
-    const error = this.#context.open.raft.leader === NO_MEMBER ? EtcdErrorCode.NoLeader : EtcdErrorCode.Timeout;
+    const { open, reads } = this.#context;
+    const getLessor = () => open.state.applier.lessor;
+    for (const { leases } of this.#streams) leases.sweep(nowMs, getLessor, reads);
+    const error = open.raft.leader === NO_MEMBER ? EtcdErrorCode.NoLeader : EtcdErrorCode.Timeout;
     const isTimedOut = ({ startedMs }: { readonly startedMs: number }): boolean => nowMs - startedMs >= timeoutMs;
     for (const { call } of this.#ttlRequests.filter(isTimedOut)) call.end(error);
     for (const { stream } of [...this.#queue, ...(this.#round ?? [])].filter(isTimedOut)) stream.call.end(error);
@@ -343,8 +346,8 @@ export class LeaseCalls {
         retries.push(renewal);
         return;
       }
-      if (ttlSeconds === UNKNOWN_LEASE) stream.keptAliveUntilMs.delete(leaseId);
-      else stream.keptAliveUntilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
+      if (ttlSeconds === UNKNOWN_LEASE) stream.leases.untilMs.delete(leaseId);
+      else stream.leases.untilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
       stream.respond(this.#keepAliveResponse(leaseId, ttlSeconds));
     });
     this.#queue = [...retries, ...this.#queue];

@@ -130,6 +130,10 @@ export class Lessor {
 
   // Replicated state, which is the same on every member.
 
+  get size(): number {
+    return this.#leases.size;
+  }
+
   has(id: bigint): boolean {
     return this.#leases.has(id);
   }

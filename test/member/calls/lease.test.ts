@@ -327,3 +327,45 @@ test('canceled lease streams and requests are not sent, retried or responded to'
   assert.equal(fixture.sent.length, 2);
   assert.deepEqual(fixture.takeResponses(), []);
 });
+
+const MANY_IDS = Array.from({ length: 200 }, (_, at) => BigInt(at + 1));
+
+/** Returns a follower on whose stream 1 the leader has renewed `MANY_IDS`. It has applied none of their grants. */
+function renewManyOnFollower(): Fixture {
+  const fixture = new Fixture();
+  fixture.setLeader(OTHER);
+  fixture.open(1);
+  fixture.keepAlive(1, ...MANY_IDS);
+  fixture.turn(0);
+  fixture.respond(...MANY_IDS.map(() => 600n));
+  return fixture;
+}
+
+test('a keep-alive stream forgets revoked leases, also if it renews no further ones', () => {
+  const fixture = renewManyOnFollower();
+  for (const id of MANY_IDS) fixture.lessor.grant(id, 600n);
+  fixture.confirmed(1);
+  for (const id of MANY_IDS.slice(1)) fixture.lessor.remove(id);
+  fixture.confirmed(2);
+  assert.deepEqual(fixture.leases.keptAlive(2, new Set()), [1n]);
+});
+
+test('a keep-alive stream keeps a lease whose grant its follower applies late', () => {
+  const fixture = renewManyOnFollower();
+  fixture.turn(1);
+  fixture.reads.pop()?.failed(EtcdErrorCode.Timeout);
+  fixture.turn(2);
+  fixture.lessor.grant(7n, 600n);
+  fixture.confirmed(3);
+  assert.deepEqual(fixture.leases.keptAlive(3, new Set()), [7n]);
+});
+
+test('a keep-alive stream that is cut off keeps the leases that expire in a clock jump, to report them', () => {
+  const fixture = renewManyOnFollower();
+  const cutStreams = new Set([1]);
+  fixture.leases.keptAlive(1, cutStreams);
+  fixture.confirmed(1);
+  fixture.leases.repeatRenewals(new Set(MANY_IDS), cutStreams, 2);
+  fixture.turn(2);
+  assert.deepEqual(fixture.sent[1]?.payload, fixture.sent[0]?.payload);
+});
