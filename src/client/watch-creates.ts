@@ -11,6 +11,8 @@ import { encodeWatchCancel, type WatchResponse } from './watch-messages.js';
 export interface CreateRequest {
   encode(watchId: number): Uint8Array;
   onResponse(response: WatchResponse): void;
+  /** Returns true if the watcher is no longer wanted. */
+  isObsolete?(): boolean;
 }
 
 /** Servers count their own ids from 0, so the first of them cannot be mistaken for a proposed one. */
@@ -46,6 +48,8 @@ export class CreateRequests {
     if (this.#discarded > 0) this.#waiting = [...this.#inFlight.values(), ...this.#waiting];
     this.#inFlight.clear();
     this.#discarded = 0;
+    // Short-lived watches could otherwise join the queue faster than it drains.
+    while (this.#waiting[0]?.isObsolete?.() === true) this.#waiting.shift();
     const next = this.#waiting.shift();
     if (next !== undefined) this.#start(next);
   }

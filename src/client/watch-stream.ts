@@ -165,6 +165,7 @@ export class WatchStream {
       encode: id =>
         isMuted ? encodeMutedWatchCreate(bounds, id) : encodeWatchCreate(bounds, settings, startRevision, id),
       onResponse: response => this.#onCreated(watcher, response),
+      isObsolete: () => !this.#isCurrent(watcher),
     });
     if (previous !== undefined) this.#cancel(previous);
   }

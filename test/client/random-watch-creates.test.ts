@@ -55,3 +55,17 @@ test('each create request gets its own response once, and no watcher is left wit
 test('create requests do not wait for each other if the server repeats their ids', () => {
   assert.ok(runCreations(1, false, false) > 5);
 });
+
+test('a create request that becomes obsolete while it waits for its turn is not sent', () => {
+  const sent: (string | undefined)[] = [];
+  const creates = new CreateRequests(bytes => sent.push(utf8Decode(bytes)));
+  const add = (name: string): void =>
+    creates.add({ encode: () => utf8Encode(name), onResponse() {}, isObsolete: () => name === 'canceled' });
+  const respondWithOwnId = (id: number): void =>
+    creates.onResponse(decodeWatchResponse(encode('etcdserverpb.WatchResponse', { created: true, watch_id: id })));
+  add('first');
+  respondWithOwnId(0);
+  for (const name of ['second', 'canceled', 'canceled', 'third']) add(name);
+  respondWithOwnId(1);
+  assert.deepEqual(sent, ['first', 'second', 'third']);
+});
