@@ -15,7 +15,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../config/option-names.js';
 import { makeDirectories } from '../data/files.js';
 import type { SavedSnapshot } from '../member/snapshots.js';
-import { type BackupCounts, backupCountsOf } from '../metrics/backup-counts.js';
+import { type BackupCounts, registerBackupCounts } from '../metrics/backup-counts.js';
 import type { BackupSettings } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 
@@ -56,7 +56,7 @@ export class Backups {
     this.#prefix = `kvorum-${clusterId}-${memberId === undefined ? '' : `${memberId}-`}`;
     this.#save = save;
     this.#logger = logger;
-    this.#counts = backupCountsOf(clusterId);
+    this.#counts = registerBackupCounts(clusterId, this.#stopping.signal);
     // Removes files that a killed process has left unfinished.
     for (const name of this.#listFiles('.part')) rmSync(join(this.#settings.directory, name), { force: true });
     this.#running = this.#run();

@@ -1,7 +1,4 @@
-/**
- * The results of scheduled backups, by cluster. They are kept as long as the process runs. Counting loads no other file
- * of the metrics.
- */
+/** The results of the scheduled backups of each open cluster. Counting loads no other file of the metrics. */
 
 /** The scheduled backups of one cluster. */
 export interface BackupCounts {
@@ -12,16 +9,18 @@ export interface BackupCounts {
   lastBytes: number;
 }
 
-const backups = new Map<string, BackupCounts>();
+const schedules = new Set<readonly [clusterId: string, counts: BackupCounts]>();
 
-/** The counts of a cluster, by its id. */
-export function backupCountsOf(clusterId: string): BackupCounts {
-  const counts = backups.get(clusterId) ?? { saved: 0, failed: 0, lastSavedSeconds: 0, lastBytes: 0 };
-  backups.set(clusterId, counts);
+/** Returns the counts of a cluster, which are reported until `stopped` is aborted. Clusters with one id share them. */
+export function registerBackupCounts(clusterId: string, stopped: AbortSignal): BackupCounts {
+  const counts = allBackupCounts().get(clusterId) ?? { saved: 0, failed: 0, lastSavedSeconds: 0, lastBytes: 0 };
+  const schedule = [clusterId, counts] as const;
+  schedules.add(schedule);
+  stopped.addEventListener('abort', () => schedules.delete(schedule));
   return counts;
 }
 
 /** The counts of all clusters, by cluster id. */
 export function allBackupCounts(): ReadonlyMap<string, BackupCounts> {
-  return backups;
+  return new Map(schedules);
 }

@@ -9,6 +9,7 @@ import { StartError, startCluster } from 'kvorum';
 import pino from 'pino';
 import { Backups } from '../../../src/host/cluster/backups.js';
 import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
+import { allBackupCounts } from '../../../src/host/metrics/backup-counts.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile } from '../../../src/snapshot/file.js';
 import { withTestDefaults } from '../../support/cluster.js';
@@ -163,4 +164,12 @@ test('startCluster rejects invalid backup options with a remedy', async () => {
   await assertRejected({ backupDir: base, backupIntervalMs: 10 }, /backupIntervalMs must be at least 1s/);
   await assertRejected({ backupDir: base, backupRetention: 0 }, /backupRetention must be an integer of at least 1/);
   await assertRejected({ backupDir: IMPOSSIBLE_PATH }, /cannot write backups to .*nowhere/);
+});
+
+test('the backup counts of a cluster id are reported until its last schedule stops', async () => {
+  const [first, second] = [scheduleBackups(60_000, 1), scheduleBackups(60_000, 1)];
+  await first.backups.stop();
+  assert.equal(allBackupCounts().has(clusterId), true);
+  await second.backups.stop();
+  assert.equal(allBackupCounts().has(clusterId), false);
 });
