@@ -16,9 +16,10 @@
  *
  * Invariants: after a failed commit the environment rejects every use, because a later fsync can succeed although pages
  * of the failed one are gone. A process has one LmdbEnvironment for each file, and awaits close() before it opens the
- * file again. A thread with an open environment is never terminated from outside.
+ * file again. A thread is never terminated inside lmdb (transport/store-gate.ts, transport/termination-lock.ts).
  */
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
+import { allDbs } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
@@ -31,6 +32,11 @@ import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
+
+declare module 'lmdb' {
+  /** The last store that was opened under each directory name. lmdb itself never reads it. */
+  export const allDbs: Map<string, unknown>;
+}
 
 const APPEND = { append: true };
 const PAGE_RESERVE = 1024;
@@ -159,6 +165,8 @@ export class LmdbEnvironment implements Environment {
       noSync: !durable,
     };
     this.#database = openDatabase(lmdbOptions);
+    // lmdb would keep the store after its close, under a name that is new for each generation of the state.
+    allDbs.clear();
     const database = this.#database;
     this.#writer = {
       put: (key, value) => {
