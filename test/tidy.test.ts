@@ -43,6 +43,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/host/grpc': ['src/host/grpc', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
   'src/host': [
     'src/host',
+    'src/guard/boot.ts',
     'src/loader',
     'src/client',
     'src/http2',
@@ -82,6 +83,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/lab/responses.ts',
   ],
   'src/kubernetes/values': ['src/kubernetes/values', 'src/wire/proto.ts', 'src/base'],
+  'src/guard': ['src/guard', 'src/loader', 'src/transport'],
   'src/loader': ['src/loader'],
   // Its bundle takes the host and the client from the library, by the names that src/internal.ts exports.
   'src/kubernetes': ['src/kubernetes', 'src/host', 'src/client', 'src/wire', 'src/runtime', 'src/base'],
@@ -276,6 +278,8 @@ test('every source file is reachable from an entry', () => {
         'src/console/main.tsx',
         'src/cli/entry.ts',
         'src/entry.ts',
+        'src/guard/guard-entry.ts',
+        'src/guard/guarded-entry.ts',
         'src/loader/member-entry.ts',
         'src/loader/task-entry.ts',
         'src/runtime/bundle-globals.ts',

@@ -66,6 +66,8 @@ export async function bundleAll() {
     }),
     bundleModule('src/loader/task-entry', { output: 'workers/task' }),
     bundleModule('workers/task', { output: 'workers/task.bundle' }),
+    bundleModule('src/guard/guard-entry', { output: 'workers/guard' }),
+    bundleModule('src/guard/guarded-entry', { output: 'workers/guarded' }),
     bundleModule('src/simulator/index', {
       // jsdom lacks them.
       banner: "const { TextDecoder, TextEncoder } = require('node:util');",

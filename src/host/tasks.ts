@@ -3,8 +3,10 @@
  * lazily.
  *
  * Two tasks run at a time; the others are queued. An idle thread exits after a timeout.
- * A thread is never terminated from outside, because it may have a store open.
+ * A pooled thread is never terminated from outside, because it may have a store open.
  */
+import { once } from 'node:events';
+import type { MessagePort } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import type { KvorumErrorCode } from '../base/errors.js';
 import type {
@@ -21,6 +23,8 @@ import type {
 } from '../transport/tasks.js';
 import { bundledPath } from './bundled.js';
 import { inheritedOptions } from './exec-argv.js';
+import { GuardedWorker, NEEDS_GUARDS } from './guarded-worker.js';
+import { prepareStoreThreads } from './process.js';
 import { StartError } from './start-error.js';
 
 const THREADS_MAX = 2;
@@ -43,6 +47,9 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
   rebuildMembers: 'KVORUM_FILE_ACCESS',
 };
 
+/** The jobs that open a store. */
+const STORE_JOBS: readonly (keyof Tasks)[] = ['restoreSnapshot', 'inspectMember', 'rebuildMembers'];
+
 let pool: Promise<Piscina> | undefined;
 
 /**
@@ -50,11 +57,26 @@ let pool: Promise<Piscina> | undefined;
  * the job fails.
  */
 export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[Name][0]): Promise<Tasks[Name][1]> {
-  pool ??= taskPool(THREADS_MAX, IDLE_TIMEOUT_MS);
   const transferList = 'port' in task ? [task.port] : [];
-  const outcome: TaskOutcome<Tasks[Name][1]> = await (await pool).run(task, { name, transferList });
+  const run = NEEDS_GUARDS && STORE_JOBS.includes(name) ? runGuarded : runPooled;
+  const outcome = (await run(name, task, transferList)) as TaskOutcome<Tasks[Name][1]>;
   if ('problem' in outcome) throw new StartError(FAILURE_CODES[name], outcome.problem);
   return outcome.value;
+}
+
+async function runPooled(name: string, task: unknown, transferList: MessagePort[]): Promise<unknown> {
+  pool ??= taskPool(THREADS_MAX, IDLE_TIMEOUT_MS);
+  return await (await pool).run(task, { name, transferList });
+}
+
+/** Runs a job in a thread of its own, because Piscina cannot guard its threads. */
+async function runGuarded(name: string, task: unknown, transferList: MessagePort[]): Promise<unknown> {
+  prepareStoreThreads();
+  const entry = bundledPath('workers/task.js');
+  const worker = new GuardedWorker({ name: 'kvorum-task', entry, job: { name, task }, transferList });
+  const [outcome] = await once(worker, 'message');
+  await worker.terminate();
+  return outcome;
 }
 
 /** Creates a pool of threads for jobs of workers/task.ts. It starts no thread before there is a job. */

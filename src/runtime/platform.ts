@@ -8,6 +8,7 @@ const isLinux = name === 'linux';
 const isWindows = name === 'win32';
 /** macOS, or Linux with the library that imitates it for tests (test/platform/like-macos/). */
 const isLikeMacos = name === 'darwin' || (isLinux && /\blike-macos\.so\b/.test(process.env.LD_PRELOAD ?? ''));
+const isNode = !('bun' in process.versions || 'deno' in process.versions);
 
 export const platform = {
   /** Node's name of the system, for reports. */
@@ -71,7 +72,9 @@ export const platform = {
   // Runtimes
 
   /** `eventLoopUtilization` works. Bun and Deno report zeros, and Bun prints a stack trace for a worker's. */
-  measuresEventLoop: !('bun' in process.versions || 'deno' in process.versions),
+  measuresEventLoop: isNode,
+  /** The executable exports all functions of libuv. */
+  exportsLibuv: isNode,
 } as const;
 
 /** Whether the system with Node's name `system` has a load average. Node reports zeros on Windows. */

@@ -114,6 +114,30 @@ export function terminateDescendantsOnExit(): (() => void) | undefined {
   }
 }
 
+/** libuv's mutexes and condition variables. Each lives in the bytes that are passed for it. */
+export interface MutexCalls {
+  initMutex(mutex: Uint8Array): void;
+  initCondition(condition: Uint8Array): void;
+  /** Returns 0 if it has locked the mutex. */
+  tryLock(mutex: Uint8Array): number;
+  unlock(mutex: Uint8Array): void;
+  timedWait(condition: Uint8Array, mutex: Uint8Array, timeoutNs: number): void;
+  signal(condition: Uint8Array): void;
+}
+
+/** Returns the calls. Throws if koffi has no addon for this machine. */
+export function loadMutexCalls(): MutexCalls {
+  const node = loadKoffi().load(null);
+  return {
+    initMutex: node.func('int uv_mutex_init(void *mutex)'),
+    initCondition: node.func('int uv_cond_init(void *condition)'),
+    tryLock: node.func('int uv_mutex_trylock(void *mutex)'),
+    unlock: node.func('void uv_mutex_unlock(void *mutex)'),
+    timedWait: node.func('int uv_cond_timedwait(void *condition, void *mutex, uint64_t timeout)'),
+    signal: node.func('void uv_cond_signal(void *condition)'),
+  };
+}
+
 /** The result of a call, or the name of its error, such as `EEXIST`. */
 export type CallResult = number | string;
 

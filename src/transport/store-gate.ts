@@ -9,7 +9,8 @@
  * binding's cleanup locks on the same thread, so the thread deadlocks and the process never exits.
  *
  * Each host thread shares one gate with all threads that it starts, which inherit it through Node's environment data.
- * All copies of the library in a host thread share it.
+ * All copies of the library in a host thread share it. A host thread that is terminated cannot shut its gate, which
+ * termination-lock.ts covers.
  */
 import { getEnvironmentData, setEnvironmentData, threadId } from 'node:worker_threads';
 import { assert } from '../base/assert.js';

@@ -21,6 +21,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { memberThreadShortage } from '../../transport/address-space.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
+import { GuardedWorker } from '../guarded-worker.js';
 import { prepareStoreThreads } from '../process.js';
 import { StartError } from '../start-error.js';
 import { endV8Tuning } from '../v8-tuning.js';
@@ -103,6 +104,7 @@ export class Thread {
 
   /** Returns the busy time of the thread's event loop since its start, in seconds. */
   busySeconds(): number {
+    if (this.#worker instanceof GuardedWorker) return this.#worker.busyMs / 1_000;
     return platform.measuresEventLoop ? this.#worker.performance.eventLoopUtilization().active / 1_000 : 0;
   }
 }

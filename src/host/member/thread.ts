@@ -2,7 +2,7 @@
  * A member's thread, from the time when it loads. Loading modules takes most of a start, so threads are created first
  * and assigned a member later. Meanwhile the host binds ports and locks its directory.
  *
- * A thread that may have LMDB open is never terminated from outside, because that could hang or abort the process. It
+ * The host never terminates a thread that may have LMDB open, because that could hang or abort the process. It
  * exits on request. If its member has stopped gracefully, the thread is pooled for another one (pool.ts).
  */
 import type { MemberBoot, MemberReport, RemoteMemberControl } from '../../transport/control.js';

@@ -9,6 +9,7 @@ import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
 import { inheritedOptions } from '../exec-argv.js';
+import { GuardedWorker, NEEDS_GUARDS } from '../guarded-worker.js';
 
 const PRESTARTED: unique symbol = Symbol.for('kvorum: prestarted worker');
 const globals = globalThis as { [PRESTARTED]?: Worker | undefined };
@@ -40,5 +41,7 @@ export function takeWorker(position: number): Worker {
 
 function startWorker(position: number): Worker {
   keepNodeTicksRunning();
-  return new Worker(bundledPath('workers/member.js'), { name: `kvorum-${position + 1}`, ...inheritedOptions() });
+  const entry = bundledPath('workers/member.js');
+  const name = `kvorum-${position + 1}`;
+  return NEEDS_GUARDS ? new GuardedWorker({ name, entry }) : new Worker(entry, { name, ...inheritedOptions() });
 }

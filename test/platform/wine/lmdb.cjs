@@ -30,11 +30,14 @@ function openExtended(environment, [options, flags, ...rest]) {
   return open(environment);
 }
 
-function Env() {
-  const environment = new addon.Env();
+class Env extends addon.Env {
   /** @param {Parameters<typeof openExtended>[1]} args */
-  const open = (...args) => openExtended(environment, args);
-  return Object.defineProperty(environment, 'open', { value: open });
+  open(...args) {
+    return openExtended(this, args);
+  }
 }
+// src/guard/locked-addon.ts expects all methods on the prototype of the exported class.
+const { constructor: _constructor, open: _open, ...methods } = Object.getOwnPropertyDescriptors(addon.Env.prototype);
+Object.defineProperties(Env.prototype, methods);
 
 module.exports = { ...Object.fromEntries(Object.getOwnPropertyNames(addon).map(name => [name, addon[name]])), Env };

@@ -42,6 +42,33 @@ export const TESTING_STEPS = {
     `);
   },
 
+  /** As a test runner does after a timeout. Bun and Deno have no termination lock. */
+  async 'terminate-host'() {
+    if ('bun' in process.versions || 'deno' in process.versions) return;
+    const host = `import('kvorum').then(async ({ startCluster }) => {
+      const client = (await startCluster({ members: 1 })).client();
+      const success = Array.from({ length: 128 }, (_, at) => ({ put: 'key' + at, value: 'x' }));
+      for (let batch = 0; batch < 40; batch += 1) await client.txn({ success });
+      process.getBuiltinModule('node:worker_threads').parentPort.postMessage('writing');
+      for (;;) await client.defragment();
+    });`;
+    await runTestFile(`
+      import { once } from 'node:events';
+      import { test } from 'node:test';
+      import { setTimeout as delay } from 'node:timers/promises';
+      import { Worker } from 'node:worker_threads';
+
+      test('a thread with a writing cluster can be terminated', async () => {
+        for (const writingMs of [10, 20, 40]) {
+          const worker = new Worker(${JSON.stringify(host)}, { eval: true });
+          await once(worker, 'message');
+          await delay(writingMs);
+          await worker.terminate();
+        }
+      });
+    `);
+  },
+
   async checkpoint() {
     await withCluster({}, async (cluster, client) => {
       await client.put('before', 'kept');

@@ -1,0 +1,23 @@
+/** The worker data of a guard and of its guarded thread. */
+import type { MessagePort } from 'node:worker_threads';
+
+export interface GuardedOptions {
+  /** The name of the guarded thread in debuggers. */
+  readonly name: string;
+  /** The path of the module that the guarded thread loads. */
+  readonly entry: string;
+  /** An export of that module to call. The thread posts the result. */
+  readonly job?: { readonly name: string; readonly task: unknown };
+  /** The ports in the job's task. */
+  readonly transferList?: MessagePort[];
+}
+
+export interface GuardBoot extends GuardedOptions {
+  /** One cell, with the busy time of the guarded thread's event loop in milliseconds. */
+  readonly busyMemory: SharedArrayBuffer;
+}
+
+export interface GuardedBoot extends GuardedOptions {
+  /** The memory of the termination lock; undefined if this machine has none. */
+  readonly lockMemory: SharedArrayBuffer | undefined;
+}
