@@ -123,6 +123,16 @@ export class Faults {
       });
     },
     'failing disk': prng => this.#context.pickMember()?.disk.failAfter(prng.nextBelow(30)),
+    'power after a failed sync': prng => {
+      const context = this.#context;
+      const member = context.pickMember();
+      if (member === undefined) return;
+      // The write of the next record succeeds, so the restart finds it in the page cache.
+      member.disk.failAfter(1);
+      context.write(member, 1);
+      context.later(20, () => this.#cluster.start(member));
+      context.later(20 + prng.nextBelow(500), () => context.cutPowerAndRestart(member, 100));
+    },
     'full disk': prng => {
       const member = this.#context.pickMember();
       if (member === undefined) return;

@@ -8,8 +8,8 @@ import { runWorkload } from './workload.js';
 /** Many mutants share a run. */
 const plans = new Set<string>();
 
-for (const [name, { seed, calls = DEFAULT_CALLS, plan: overrides }] of Object.entries(MUTANTS)) {
-  const plan = { ...generatePlan(seed, calls), ...overrides };
+for (const [name, { seed, plan: overrides }] of Object.entries(MUTANTS)) {
+  const plan = { ...generatePlan(seed, DEFAULT_CALLS), ...overrides };
   if (plans.has(JSON.stringify(plan))) continue;
   plans.add(JSON.stringify(plan));
   test(`seed ${seed} passes without the bug: ${name}`, () => void runWorkload(plan));

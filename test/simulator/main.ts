@@ -55,7 +55,7 @@ if (mutantName === 'all') {
     mutant: mutantName,
     seed,
     count: Number(values.count),
-    calls: Number(values.calls ?? recorded?.calls ?? DEFAULT_CALLS),
+    calls: Number(values.calls ?? DEFAULT_CALLS),
     overrides: recorded?.plan,
     expected: recorded?.by,
   });

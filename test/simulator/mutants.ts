@@ -17,8 +17,6 @@ export interface Mutant {
   readonly plan?: Partial<Plan>;
   /** The seed of a run that exposes the bug. A search starts there. */
   readonly seed: number;
-  /** The client calls of that run, unless they are `DEFAULT_CALLS`. */
-  readonly calls?: number;
 }
 
 /**
@@ -117,14 +115,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (granted >= needed ||',
     to: 'if (granted >= needed - 1 ||',
     by: ['invariant', ...ANY_READ],
-    seed: 2,
+    seed: 7,
   },
   'one acknowledgment commits an entry': {
     file: 'raft/quorum',
     from: 'return scratch[majority(count) - 1];',
     to: 'return scratch[0];',
     by: [...ANY_LOSS, ...ANY_READ],
-    seed: 11,
+    seed: 33,
   },
   'reads skip the quorum check': {
     file: 'raft/reads',
@@ -132,7 +130,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'return respond(core, from, context, core.log.committed);',
     // Lease renewals are confirmed in the same way as reads.
     by: [...ANY_READ, 'leases'],
-    seed: 6,
+    seed: 12,
   },
   'reads are served before the leader commits in its term': {
     file: 'raft/reads',
@@ -154,7 +152,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#send(ready.sendNow);',
     to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
-    seed: 2,
+    seed: 4,
   },
   'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
@@ -162,7 +160,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
-    seed: 1,
+    seed: 16,
   },
   'the state is committed before the deferred entries': {
     file: 'open',
@@ -177,7 +175,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'log.commitTo(Math.min(message.commit, matched));',
     to: 'log.commitTo(Math.min(message.commit, log.lastIndex()));',
     by: ANY_LOSS,
-    seed: 857,
+    plan: { ...repeated('divergent logs'), settings: {}, limits: { messageBytesMax: 1 } },
+    seed: 1,
   },
   'a follower acknowledges entries that it has not matched': {
     file: 'raft/follower',
@@ -191,7 +190,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (entry.index > last || this.term(entry.index) !== entry.term)',
     to: 'if (entry.index > last)',
     by: ANY_LOSS,
-    seed: 5,
+    seed: 12,
   },
   'appends skip the check of the previous entry': {
     file: 'raft/raft-log',
@@ -199,14 +198,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (prevIndex > this.lastIndex())',
     // Members with different logs give one revision to two writes.
     by: [...ANY_LOSS, 'real time'],
-    seed: 1,
+    seed: 12,
   },
   'heartbeats commit more than the follower has': {
     file: 'raft/replication',
     from: 'Math.min(progress.match, core.log.committed);',
     to: 'core.log.committed;',
     by: ['invariant'],
-    seed: 2,
+    seed: 3,
   },
   'the log is not synced': {
     file: 'log/wal-file',
@@ -234,21 +233,21 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     to: 'this.#hardState = { ...this.#hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     by: ANY_LOSS,
-    seed: 5,
+    seed: 7,
   },
   'the log is compacted beyond the state on disk': {
     file: 'server/storage-maintenance',
     from: 'const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;',
     to: 'const compactIndex = store.appliedIndex;',
     by: ['disk', 'invariant'],
-    seed: 2,
+    seed: 8,
   },
   'the applied index is saved before its effects': {
     file: 'store/state-store',
     from: 'encodeApplied({ index: this.#appliedIndex,',
     to: 'encodeApplied({ index: this.#appliedIndex + 1,',
     by: ANY_LOSS,
-    seed: 1,
+    seed: 2,
   },
   'the applied index is saved after its effects': {
     file: 'store/state-store',
@@ -262,14 +261,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'encodeApplied({ index, term })',
     to: 'encodeApplied({ index: index + 1, term })',
     by: ANY_LOSS,
-    seed: 21,
+    seed: 35,
   },
   'a received state keeps an older applied index': {
     file: 'transfer/importer',
     from: 'encodeApplied({ index, term })',
     to: 'encodeApplied({ index: index - 1, term })',
     by: ANY_LOSS,
-    seed: 1,
+    seed: 2,
   },
   'the comparison EQUAL also accepts less': {
     file: 'mvcc/txn',
@@ -304,21 +303,21 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'const kept = !tombstone || main === this.revision;',
     to: 'const kept = !tombstone;',
     by: ['watches', 'events', 'progress'],
-    seed: 23,
+    seed: 48,
   },
   'a compaction removes the newest value': {
     file: 'mvcc/compaction',
     from: 'if (position === -1)',
     to: 'if (position === -1 || main === this.revision)',
     by: [...ANY_LOSS, ...ANY_READ, 'watches'],
-    seed: 11,
+    seed: 15,
   },
   'a watcher that catches up skips a revision': {
     file: 'watch/catch-up',
     from: 'advance(watcher, end);',
     to: 'advance(watcher, end + 1);',
     by: ['watches', 'invariant', 'progress', 'events'],
-    seed: 3,
+    seed: 4,
   },
   'a watcher receives an event twice': {
     file: 'watch/live',
@@ -375,7 +374,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'const isRecent = true;',
     by: ['leases'],
     plan: { members: 3, clients: 6, thinkTimeMs: 3_000, faults: STALE_LEADERS, settings: {}, limits: {} },
-    seed: 3,
+    seed: 4,
   },
   'an entry is proposed twice': {
     file: 'pending/proposals',
@@ -397,16 +396,16 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'wal.rewriteLastRecord(recovered);',
     to: '',
     by: ANY_LOSS,
-    seed: 10_388,
-    calls: 50,
+    plan: repeated('power after a failed sync'),
+    seed: 1,
   },
   'a received state that is not installed stays on disk': {
-    file: 'transfer/importer',
-    from: "if (this.#state === 'abandoned')",
-    to: "if (this.#state !== 'open')",
+    file: 'server/snapshots',
+    from: 'this.#received?.state.store.discard();',
+    to: '',
     by: ['leaks'],
     plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
-    seed: 13,
+    seed: 21,
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',
@@ -526,14 +525,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'BigInt(attached[at + 1]) << 32n',
     to: 'BigInt(attached[at + 1] >>> 0) << 32n',
     by: ANY_LOSS,
-    seed: 1,
+    seed: 2,
   },
   'only the newest checkpoint holds back compaction': {
     file: 'lab/checkpoints',
     from: '...[...this.#checkpoints.values()].map(',
     to: '...[...this.#checkpoints.values()].slice(-1).map(',
     by: ['invariant'],
-    seed: 1,
+    seed: 4,
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
     file: 'lab/checkpoints',

@@ -43,6 +43,7 @@ const DAMAGE_FAULTS = [
   'damaged last holder',
   'damaged vote',
   'torn blackout',
+  'power after a failed sync',
   'torn write in a bare majority',
   'killed write in a bare majority',
 ] as const;
