@@ -108,7 +108,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'mayVote && core.log.isUpToDate(message.index, message.logTerm)',
     to: 'mayVote',
     by: ANY_LOSS,
-    seed: 8,
+    seed: 12,
   },
   'a leader is elected without a majority': {
     file: 'raft/quorum',
@@ -130,7 +130,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'return respond(core, from, context, core.log.committed);',
     // Lease renewals are confirmed in the same way as reads.
     by: [...ANY_READ, 'leases'],
-    seed: 12,
+    seed: 18,
   },
   'reads are served before the leader commits in its term': {
     file: 'raft/reads',
@@ -160,7 +160,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
-    seed: 16,
+    seed: 22,
   },
   'the state is committed before the deferred entries': {
     file: 'open',
@@ -168,7 +168,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['disk'],
     plan: { clients: 6, limits: { burstWrites: 1, deferMs: 300 } },
-    seed: 1,
+    seed: 4,
   },
   'a follower commits entries that it has not matched': {
     file: 'raft/follower',
@@ -183,14 +183,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'response.index = matched;',
     to: 'response.index = log.lastIndex();',
     by: ANY_LOSS,
-    seed: 1,
+    seed: 7,
   },
   'conflicting entries are not truncated': {
     file: 'raft/raft-log',
     from: 'if (entry.index > last || this.term(entry.index) !== entry.term)',
     to: 'if (entry.index > last)',
     by: ANY_LOSS,
-    seed: 12,
+    seed: 14,
   },
   'appends skip the check of the previous entry': {
     file: 'raft/raft-log',
@@ -198,7 +198,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (prevIndex > this.lastIndex())',
     // Members with different logs give one revision to two writes.
     by: [...ANY_LOSS, 'real time'],
-    seed: 12,
+    seed: 27,
   },
   'heartbeats commit more than the follower has': {
     file: 'raft/replication',
@@ -219,7 +219,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (view.getUint32(at, true) !== crc32c(bytes.subarray(at + 4, end), header.seed))',
     to: 'if (false)',
     by: [...ANY_LOSS],
-    seed: 4,
+    seed: 8,
   },
   'a WAL file is reused too early': {
     file: 'log/write-ahead-log',
@@ -303,7 +303,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'const kept = !tombstone || main === this.revision;',
     to: 'const kept = !tombstone;',
     by: ['watches', 'events', 'progress'],
-    seed: 48,
+    seed: 55,
   },
   'a compaction removes the newest value': {
     file: 'mvcc/compaction',
@@ -338,7 +338,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#catchUp.restart();\n        this.#listen();',
     to: 'this.#catchUp.restart();',
     by: ['progress', 'watches'],
-    seed: 1,
+    seed: 3,
   },
   'progress overtakes events': {
     file: 'watch/watch-hub',

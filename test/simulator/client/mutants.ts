@@ -48,7 +48,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'retryTransient(clockOf(channel), policy,',
     to: 'retryTransient(clockOf(channel), { ...policy, limitMs: 0 },',
     by: ['locks', 'keys'],
-    seed: 2,
+    seed: 6,
   },
   'a failed call leaves its key': {
     file: '../client/queue-keys',
