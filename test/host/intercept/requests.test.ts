@@ -309,7 +309,7 @@ test('a range stream can be held, and failed', async () => {
 test('the gRPC metrics count an injected error as the status that the client received', async t => {
   const read = async (): Promise<number> => {
     const lines = (await (await fetch(`${endpoint}/metrics`)).text()).split('\n');
-    const line = lines.find(each => /^grpc_server_handled_total.*"Put".*"ResourceExhausted"/.test(each));
+    const line = lines.find(each => /^grpc_server_handled_total.*"ResourceExhausted".*"Put"/.test(each));
     return Number(line?.split(' ').at(-1) ?? 0);
   };
   const before = await read();
