@@ -284,7 +284,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     const { header, isCreated, isCanceled } = response;
     this.#continuity.observe(header, this.#isOpening && isCreated && !isCanceled);
     if (this.#isEnded) return;
-    if (isCanceled) this.#onCanceled(toCancelError(response));
+    if (isCanceled) this.#onEnd(toCancelError(response));
     else if (isCreated) this.#onCreated(header);
     else if (response.events.length > 0) this.#onEvents(response, sizeBytes);
     else {
@@ -393,12 +393,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     else if (this.#retry === undefined) this.#open();
   }
 
-  /** Handles the server canceling the watcher while the stream stays open. */
-  #onCanceled(error: EtcdError): void {
-    if (!this.#canRetryLogin(error)) return this.#finish(error);
-    this.#scheduleReopen();
-  }
-
+  /** Handles the end of the stream or of the watcher. `etcd grpc-proxy` reports an outage in either way. */
   #onEnd(error: EtcdError | undefined): void {
     if (this.#isEnded) return;
     if (error !== undefined && !this.#isTransient(error) && !this.#canRetryLogin(error)) return this.#finish(error);

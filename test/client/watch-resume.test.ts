@@ -165,6 +165,19 @@ test('a watch pauses its stream while 1 MiB is queued, also across a disconnect'
   watch.cancel();
 });
 
+test('a watch retries a creation that a proxy rejects because its server is unavailable', async () => {
+  const { channel, watch, stream } = await open({ startRevision: 5 });
+  const cancel_reason = 'rpc error: code = Unavailable desc = error reading from server: connection reset by peer';
+  respond(stream, { watch_id: -1, created: true, canceled: true, cancel_reason });
+  const retried = channel.opened(1).then(next => {
+    respond(next, { header: { revision: 7 }, created: true });
+    return startRevisionOf(next);
+  });
+  await watch.created;
+  assert.equal(await retried, 5n);
+  watch.cancel();
+});
+
 test('a watch fails permanently on compaction, rejection, a closed client or a malformed message', async () => {
   const ends: readonly [(stream: ScriptedStream) => void, (error: Error) => boolean][] = [
     [
