@@ -1,14 +1,16 @@
 /** `kvorum start` as a child process: its output, signal handling and startup errors. */
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { isAwaitedByNpm } from '../../src/cli/npm-parent.js';
+import { connect } from '../../src/client/index.js';
 import { KVORUM, readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { IMPOSSIBLE_PATH, needsPosix } from '../support/platform.js';
 import { startKvorumServer } from '../support/server.js';
 import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { FREE_PORT_URLS, SINGLE, startupError } from './start-support.js';
 
 test('kvorum start serves requests and shuts down gracefully on SIGTERM', needsPosix('sends signals'), async t => {
@@ -74,4 +76,22 @@ test('isAwaitedByNpm is true only for a script that runs kvorum in the foregroun
   assert.ok(!isAwaited('sh services.sh'), 'a server started by another script may be meant to keep running');
   assert.ok(!isAwaited('node start-kvorum.js && jest'));
   assert.ok(!isAwaitedByNpm({}));
+});
+
+test("kvorum start raises V8's heap growth while it serves large values", async t => {
+  const cwd = temporaryDirectory(t);
+  writeFileSync(
+    join(cwd, 'spy.cjs'),
+    "require('v8').setFlagsFromString = flag => require('fs').writeFileSync(flag, '');",
+  );
+  const env = { NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} --require ./spy.cjs` };
+  const { endpoints } = await startKvorumServer(t, ['start', '--ephemeral', ...SINGLE], { cwd, env });
+  const client = connect({ endpoints });
+  t.after(() => client.close());
+  await client.put('large', new Uint8Array(1 << 20));
+  const readFlags = async (): Promise<string[]> => {
+    await Promise.all([client.get('large'), client.get('large')]);
+    return readdirSync(cwd);
+  };
+  await eventually(readFlags, names => names.some(name => name.startsWith('--heap-growing-percent=')));
 });

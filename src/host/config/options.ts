@@ -48,8 +48,8 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    */
   readonly keepProcessAlive?: boolean;
   /**
-   * Whether the cluster changes V8's optimizer and heap flags while it is under load, as the commands do. That raises
-   * its throughput, but the flags apply to the whole process.
+   * Whether the cluster lets V8's heaps grow further while it is under load, as the commands do. That raises its
+   * throughput, but the flag applies to the whole process.
    * @default false
    */
   readonly tuneV8?: boolean;
