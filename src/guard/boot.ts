@@ -12,11 +12,6 @@ export interface GuardedOptions {
   readonly transferList?: MessagePort[];
 }
 
-export interface GuardBoot extends GuardedOptions {
-  /** One cell, with the busy time of the guarded thread's event loop in milliseconds. */
-  readonly busyMemory: SharedArrayBuffer;
-}
-
 export interface GuardedBoot extends GuardedOptions {
   /** The memory of the termination lock; undefined if this machine has none. */
   readonly lockMemory: SharedArrayBuffer | undefined;

@@ -5,18 +5,15 @@
 import { join } from 'node:path';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
-import { Cells } from '../transport/cells.js';
 import { TerminationLock } from '../transport/termination-lock.js';
-import type { GuardBoot, GuardedBoot } from './boot.js';
+import type { GuardedBoot, GuardedOptions } from './boot.js';
 
 /** A longer grant saves wakeups, but delays the forwarded messages. */
 const GRANT_MS = 2;
 /** The first grant covers the loading of the addons, after which the guarded thread ends it. */
 const FIRST_GRANT_MS = 2_000;
-/** Maximum age of the published busy time. */
-const PUBLISH_INTERVAL_MS = 1_000;
 
-function startGuardedThread(boot: GuardedBoot): Worker {
+function startGuardedThread(boot: GuardedBoot): void {
   const { name, transferList } = boot;
   const worker = new Worker(join(__dirname, 'guarded.js'), { name, workerData: boot, transferList });
   parentPort?.on('message', message => worker.postMessage(message));
@@ -30,16 +27,11 @@ function startGuardedThread(boot: GuardedBoot): Worker {
     if (failure !== undefined) throw failure;
     process.exit(code);
   });
-  return worker;
 }
 
-async function runGuard({ busyMemory, ...options }: GuardBoot): Promise<void> {
+async function runGuard(options: GuardedOptions): Promise<void> {
   const lock = TerminationLock.create();
-  const worker = startGuardedThread({ ...options, lockMemory: lock?.memory });
-  const busyMs = new Cells(busyMemory);
-  const publishBusyTime = (): void => busyMs.set(0, worker.performance.eventLoopUtilization().active);
-  setInterval(publishBusyTime, PUBLISH_INTERVAL_MS);
-  worker.prependListener('message', publishBusyTime);
+  startGuardedThread({ ...options, lockMemory: lock?.memory });
   if (lock === undefined) return;
   lock.grant(FIRST_GRANT_MS);
   for (;;) {

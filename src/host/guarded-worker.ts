@@ -1,8 +1,7 @@
 /** Starts the threads that open stores when the host is itself a worker, which its parent may terminate at any time. */
 import { isMainThread, Worker } from 'node:worker_threads';
-import type { GuardBoot, GuardedOptions } from '../guard/boot.js';
+import type { GuardedOptions } from '../guard/boot.js';
 import { platform } from '../runtime/platform.js';
-import { type Cells, createCells } from '../transport/cells.js';
 import { bundledPath } from './bundled.js';
 import { inheritedOptions } from './exec-argv.js';
 
@@ -14,22 +13,13 @@ const GUARD_LIMITS = { codeRangeSizeMb: 16 };
 
 /** A worker whose termination waits until it is outside lmdb's addon (transport/termination-lock.ts). */
 export class GuardedWorker extends Worker {
-  readonly #busyMs: Cells;
-
   constructor(options: GuardedOptions) {
-    const busyMs = createCells(1);
     super(bundledPath('workers/guard.js'), {
       name: `${options.name}-guard`,
-      workerData: { ...options, busyMemory: busyMs.buffer } satisfies GuardBoot,
+      workerData: options,
       transferList: options.transferList,
       resourceLimits: GUARD_LIMITS,
       ...inheritedOptions(),
     });
-    this.#busyMs = busyMs;
-  }
-
-  /** The busy time of the guarded thread's event loop. `performance` describes the guard. */
-  get busyMs(): number {
-    return this.#busyMs.get(0);
   }
 }

@@ -28,7 +28,7 @@ import {
 } from './member-metrics.js';
 
 /** Values that are not exported directly. The host derives other metrics from them. */
-const OTHER_SCALARS = ['hostBacklogBytes', 'hostPublishedMs', 'blockedMs', 'tickedMs', 'isOutOfSpace'] as const;
+const OTHER_SCALARS = ['hostBacklogBytes', 'hostPublishedMs', 'busyMs', 'tickedMs', 'isOutOfSpace'] as const;
 
 const SCALAR_METRIC_NAMES = Object.keys(SCALAR_METRICS) as (keyof typeof SCALAR_METRICS)[];
 

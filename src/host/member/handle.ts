@@ -88,7 +88,6 @@ export class MemberHandle {
   #ready: Promise<void> = Promise.resolve();
   #resolveReady: () => void = () => undefined;
   #incarnation = 0;
-  #busySeconds = 0;
   #metrics = new MetricCells();
   #hostLinks: HostLinks | undefined;
   #isPaused = false;
@@ -137,11 +136,7 @@ export class MemberHandle {
 
   /** Returns the thread's busy time in seconds; undefined without a thread. */
   busySeconds(): number | undefined {
-    if (this.#thread === undefined) return undefined;
-    // A sleep is only counted at its end, and a counter must never decrease.
-    const seconds = this.#thread.busySeconds() - this.#metrics.get(Scalar.blockedMs) / 1_000;
-    this.#busySeconds = Math.max(this.#busySeconds, seconds);
-    return this.#busySeconds;
+    return this.#thread === undefined ? undefined : this.#metrics.get(Scalar.busyMs) / 1_000;
   }
 
   /** Number of times that the member was started. */
@@ -162,7 +157,6 @@ export class MemberHandle {
     this.#state = 'starting';
     this.#incarnation += 1;
     this.#metrics = new MetricCells();
-    this.#busySeconds = 0;
     this.serving.set(true);
     const boot: MemberBoot = {
       ...config,

@@ -11,17 +11,14 @@
  * Invariant: nothing in the pool is in use. A thread is only pooled if its members have closed their files and none has
  * failed, and a ring only when the members at both ends have stopped.
  */
-import type { Worker } from 'node:worker_threads';
 import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import type { Timer } from '../../runtime/clock.js';
-import { platform } from '../../runtime/platform.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { memberThreadShortage } from '../../transport/address-space.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
-import { GuardedWorker } from '../guarded-worker.js';
 import { prepareStoreThreads } from '../process.js';
 import { StartError } from '../start-error.js';
 import { endV8Tuning } from '../v8-tuning.js';
@@ -35,7 +32,6 @@ const IDLE_TIMEOUT_MS = 10_000;
 
 /** A thread that runs members: one after another, or all members of a cluster together. */
 export class Thread {
-  readonly #worker: Worker;
   readonly #control: Comlink.Remote<ThreadControl>;
   /** The exit callback of each member that the thread runs, by the member's number. */
   readonly #exitCallbacks = new Map<number, (failure: Error | undefined) => void>();
@@ -54,7 +50,6 @@ export class Thread {
       void worker.terminate();
       throw error;
     }
-    this.#worker = worker;
     liveThreads += 1;
     let failure: Error | undefined;
     worker.on('error', error => {
@@ -100,12 +95,6 @@ export class Thread {
     if (!this.#exitCallbacks.delete(number) || this.#exitCallbacks.size > 0) return;
     if (isReusable && !this.#hasFailed) releaseThread(this);
     else this.end();
-  }
-
-  /** Returns the busy time of the thread's event loop since its start, in seconds. */
-  busySeconds(): number {
-    if (this.#worker instanceof GuardedWorker) return this.#worker.busyMs / 1_000;
-    return platform.measuresEventLoop ? this.#worker.performance.eventLoopUtilization().active / 1_000 : 0;
   }
 }
 

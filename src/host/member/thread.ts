@@ -6,6 +6,7 @@
  * exits on request. If its member has stopped gracefully, the thread is pooled for another one (pool.ts).
  */
 import type { MemberBoot, MemberReport, RemoteMemberControl } from '../../transport/control.js';
+import { Doorbell } from '../../transport/doorbell.js';
 import type { ClusterOptions } from '../config/options.js';
 import { createDeferred, type Deferred } from '../deferred.js';
 import { type Thread, takeThread } from './pool.js';
@@ -55,18 +56,16 @@ export class MemberThread {
   /** Resolves when the thread no longer runs the member, with the error that stopped it, if any. */
   readonly ended: Promise<Error | undefined>;
 
-  readonly #thread: Thread;
   readonly #control: RemoteMemberControl;
-  readonly #busySecondsBefore: number;
   /** The control calls that wait for a response. */
   readonly #queries = new Set<Deferred<never>>();
+  /** The member's doorbell, from its start on. */
+  #doorbell: Doorbell | undefined;
   #endError: Error | undefined;
   #resolveEnded: (failure: Error | undefined) => void = () => {};
 
   /** `onExit` is called when the member has stopped, before the thread can be given to another cluster. */
   constructor(thread: Thread, isShared: boolean, onExit?: () => void) {
-    this.#thread = thread;
-    this.#busySecondsBefore = thread.busySeconds();
     this.ended = new Promise(resolve => {
       this.#resolveEnded = resolve;
     });
@@ -80,6 +79,7 @@ export class MemberThread {
 
   /** Starts the member. If it cannot start, rejects with the reason once it has stopped. */
   async start(boot: MemberBoot): Promise<MemberReport> {
+    this.#doorbell = new Doorbell(boot.doorbell);
     try {
       return await this.query(control => control.start(boot));
     } catch (error) {
@@ -96,16 +96,19 @@ export class MemberThread {
     // A race with `ended` would retain every result for as long as the member runs.
     const died = createDeferred<never>();
     this.#queries.add(died);
+    const doorbell = this.#doorbell;
+    doorbell?.beginControlCall();
     try {
       return await Promise.race([call(this.#control), died.promise]);
     } finally {
       this.#queries.delete(died);
+      doorbell?.endControlCall();
     }
   }
 
   /** Runs a control call without waiting for its result. The thread may exit before it responds. */
   notify(call: (control: RemoteMemberControl) => Promise<void>): void {
-    call(this.#control).catch(() => undefined);
+    this.query(call).catch(() => undefined);
   }
 
   /** Stops the member gracefully (MemberControl.stop). */
@@ -116,11 +119,6 @@ export class MemberThread {
   /** Stops the member immediately (MemberControl.crash). */
   crash(): void {
     this.notify(control => control.crash());
-  }
-
-  /** Returns the busy time of the event loop in seconds, without a call to the thread, which may be busy. */
-  busySeconds(): number {
-    return this.#thread.busySeconds() - this.#busySecondsBefore;
   }
 
   /** Releases a thread that has not started a member. */

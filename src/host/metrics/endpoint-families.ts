@@ -202,10 +202,9 @@ function threadFamilies(member: () => MetricMember | undefined): Family[] {
     scalarFamily(
       'counter',
       'kvorum_thread_busy_seconds_total',
-      "Total time in which the thread's event loop was busy. 'main' is shared by all members of a process.",
+      "Total time in which the thread was busy. 'main' is shared by all members of a process.",
       sink => {
-        if (!platform.measuresEventLoop) return;
-        sink.series([['thread', 'main']], mainBusySeconds());
+        if (platform.measuresEventLoop) sink.series([['thread', 'main']], mainBusySeconds());
         const seconds = member()?.busySeconds();
         if (seconds !== undefined) sink.series([['thread', 'member']], seconds);
       },

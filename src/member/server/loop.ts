@@ -1,9 +1,11 @@
 /**
  * A member's event loop. Only this file sleeps or reads the time, except that metrics.ts measures durations.
  *
- * Between turns the thread waits for its doorbell, at most until the next tick: in Node's event loop, or under load by
- * blocking, which is cheaper. The member receives the time as an argument of its turn. The time is always monotonic,
- * never the wall clock. ticker.ts decides which turns are ticks.
+ * Between turns the thread blocks on its doorbell, at most until the next tick. That costs much less than a sleep in
+ * Node's event loop, which is needed only while the thread has other work: a control call, or the members that share it.
+ *
+ * The member receives the time as an argument of its turn. The time is always monotonic, never the wall clock. ticker.ts
+ * decides which turns are ticks.
  */
 import { setImmediate as nextRound } from 'node:timers/promises';
 import type { MemberBoot } from '../../transport/control.js';
@@ -13,12 +15,10 @@ import { type TickedMember, Ticker } from './ticker.js';
 
 /** Measures the loop. */
 export interface LoopObserver {
-  /** A turn has ended. Both times are on the clock of the turns. */
-  turned(startedMs: number, endedMs: number): void;
+  /** A turn of `turnMs` has ended. `busyMs` is the time of all turns in this thread since the member's start. */
+  turned(turnMs: number, busyMs: number): void;
   /** The thread was woken from its sleep `latencyMs` after its doorbell was rung. */
   woke(latencyMs: number): void;
-  /** The thread was blocked for `ms` outside its event loop, which counts that time as busy. */
-  blocked(ms: number): void;
 }
 
 export interface LoopMember extends TickedMember {
@@ -34,20 +34,21 @@ export interface LoopMember extends TickedMember {
 
 const storeGate = StoreGate.ofThisThread();
 
-/** Maximum interval between event loop iterations under constant load. Control calls arrive through the event loop. */
-const YIELD_INTERVAL_MS = 10;
-/** After a sleep shorter than this, the next sleep blocks the thread, for at most this long. */
-const BLOCK_MS = 2;
+/** The event loop runs after a turn if it has not for this long, because V8 posts tasks to it. */
+const YIELD_INTERVAL_MS = 100;
 /** Node's timers may fire up to this much early. The turn would then be no tick, and the thread would wake again. */
 const TIMER_RESOLUTION_MS = 1;
+
+/** The duration of all turns in this thread, of any member. */
+let threadBusyMs = 0;
 
 export class Loop {
   readonly #member: LoopMember;
   readonly #doorbell: Doorbell;
   readonly #ticker: Ticker;
-  /** How long the loop may keep the thread's event loop from running. */
-  readonly #holdMs: number;
-  #endedMs = Number.NEGATIVE_INFINITY;
+  readonly #sharesThread: boolean;
+  readonly #threadBusyMsAtStart = threadBusyMs;
+  #endedMs = 0;
   #paused: Promise<void> | undefined;
   #resolvePause: () => void = () => {};
 
@@ -56,7 +57,7 @@ export class Loop {
     this.#member = member;
     this.#doorbell = doorbell;
     this.#ticker = new Ticker(member, doorbell, boot, performance.now());
-    this.#holdMs = sharesThread ? 0 : YIELD_INTERVAL_MS;
+    this.#sharesThread = sharesThread;
   }
 
   /** Runs turns until the member ends. Rejects if a turn throws; nothing may be committed then. */
@@ -89,42 +90,39 @@ export class Loop {
   }
 
   async #turns(): Promise<void> {
+    const doorbell = this.#doorbell;
+    let yieldedMs = 0;
     while (!this.#member.ending) {
-      const sleepMs = this.#runBurst();
+      const sleepMs = this.#turn();
       if (this.#member.ending) return;
-      await ((sleepMs > 0 ? this.#doorbell.wait(sleepMs) : undefined) ?? nextRound());
+      if (this.#sharesThread || doorbell.hasControlCalls) {
+        await ((sleepMs > 0 ? doorbell.wait(sleepMs) : undefined) ?? nextRound());
+      } else {
+        if (this.#endedMs - yieldedMs >= YIELD_INTERVAL_MS) {
+          yieldedMs = this.#endedMs;
+          await nextRound();
+        }
+        if (sleepMs > 0) doorbell.block(sleepMs);
+      }
       while (this.#paused !== undefined) await this.#paused;
     }
   }
 
-  /** Runs closely spaced turns without yielding, for up to `#holdMs`. Returns how long the member may then sleep. */
-  #runBurst(): number {
-    const member = this.#member;
-    let nowMs = performance.now();
-    const untilMs = nowMs + this.#holdMs;
-    for (;;) {
-      const latencyMs = this.#doorbell.takeLatencyMs(nowMs);
-      if (latencyMs !== undefined) member.metrics.woke(latencyMs);
-      const isBusy = nowMs - this.#endedMs < BLOCK_MS;
-      const sleepMs = this.#turn(nowMs);
-      if (member.ending || this.#endedMs >= untilMs || (sleepMs > 0 && !isBusy)) return sleepMs;
-      const isRung = sleepMs <= 0 || this.#doorbell.block(Math.min(sleepMs, BLOCK_MS));
-      nowMs = performance.now();
-      member.metrics.blocked(nowMs - this.#endedMs);
-      if (!isRung) return sleepMs - BLOCK_MS;
-    }
-  }
-
   /** Returns how long the member may sleep after the turn. */
-  #turn(nowMs: number): number {
+  #turn(): number {
+    const member = this.#member;
     const ticker = this.#ticker;
+    const nowMs = performance.now();
+    const latencyMs = this.#doorbell.takeLatencyMs(nowMs);
+    if (latencyMs !== undefined) member.metrics.woke(latencyMs);
     ticker.beginTurn(nowMs);
     storeGate.enter();
     try {
-      const sleepMs = this.#member.turn(nowMs, ticker.isTick, ticker.isRaftTick);
+      const sleepMs = member.turn(nowMs, ticker.isTick, ticker.isRaftTick);
       ticker.endTurn(nowMs);
       this.#endedMs = performance.now();
-      this.#member.metrics.turned(nowMs, this.#endedMs);
+      threadBusyMs += this.#endedMs - nowMs;
+      member.metrics.turned(this.#endedMs - nowMs, threadBusyMs - this.#threadBusyMsAtStart);
       return Math.min(sleepMs, ticker.dueMs + TIMER_RESOLUTION_MS - this.#endedMs);
     } finally {
       storeGate.leave();

@@ -54,20 +54,16 @@ export class MemberMetrics implements SendTimes {
     this.probe = new WriteProbe(cells, SHARED_CLOCK_OFFSET_MS);
   }
 
-  /** A turn has ended. */
-  turned(startedMs: number, endedMs: number): void {
-    this.#cells.observe(Histogram.turn, (endedMs - startedMs) / 1_000);
+  /** A turn of `turnMs` has ended. The thread has now been busy for `busyMs`. */
+  turned(turnMs: number, busyMs: number): void {
+    this.#cells.observe(Histogram.turn, turnMs / 1_000);
+    this.#cells.set(Scalar.busyMs, busyMs);
     this.#cells.flush();
   }
 
   /** The thread was woken `latencyMs` after its doorbell was rung. */
   woke(latencyMs: number): void {
     this.#cells.observe(Histogram.doorbell, latencyMs / 1_000);
-  }
-
-  blocked(ms: number): void {
-    this.#cells.add(Scalar.blockedMs, ms);
-    this.#cells.flush();
   }
 
   /** Entries are about to be written to the log. */
