@@ -58,6 +58,8 @@ export interface MemberLimits
   readonly indexSnapshotBytesPerRecord?: number;
   readonly indexSnapshotRecordsMin?: number;
   readonly indexSnapshotBytesPerTurn?: number;
+  readonly lateCommitBytesMax?: number;
+  readonly lateCommitIntervalMs?: number;
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
   readonly burstWrites?: number;

@@ -129,8 +129,10 @@ export function generatePlan(seed: number, calls = 200): Plan {
   };
   const labFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), LAB_FAULTS);
   const damageFaults = draw(prng.nextBelow(2 + Math.floor(calls / 100)), DAMAGE_FAULTS);
+  const lateCommits = { lateCommitBytesMax: oneOf(0, 0, 1 << 10, 256 << 10), lateCommitIntervalMs: oneOf(500, 5_000) };
   return {
     ...plan,
+    limits: isSmall ? { ...plan.limits, ...lateCommits } : {},
     faults: [...faults, ...labFaults, ...damageFaults].sort((a, b) => a.after - b.after),
   };
 }

@@ -189,6 +189,11 @@ export class Applier {
     return this.#alarms.list(AlarmType.None);
   }
 
+  /** Whether the state's file may grow by `bytes` without reaching its quota. */
+  quotaAllows(bytes: number): boolean {
+    return this.#quota.allows(bytes);
+  }
+
   /** Whether the state's file has almost reached its quota. A defragmentation frees unused space in it. */
   get isNearlyFull(): boolean {
     return this.#quota.isNearlyFull;

@@ -1,10 +1,22 @@
-/** Commits the state, moves WAL records to LMDB, compacts the log, and reports when the disk is full. */
+/**
+ * Commits the state, moves WAL records to LMDB, compacts the log, and reports when the disk is full.
+ *
+ * A commit takes two fsyncs whatever its size, so a small buffer is committed late. The log has its entries, and a start
+ * has few of them to replay.
+ */
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
+import type { CommitLimits } from '../store/state-store.js';
+
+const LATE_COMMIT_BYTES_MAX = 256 << 10;
+const LATE_COMMIT_INTERVAL_MS = 5_000;
+/** Allows for pages that are partly filled. */
+const FILE_BYTES_PER_PENDING_BYTE_MAX = 4;
 
 export class StorageMaintenance {
   readonly #open: OpenMember;
   readonly #host: HostLink;
+  readonly #lateLimits: CommitLimits;
   /** Whether the last log line about disk space said that writes are rejected. */
   #isOutOfSpace = false;
   /** Whether the last run has done a slice of the log's work, of which there may be more. */
@@ -13,13 +25,15 @@ export class StorageMaintenance {
   constructor(open: OpenMember, host: HostLink) {
     this.#open = open;
     this.#host = host;
+    const { limits } = open;
+    this.#lateLimits = { ...limits, commitIntervalMs: limits.lateCommitIntervalMs ?? LATE_COMMIT_INTERVAL_MS };
   }
 
   /** Whether `run` should be called again at the next heartbeat. */
   get hasWork(): boolean {
     const { store } = this.#open.state;
     const isDirty = store.durableAppliedIndex < store.appliedIndex || store.pendingOperations > 0;
-    return isDirty || this.#hasFlushed || this.#isOutOfSpace;
+    return (isDirty && !this.#commitsLate()) || this.#hasFlushed || this.#isOutOfSpace;
   }
 
   /** Does the work that is due. The log is not compacted while the receiver of a snapshot needs it. */
@@ -27,12 +41,27 @@ export class StorageMaintenance {
     const { log, state, boot, limits } = this.#open;
     const { store } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
-    store.commitIfDue(nowMs, limits);
+    store.commitIfDue(nowMs, this.#commitsLate() ? this.#lateLimits : limits);
     if (!isLogNeeded) this.#compactLargeEntries();
     this.#hasFlushed = log.flushIfDue(nowMs);
     this.#reportSpace(store.noSpaceReason);
     const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;
     if (compactIndex - log.firstIndex() >= snapshotCount && !isLogNeeded) log.compact(compactIndex);
+  }
+
+  /** Whether the buffer is small, and neither a compaction nor the quota depends on its commit. */
+  #commitsLate(): boolean {
+    const { log, state, boot, limits } = this.#open;
+    const { store, applier } = state;
+    const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
+    const { pendingBytes } = store;
+    return (
+      pendingBytes < (limits.lateCommitBytesMax ?? LATE_COMMIT_BYTES_MAX) &&
+      !store.hasPendingDeletions &&
+      !store.waitsForSpace &&
+      store.appliedIndex - snapshotCatchUpEntries - log.firstIndex() < snapshotCount &&
+      applier.quotaAllows(pendingBytes * FILE_BYTES_PER_PENDING_BYTE_MAX)
+    );
   }
 
   /**

@@ -391,6 +391,11 @@ export class StateStore {
     return this.#records.length + this.#deletions.size + this.#small.size + names;
   }
 
+  /** Whether the next commit will remove records, which a compaction waits for. */
+  get hasPendingDeletions(): boolean {
+    return this.#deletions.size > 0;
+  }
+
   /**
    * Commits if something has been pending for 100 ms, or if so much is pending that a later commit would take longer
    * than a turn may. `nowMs` is on any monotonic clock. Returns whether it committed. Without free space it retries
