@@ -10,6 +10,9 @@
  * candidate counts once, and the first election of a new cluster need not wait a full timeout for a member that started
  * slightly later.
  *
+ * A follower that rejects a pre-vote because its own log is newer campaigns as early as it may. A failover therefore takes
+ * no longer if some followers lag, as those on standby do.
+ *
  * Requests and rejections carry the sender's commit index. Without a leader, that is how a member learns that a
  * configuration change is committed, and stops waiting for the vote of a member that the change has removed.
  */
@@ -68,6 +71,9 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
   response.uncertain = granted && mayHaveLostMoreThan(core, message.logTerm, message.context);
   if (!granted) addCommit(core, response);
   core.outbox.put(response);
+  if (preVote && mayVote && !granted && core.role === Role.Follower) {
+    core.randomizedElectionTicks = core.options.electionTicks;
+  }
   if (!granted || preVote) return;
   assert(message.term === core.term, 'I9: a vote must be for the current term', { term: message.term, own: core.term });
   core.vote = message.from;
