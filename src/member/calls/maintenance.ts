@@ -201,8 +201,10 @@ export class Maintenance {
   }
 
   #respondStatus(call: OpenCall): void {
-    const { boot, identity, raft, state } = this.#context.open;
+    const { boot, identity, limits, raft, state } = this.#context.open;
     const { quotaBackendBytes } = boot.settings;
+    // The sizes are those of the last commit, which a small buffer would otherwise delay for seconds.
+    state.store.commitIfDue(this.#nowMs, limits);
     const revision = BigInt(state.applier.currentRevision);
     const response = encode('etcdserverpb.StatusResponse', {
       header: { cluster_id: boot.clusterId, member_id: identity.id, revision, raft_term: BigInt(raft.term) },
