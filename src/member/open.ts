@@ -64,7 +64,8 @@ export interface MemberLimits
   readonly messageBytesMax?: number;
   readonly burstWrites?: number;
   readonly burstGapMs?: number;
-  readonly coalescedPollMs?: number;
+  readonly standbyStallMs?: number;
+  readonly standbyLagMs?: number;
   readonly groupCommitDelayMs?: number;
   readonly deferMs?: number;
 }

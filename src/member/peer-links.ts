@@ -20,7 +20,7 @@
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { Prng } from '../base/prng.js';
 import type { MemberBoot, PeerConnection } from '../transport/control.js';
-import { Doorbell } from '../transport/doorbell.js';
+import { Doorbell, Wakeup } from '../transport/doorbell.js';
 import { EnvelopeKind, FLAG_CAN_WAIT } from '../transport/envelope.js';
 import { LinkFaultCells } from '../transport/faults.js';
 import { type MetricCells, PeerHistogram, PeerScalar } from '../transport/metric-cells.js';
@@ -67,13 +67,6 @@ const RECENT_PROPOSALS_MAX = 4_096;
 /** The `aux` value of a keep-alive. */
 const Alive = { ping: 0, pong: 1 } as const;
 
-/**
- * How the next flush treats unflushed messages. `nothing`: they wait for later ones. `nudge`: they are published, and
- * the peer is woken unless it is coalescing wakeups. `ring`: they are published and the peer is woken.
- */
-const FlushAction = { nothing: 0, nudge: 1, ring: 2 } as const;
-type FlushAction = (typeof FlushAction)[keyof typeof FlushAction];
-
 interface Peer {
   readonly id: MemberId;
   readonly position: number;
@@ -84,8 +77,8 @@ interface Peer {
   readonly sender: Sender;
   readonly receiver: Receiver;
   readonly handle: MessageHandler;
-  /** What the next flush does for the messages that were sent since the last one. */
-  due: FlushAction;
+  /** The most urgent wakeup of the messages since the last flush; undefined if they may stay unpublished. */
+  due: Wakeup | undefined;
   /** The last index that this member has acknowledged to the peer. */
   acknowledged: number;
   /** Whether a record from the peer was consumed in this turn. */
@@ -156,7 +149,7 @@ export class PeerLinks {
         else if (isRemote) this.#handleRemote(peer, kind, aux, callId, payload);
         else this.#consumedBytes += handle(id, this.#handler, kind, aux, callId, payload);
       },
-      due: FlushAction.nothing,
+      due: undefined,
       acknowledged: -1,
       received: false,
       receivedMs: 0,
@@ -234,7 +227,7 @@ export class PeerLinks {
       peer.pingId = (peer.pingId + 1) >>> 0;
       peer.pingMs = performance.now();
       peer.unansweredPings += 1;
-      peer.sender.trySend(EnvelopeKind.Alive, Alive.ping, peer.pingId, EMPTY_BYTES);
+      this.#sendUrgent(peer.id, EnvelopeKind.Alive, Alive.ping, peer.pingId, EMPTY_BYTES);
     }
   }
 
@@ -259,17 +252,20 @@ export class PeerLinks {
     return this.#byId.get(id)?.isRemote === true;
   }
 
+  get hasRemotePeer(): boolean {
+    return this.#peers.some(({ isRemote }) => isRemote);
+  }
+
   /** Whether proposals are queued because a member's ring is full. No more should be sent to it then. */
   isBackedUp(id: MemberId): boolean {
     return (this.#byId.get(id)?.sender.backlogBytes ?? 0) > 0;
   }
 
   /**
-   * Sends a Raft message. With `canWait`, it does not wake a peer that is coalescing wakeups. `isOutsideQuorum` is
-   * passed to the peer's handler. Returns false if the message was dropped because the ring is full or the member is
-   * unknown.
+   * Sends a Raft message. `isOutsideQuorum` is passed to the peer's handler. Returns false if the message was dropped
+   * because the ring is full or the member is unknown.
    */
-  send(message: Message, canWait = false, isOutsideQuorum = false): boolean {
+  send(message: Message, wakeup: Wakeup = Wakeup.always, isOutsideQuorum = false): boolean {
     const peer = this.#byId.get(message.to);
     if (peer === undefined) return false;
     // An empty append would overtake a large one that is queued. The peer would reject it, and the large one would be
@@ -281,7 +277,7 @@ export class PeerLinks {
     // waking the leader for it would cost a third of the leader's time.
     const stale = message.type === MessageType.AppResp && !message.reject && message.index === peer.acknowledged;
     if (message.type === MessageType.AppResp) peer.acknowledged = message.reject ? -1 : message.index;
-    if (!stale && peer.due !== FlushAction.ring) peer.due = canWait ? FlushAction.nudge : FlushAction.ring;
+    if (!stale && (peer.due === undefined || peer.due < wakeup)) peer.due = wakeup;
     const bytes = this.#encoder.encode(message);
     if (message.type === MessageType.Prop) {
       // Other messages have id 0.
@@ -289,7 +285,7 @@ export class PeerLinks {
       peer.sender.send(EnvelopeKind.Raft, 0, this.#proposalId, bytes);
       return true;
     }
-    const flags = canWait ? FLAG_CAN_WAIT : 0;
+    const flags = wakeup === Wakeup.always ? 0 : FLAG_CAN_WAIT;
     const sent = peer.sender.trySend(EnvelopeKind.Raft, isOutsideQuorum ? 1 : 0, 0, bytes, EMPTY_BYTES, flags);
     if ((peer.silent || !sent) && peer.cellsAt !== undefined) this.#cells.add(peer.cellsAt + PeerScalar.sendFailures);
     return sent;
@@ -340,7 +336,7 @@ export class PeerLinks {
 
   #handleKeepAlive(peer: Peer, aux: number, id: number): void {
     if (aux === Alive.ping) {
-      peer.due = FlushAction.ring;
+      peer.due = Wakeup.always;
       peer.sender.trySend(EnvelopeKind.Alive, Alive.pong, id, EMPTY_BYTES);
       return;
     }
@@ -362,7 +358,7 @@ export class PeerLinks {
   #sendUrgent(to: MemberId, kind: EnvelopeKind, aux: number, id: number, payload: Uint8Array): boolean {
     const peer = this.#byId.get(to);
     if (peer === undefined) return false;
-    peer.due = FlushAction.ring;
+    peer.due = Wakeup.always;
     return peer.sender.trySend(kind, aux, id, payload);
   }
 
@@ -402,14 +398,34 @@ export class PeerLinks {
     return this.#dueMs;
   }
 
-  /** Publishes what was sent and wakes the peers that wait for it; with `all`, also the others. */
+  /** Publishes what was sent and wakes the peers that wait for it. `all` includes the stale acknowledgements. */
   flush(all = false): void {
     for (let at = 0; at < this.#peers.length; at += 1) {
       const peer = this.#peers[at] as Peer;
-      if (peer.due === FlushAction.nothing && !all && peer.sender.backlogBytes === 0) continue;
-      peer.sender.flush(peer.due === FlushAction.nudge && !all);
-      peer.due = FlushAction.nothing;
+      if (peer.due === undefined && !all && peer.sender.backlogBytes === 0) continue;
+      peer.sender.flush(peer.due ?? Wakeup.unlessOnStandby);
+      peer.due = undefined;
     }
+  }
+
+  /** The most bytes that were published to one peer since it was last woken. */
+  get unannouncedBytesMax(): number {
+    let bytes = 0;
+    for (let at = 0; at < this.#peers.length; at += 1) {
+      bytes = Math.max(bytes, (this.#peers[at] as Peer).sender.unannouncedBytes);
+    }
+    return bytes;
+  }
+
+  /** Publishes what was sent, and wakes every peer that may not have received it. */
+  wakeAll(): void {
+    this.flush();
+    for (const { sender } of this.#peers) sender.announce();
+  }
+
+  /** Whether a drain would find nothing to do. */
+  get isIdle(): boolean {
+    return this.#peers.every(({ receiver }) => receiver.isIdle);
   }
 }
 

@@ -11,11 +11,6 @@
 const NUMBER = new Float64Array(1);
 const BITS = new BigInt64Array(NUMBER.buffer);
 
-/** Returns `count` cells in new shared memory. */
-export function createCells(count: number): Cells {
-  return new Cells(new SharedArrayBuffer(count * NUMBER.byteLength));
-}
-
 export class Cells {
   readonly #bits: BigInt64Array;
   readonly #writerView: Float64Array;

@@ -67,7 +67,7 @@ export const FLAG_INTERNAL = 0x04;
 /** On Open: the payload begins with the client's identity (principal.ts), followed by the request. */
 export const FLAG_PRINCIPAL = 0x08;
 
-/** On Raft: the message need not wake a member that is coalescing wakeups. Only a bridge reads it. */
+/** On Raft: the message need not wake a member that is on standby. Only a bridge reads it. */
 export const FLAG_CAN_WAIT = 0x10;
 
 /** The aux of a Control notice. */

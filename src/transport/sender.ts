@@ -14,7 +14,7 @@
  */
 import { assert } from '../base/assert.js';
 import { copyBytes } from '../base/bytes.js';
-import type { Doorbell } from './doorbell.js';
+import { type Doorbell, Wakeup } from './doorbell.js';
 import { FLAGS_MAX } from './envelope.js';
 import {
   assertIncarnation,
@@ -74,6 +74,7 @@ export class Sender {
   #backlogFront = 0;
   #backlogBytes = 0;
   #publishedBytes = 0;
+  #unannouncedBytes = 0;
   #droppedMessages = 0;
   #abandonedMessages = 0;
 
@@ -120,6 +121,18 @@ export class Sender {
   /** Bytes published to the ring, including record headers and padding. */
   get publishedBytes(): number {
     return this.#publishedBytes;
+  }
+
+  /** Bytes that were published since the consumer's doorbell was last rung. */
+  get unannouncedBytes(): number {
+    return this.#unannouncedBytes;
+  }
+
+  /** Rings the consumer's doorbell if records were published without that. */
+  announce(): void {
+    if (this.#unannouncedBytes === 0) return;
+    this.#unannouncedBytes = 0;
+    this.#doorbell.ring();
   }
 
   /** Messages that trySend rejected. */
@@ -176,11 +189,11 @@ export class Sender {
 
   /**
    * Moves as much of the backlog as fits, publishes all written records, and rings the consumer if there are new ones.
-   * With `canWait`, a consumer that is coalescing wakeups is not woken (doorbell.ts).
+   * `wakeup` applies only without a backlog.
    */
-  flush(canWait = false): void {
+  flush(wakeup: Wakeup = Wakeup.always): void {
     if (this.#backlogFront === this.#backlog.length) {
-      this.#publish(canWait);
+      this.#publish(wakeup);
       return;
     }
     this.#moveBacklog();
@@ -347,14 +360,16 @@ export class Sender {
     return true;
   }
 
-  #publish(canWait = false): void {
-    if (this.#tail === this.#published) return;
+  #publish(wakeup: Wakeup = Wakeup.always): void {
+    const bytes = (this.#tail - this.#published) | 0;
+    if (bytes === 0) return;
     // Atomic: all earlier writes, headers and payloads, are visible to the thread that reads this tail.
     Atomics.store(this.#control, CELL_TAIL, this.#tail);
-    this.#publishedBytes += (this.#tail - this.#published) | 0;
+    this.#publishedBytes += bytes;
+    this.#unannouncedBytes += bytes;
     this.#published = this.#tail;
-    if (canWait) this.#doorbell.ringUnlessCoalescing();
-    else this.#doorbell.ring();
+    const canWait = wakeup === Wakeup.never || (wakeup === Wakeup.unlessOnStandby && this.#doorbell.isOnStandby);
+    if (!canWait) this.announce();
   }
 
   #readHead(): void {

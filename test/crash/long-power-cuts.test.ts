@@ -34,6 +34,12 @@ test('three members lose no acknowledged write in power cuts', async t => {
   if (await requireFaultyDisk(t)) await cutPower(t, options(t, 3, 5, 5));
 });
 
+test('three members lose no acknowledged write of one client, for which they use standby and late commits', async t => {
+  if (!(await requireFaultyDisk(t))) return;
+  const load = { writers: 1, readers: 0, sharedKeys: 8, compactions: false };
+  await cutPower(t, { ...options(t, 3, 4, 4), plan: root => planKvorum(root, 3), load, moments: 'load' });
+});
+
 test('a single member loses no acknowledged write in power cuts', async t => {
   if (await requireFaultyDisk(t)) await cutPower(t, options(t, 1, 3, 3));
 });

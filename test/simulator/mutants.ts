@@ -149,8 +149,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'entries are acknowledged before they are persisted': {
     file: 'server/ready',
-    from: 'this.#send(ready.sendNow);',
-    to: 'this.#send(ready.sendNow); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
+    from: 'this.#send(ready.sendNow, ready);',
+    to: 'this.#send(ready.sendNow, ready); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
     seed: 4,
   },

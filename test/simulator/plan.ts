@@ -112,7 +112,7 @@ export function generatePlan(seed: number, calls = 200): Plan {
           ringBytes: oneOf(2 << 10, 8 << 10, 64 << 10),
           burstWrites: oneOf(1, 4),
           burstGapMs: oneOf(2, 10, 200),
-          coalescedPollMs: oneOf(1, 10, 60),
+          standbyStallMs: oneOf(1, 10, 60),
           deferMs: oneOf(0, 10, 300),
           groupCommitDelayMs: oneOf(0, 2, 30),
           commitIntervalMs: oneOf(0, 20, 100, 100, 1_000, 5_000),
@@ -132,7 +132,7 @@ export function generatePlan(seed: number, calls = 200): Plan {
   const lateCommits = { lateCommitBytesMax: oneOf(0, 0, 1 << 10, 256 << 10), lateCommitIntervalMs: oneOf(500, 5_000) };
   return {
     ...plan,
-    limits: isSmall ? { ...plan.limits, ...lateCommits } : {},
+    limits: isSmall ? { ...plan.limits, ...lateCommits, standbyLagMs: oneOf(1, 100, 300) } : {},
     faults: [...faults, ...labFaults, ...damageFaults].sort((a, b) => a.after - b.after),
   };
 }

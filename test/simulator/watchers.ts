@@ -3,6 +3,7 @@ import { EMPTY_BYTES } from '../../src/base/bytes.js';
 import type { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
+import { CreditReturn } from '../../src/transport/stream-credit.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
 import { Violation, type WatchRecord } from './history.js';
@@ -83,13 +84,15 @@ export class Watchers {
     const { port } = member;
     const watched: WatchRecord = { ...options, messages: [], epoch: 0 };
     const { from, key, end, previous, messages } = watched;
+    const credit = new CreditReturn();
     const cancel = (): void => {
       port.cancel(stream);
       ended?.(1);
     };
     const received = (body: Uint8Array, _given: boolean, head: Uint8Array | undefined): void => {
       const bytes = Buffer.concat([head ?? EMPTY_BYTES, body]);
-      port.credit(stream, bytes.length + 64);
+      const creditBytes = credit.sent(bytes.length, true);
+      if (creditBytes > 0) port.credit(stream, creditBytes);
       const response = decodeMessage('WatchResponse', bytes);
       if (messages.length === 0) watched.epoch = port.restores;
       messages.push({ atMs: this.#timeline.nowMs, response });

@@ -105,12 +105,8 @@ test('a spinning wait detects a ring', () => {
   assert.equal(bell.wait(FOREVER_MS), undefined);
 });
 
-test('ringUnlessCoalescing wakes the owner only when it is not coalescing, and block sees each earlier ring once', () => {
+test('block sees each earlier ring once', () => {
   const bell = new Doorbell(createDoorbell());
-  bell.ringUnlessCoalescing();
-  assert.equal(bell.block(FOREVER_MS), true);
-  bell.setCoalescing(true);
-  bell.ringUnlessCoalescing();
   assert.equal(bell.block(1), false);
   bell.ring();
   assert.equal(bell.block(FOREVER_MS), true);

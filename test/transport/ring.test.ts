@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
+import { createDoorbell, Doorbell, Wakeup } from '../../src/transport/doorbell.js';
 import { EnvelopeKind, FLAG_END, FLAGS_MAX } from '../../src/transport/envelope.js';
 import {
   CELL_HEAD,
@@ -12,6 +13,7 @@ import {
   MESSAGE_BYTES_MAX,
 } from '../../src/transport/layout.js';
 import { Receiver } from '../../src/transport/receiver.js';
+import { Sender } from '../../src/transport/sender.js';
 import { assertMessage, createPair, message, type Received, recordInto } from './support.js';
 
 const SMALL = 1024;
@@ -421,5 +423,23 @@ test('random operations preserve order, content and accounting', () => {
     check();
     assert.equal(consumed, sent);
     assert.ok(sender.droppedMessages > 100, 'the ring was full at times');
+  }
+});
+
+test('flush rings as its wakeup and the standby of the consumer say, and announce rings for the rest', () => {
+  for (const [wakeup, isOnStandby, rings] of [
+    [Wakeup.never, false, false],
+    [Wakeup.unlessOnStandby, true, false],
+    [Wakeup.unlessOnStandby, false, true],
+    [Wakeup.always, true, true],
+  ] as const) {
+    const doorbell = new Doorbell(createDoorbell());
+    const sender = new Sender({ link: createLink(SMALL), incarnation: 1, doorbell });
+    doorbell.setStandby(isOnStandby);
+    sender.send(EnvelopeKind.Raft, 0, 0, EMPTY);
+    sender.flush(wakeup);
+    assert.deepEqual([doorbell.block(0), sender.unannouncedBytes], [rings, rings ? 0 : HEADER_BYTES]);
+    sender.announce();
+    assert.deepEqual([doorbell.block(0), sender.unannouncedBytes], [!rings, 0]);
   }
 });

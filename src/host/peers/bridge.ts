@@ -6,12 +6,13 @@
  * Without a connection, messages are dropped. Memory is bounded in both directions: a slow connection leaves messages
  * in the ring, where the member sees them as it does in one process, and a full ring pauses the connection.
  *
- * Wakeups are coalesced as in one process (member/batching/wakeup-coalescer.ts). While the peer reports that it
- * coalesces, messages that can wait share the system call of the next urgent one, or are sent after HOLD_MS.
+ * A follower goes on standby as in one process (member/batching/standby.ts). While the peer reports that it is, messages
+ * that can wait share the system call of the next urgent one, or are sent after HOLD_MS. A remote leader cannot ring the
+ * local member's doorbell, so the bridge does that after WAKE_MS.
  */
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { Doorbell } from '../../transport/doorbell.js';
+import { Doorbell, Wakeup } from '../../transport/doorbell.js';
 import { EnvelopeKind, FLAG_CAN_WAIT } from '../../transport/envelope.js';
 import { Receiver } from '../../transport/receiver.js';
 import { Sender } from '../../transport/sender.js';
@@ -22,12 +23,12 @@ import type { PeerLink, PeerLinkHandler } from './port/types.js';
 const RECORDS_PER_ROUND = 1_024;
 const BYTES_PER_ROUND = 2 * 1024 * 1024;
 
-/** Well below the poll interval of a coalescing member, which stops coalescing when a poll finds nothing. */
 const HOLD_MS = 4;
+const WAKE_MS = 10;
 const HELD_BYTES_MAX = 64 * 1024;
 
 /** The bits of a Raft frame's `aux`. Only `member` reaches the ring. */
-const RaftAux = { member: 1, canWait: 2, senderCoalesces: 4 } as const;
+const RaftAux = { member: 1, canWait: 2, senderOnStandby: 4 } as const;
 
 /** The events that a bridge reports to its owner. */
 export interface BridgeEvents {
@@ -48,10 +49,11 @@ export class Bridge implements PeerLinkHandler {
   /** Whether every message of the incoming batch can wait. */
   #canWait = true;
   #isPaused = false;
-  #peerCoalesces = false;
+  #isPeerOnStandby = false;
   /** The size of the unflushed messages; infinite if one of them is urgent. */
   #heldBytes = 0;
   #holdTimer: Timer | undefined;
+  #wakeTimer: Timer | undefined;
 
   /** Adds the remote member to the mesh. */
   constructor(link: PeerLink, local: LocalMember, events: BridgeEvents) {
@@ -74,7 +76,7 @@ export class Bridge implements PeerLinkHandler {
     if (this.#isPaused) this.#resumeIfFlushed();
     if (this.#receiver.isIdle || this.link.isBackedUp) return false;
     this.#receiver.drain(this.#send, RECORDS_PER_ROUND, nowMs, BYTES_PER_ROUND);
-    if (!this.#peerCoalesces || this.#heldBytes > HELD_BYTES_MAX) this.#flush();
+    if (!this.#isPeerOnStandby || this.#heldBytes > HELD_BYTES_MAX) this.#flush();
     else this.#holdTimer ??= realClock.setTimeout(this.#endHold, HOLD_MS).unref();
     return this.#receiver.more;
   }
@@ -85,14 +87,15 @@ export class Bridge implements PeerLinkHandler {
 
   onFrame(kind: number, aux: number, id: number, payload: Uint8Array): void {
     const isRaft = kind === EnvelopeKind.Raft;
-    if (isRaft) this.#peerCoalesces = (aux & RaftAux.senderCoalesces) !== 0;
+    if (isRaft) this.#isPeerOnStandby = (aux & RaftAux.senderOnStandby) !== 0;
     this.#canWait &&= isRaft && (aux & RaftAux.canWait) !== 0;
     this.#sender.send(kind, isRaft ? aux & RaftAux.member : aux, id, payload);
   }
 
   onBatchEnd(): void {
-    this.#sender.flush(this.#canWait);
+    this.#sender.flush(this.#canWait ? Wakeup.unlessOnStandby : Wakeup.always);
     this.#canWait = true;
+    if (this.#sender.unannouncedBytes > 0) this.#wakeTimer ??= realClock.setTimeout(this.#wakeMember, WAKE_MS).unref();
     if (this.#sender.backlogBytes === 0) return;
     // The member rings the host's doorbell when it has freed space.
     this.#isPaused = true;
@@ -104,7 +107,7 @@ export class Bridge implements PeerLinkHandler {
   }
 
   onDisconnect(): void {
-    this.#peerCoalesces = false;
+    this.#isPeerOnStandby = false;
     this.#local.member.handle.port.peerGone(this.position);
     this.#hostDoorbell.ring();
   }
@@ -117,11 +120,11 @@ export class Bridge implements PeerLinkHandler {
 
   readonly #send = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number): void => {
     const canWait = (flags & FLAG_CAN_WAIT) !== 0;
-    const coalesces = kind === EnvelopeKind.Raft && this.#memberDoorbell.isCoalescing;
+    const isOnStandby = kind === EnvelopeKind.Raft && this.#memberDoorbell.isOnStandby;
     this.#heldBytes += canWait ? payload.length : Number.POSITIVE_INFINITY;
     this.link.send(
       kind,
-      aux | (canWait ? RaftAux.canWait : 0) | (coalesces ? RaftAux.senderCoalesces : 0),
+      aux | (canWait ? RaftAux.canWait : 0) | (isOnStandby ? RaftAux.senderOnStandby : 0),
       id,
       payload,
     );
@@ -130,6 +133,11 @@ export class Bridge implements PeerLinkHandler {
   readonly #endHold = (): void => {
     this.#holdTimer = undefined;
     this.#flush();
+  };
+
+  readonly #wakeMember = (): void => {
+    this.#wakeTimer = undefined;
+    this.#sender.announce();
   };
 
   #flush(): void {

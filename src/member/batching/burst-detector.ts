@@ -18,6 +18,16 @@ export class BurstDetector {
     this.#lastMs = nowMs;
   }
 
+  /** Starts counting again. */
+  end(): void {
+    this.#writes = 0;
+  }
+
+  /** Whether an append at `nowMs` would continue a burst. */
+  continuesAt(nowMs: number): boolean {
+    return this.isInBurst && nowMs - this.#lastMs < this.#gapMs;
+  }
+
   /** Whether the last append was part of a burst. */
   get isInBurst(): boolean {
     return this.#writes >= this.#writesMin;

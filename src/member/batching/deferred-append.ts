@@ -6,6 +6,9 @@
  * Meanwhile it applies the entries that the others have committed, and responds to its clients. If a needed follower
  * fails, this one is soon ahead of it and takes its place.
  *
+ * Outside a burst it gets new entries together with their commit index (standby.ts). It then defers their write only
+ * until it has sent the responses and watch events of the turn.
+ *
  * Invariant (I10): no acknowledgement is sent while the log has deferred entries.
  */
 import type { RaftLog } from '../log/raft-log.js';

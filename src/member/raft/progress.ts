@@ -37,6 +37,8 @@ export class Progress {
   recentActive = false;
   /** The highest read position in the member's heartbeat responses. */
   readPosition = 0;
+  /** When `match` last advanced, by a counter of the tracker. */
+  matchOrder = 0;
   readonly inflights: Inflights;
 
   constructor(id: MemberId, isLearner: boolean, next: number, inflights: Inflights) {
@@ -84,6 +86,11 @@ export class Progress {
     this.pendingSnapshot = 0;
     this.becomeProbe();
     this.paused = true;
+  }
+
+  /** Whether the leader needs a response before it can send further entries. */
+  get awaitsResponse(): boolean {
+    return this.state !== ProgressState.Replicate || this.paused;
   }
 
   isPaused(): boolean {

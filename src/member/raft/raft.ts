@@ -17,6 +17,7 @@ import { forwardProposals } from './follower.js';
 import { Invariants } from './invariants.js';
 import { tickLeader } from './leader-tick.js';
 import { applyConfChange, maybeLeaveJoint, proposeAsLeader } from './membership.js';
+import type { Progress } from './progress.js';
 import { type RaftStatus, readStatus } from './raft-status.js';
 import { acceptRead } from './reads.js';
 import {
@@ -84,13 +85,32 @@ export class Raft {
     return this.#core.electionElapsedTicks >= 2 * this.#core.options.electionTicks;
   }
 
-  /** Whether a heartbeat would change nothing: the leader is alive, and every entry is committed and replicated. */
+  /** Whether a heartbeat would change nothing: the leader is alive, and every entry is committed and sent to all. */
   get isSettled(): boolean {
-    const { role, leader, log, tracker, electionElapsedTicks, leadTransferee } = this.#core;
-    const lastIndex = log.lastIndex();
-    if (leader === NO_MEMBER || log.applied < lastIndex) return false;
+    const { role, leader, log, tracker, electionElapsedTicks, leadTransferee, id } = this.#core;
+    if (leader === NO_MEMBER || log.applied < log.lastIndex()) return false;
     if (role !== Role.Leader) return electionElapsedTicks <= 1;
-    return leadTransferee === NO_MEMBER && tracker.members.every(({ match }) => match === lastIndex);
+    return leadTransferee === NO_MEMBER && tracker.members.every(each => each.id === id || !each.awaitsResponse);
+  }
+
+  get hasUncommittedEntries(): boolean {
+    return this.#core.log.committed < this.#core.log.lastIndex();
+  }
+
+  /** On a leader: whether a read waits for a quorum to confirm the leadership. */
+  get hasUnconfirmedReads(): boolean {
+    return this.#core.reads.count > 0;
+  }
+
+  /** On a leader: whether a write or a read waits for the responses of a quorum. */
+  get awaitsQuorum(): boolean {
+    return this.hasUncommittedEntries || this.hasUnconfirmedReads;
+  }
+
+  /** On a leader: whether {@link awaitsResponseOf} is true of any other member. */
+  get awaitsFollower(): boolean {
+    const { tracker, id } = this.#core;
+    return tracker.members.some(each => each.id !== id && this.#awaitsResponseOf(each));
   }
 
   /** The member that this one voted for in the current term; 0n for none. */
@@ -147,6 +167,20 @@ export class Raft {
   /** On a leader: returns whether the most up-to-date members form a quorum without the member `id`. */
   isOutsideQuorum(id: MemberId): boolean {
     return this.#core.tracker.isOutsideQuorum(id, this.#core.id);
+  }
+
+  /** On a leader: returns whether the members that confirmed the last reads form a quorum without the member `id`. */
+  isOutsideReadQuorum(id: MemberId): boolean {
+    return this.#core.tracker.isOutsideReadQuorum(id, this.#core.id);
+  }
+
+  /**
+   * On a leader: returns whether it needs the acknowledgements of the member `id` for more than a quorum: to send it
+   * further entries, to transfer the leadership, or to allow its promotion.
+   */
+  awaitsResponseOf(id: MemberId): boolean {
+    const progress = this.#core.tracker.get(id);
+    return progress === undefined || this.#awaitsResponseOf(progress);
   }
 
   /** Advances the logical clock by one tick. */
@@ -309,6 +343,10 @@ export class Raft {
     if (core.role === Role.Leader) ackOwnLog(core);
     countOwnVote(core);
     this.#invariants.check();
+  }
+
+  #awaitsResponseOf(progress: Progress): boolean {
+    return progress.awaitsResponse || progress.isLearner || progress.id === this.#core.leadTransferee;
   }
 
   #flush(): void {

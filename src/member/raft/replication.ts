@@ -148,6 +148,7 @@ function handleAcceptance(core: RaftCore, progress: Progress, index: number): vo
   const advanced = progress.maybeUpdate(index);
   const probeMatched = progress.state === ProgressState.Probe && progress.match === index;
   if (!advanced && !probeMatched) return;
+  core.tracker.recordMatch(progress);
   if (progress.state === ProgressState.Probe) {
     progress.becomeReplicate();
   } else if (progress.state === ProgressState.Replicate) {

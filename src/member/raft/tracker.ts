@@ -20,6 +20,7 @@ export class Tracker {
   #incoming: readonly Progress[] = [];
   #outgoing: readonly Progress[] = [];
   #voters: readonly Progress[] = [];
+  #matchCount = 0;
 
   constructor(inflightMessagesMax: number, inflightBytesMax: number) {
     this.#inflightMessagesMax = inflightMessagesMax;
@@ -73,18 +74,20 @@ export class Tracker {
     return reachedByQuorum(this.#incoming, this.#outgoing, matchOf);
   }
 
-  /** Returns whether the leader and the voters ahead of member `id` form a quorum. Ties go to the smaller id. */
+  /** Records that the match index of a member has advanced. */
+  recordMatch(progress: Progress): void {
+    this.#matchCount += 1;
+    progress.matchOrder = this.#matchCount;
+  }
+
+  /** Returns whether the leader and the voters whose logs are ahead of that of member `id` form a quorum. */
   isOutsideQuorum(id: MemberId, leader: MemberId): boolean {
-    const own = this.#byId.get(id);
-    if (own === undefined || this.#outgoing.length > 0) return false;
-    let others = 0;
-    let isBefore = true;
-    for (let i = 0; i < this.#incoming.length; i++) {
-      const other = this.#incoming[i]!;
-      if (other === own) isBefore = false;
-      else if (other.match > own.match || (other.match === own.match && isBefore) || other.id === leader) others += 1;
-    }
-    return others >= majority(this.#incoming.length);
+    return this.#isOutsideQuorum(id, leader, matchOf);
+  }
+
+  /** Like `isOutsideQuorum`, for the voters that have echoed later read positions. */
+  isOutsideReadQuorum(id: MemberId, leader: MemberId): boolean {
+    return this.#isOutsideQuorum(id, leader, readPositionOf);
   }
 
   /** Returns the last read position that a quorum has echoed. */
@@ -99,6 +102,20 @@ export class Tracker {
 
   voteResult(votes: ReadonlyMap<MemberId, Vote>): VoteResult {
     return quorumVote(this.#incoming, this.#outgoing, progress => votes.get(progress.id));
+  }
+
+  /** Ties go to the member that acknowledged first, so that a slow one stays outside, and then to the smaller id. */
+  #isOutsideQuorum(id: MemberId, leader: MemberId, positionOf: (progress: Progress) => number): boolean {
+    const own = this.#byId.get(id);
+    if (own === undefined || this.#outgoing.length > 0) return false;
+    let others = 0;
+    for (let i = 0; i < this.#incoming.length; i++) {
+      const other = this.#incoming[i]!;
+      if (other === own) continue;
+      const lead = positionOf(other) - positionOf(own) || own.matchOrder - other.matchOrder;
+      if (lead > 0 || (lead === 0 && other.id < id) || other.id === leader) others += 1;
+    }
+    return others >= majority(this.#incoming.length);
   }
 
   #createProgress(id: MemberId, lastIndex: number): Progress {

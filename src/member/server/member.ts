@@ -102,7 +102,7 @@ export class Member implements LoopMember, PeerHandler {
 
   turn(nowMs: number, ticked: boolean, ticksRaft = ticked): number {
     const { scheduler, lab, host, openCalls } = this.#services;
-    scheduler.beginTurn(nowMs);
+    scheduler.beginTurn(nowMs, ticked);
     lab.advanceClocks(nowMs);
     const hasRequests = !host.isIdle;
     const hasClients = hasRequests || openCalls.size > 0;
@@ -121,8 +121,8 @@ export class Member implements LoopMember, PeerHandler {
   #receive(nowMs: number, hasRequests: boolean, hasClients: boolean): boolean {
     const { keyReads, inbox, peers } = this.#services;
     if (hasClients) keyReads.begin();
-    // A member that has coalesced wakeups catches up for one turn before it accepts requests.
-    const more = hasRequests && (this.#batcher.isCoalescingWakeups || inbox.drain(nowMs));
+    // A follower on standby catches up for one turn before it accepts requests.
+    const more = hasRequests && (this.#batcher.standby.isLagging || inbox.drain(nowMs));
     return peers.drain(nowMs) || more;
   }
 
@@ -148,9 +148,12 @@ export class Member implements LoopMember, PeerHandler {
     // Responses are sent before watch events and background tasks, which may take milliseconds.
     host.flush();
     this.metrics.published();
-    this.#batcher.flushIfDue(nowMs);
     peers.flush(ticked);
-    return hasClients && watches.step(nowMs, BACKGROUND_RECORDS_PER_TURN);
+    this.#batcher.standby.wakeIfDue(nowMs);
+    const more = hasClients && watches.step(nowMs, BACKGROUND_RECORDS_PER_TURN);
+    host.flush();
+    this.#batcher.flushIfDue(nowMs);
+    return more;
   }
 
   /** Returns how long the thread may sleep, in milliseconds. */
@@ -199,8 +202,11 @@ export class Member implements LoopMember, PeerHandler {
   // PeerHandler.
 
   raft(message: Message, isOutsideQuorum: boolean): void {
-    if (message.type === MessageType.App) this.#batcher.isOutsideQuorum = isOutsideQuorum;
-    if (message.type !== MessageType.Heartbeat && message.type !== MessageType.HeartbeatResp) this.#hasWorked = true;
+    const { App, AppResp, Heartbeat, HeartbeatResp } = MessageType;
+    const { type } = message;
+    if (type === App) this.#batcher.isOutsideQuorum = isOutsideQuorum;
+    // An acknowledgement counts by the entries that it commits.
+    if (type !== Heartbeat && type !== HeartbeatResp && type !== AppResp) this.#hasWorked = true;
     this.#services.scheduler.received(message);
     if (this.#isRequestOfRemovedMember(message)) return;
     this.#open.raft.step(message);

@@ -34,7 +34,10 @@ export class ReadyProcessor {
     this.#leadership = leadership;
     this.#committed = committed;
     this.#snapshots = snapshots;
-    this.batcher = new Batcher(this.#open, message => this.#send([message]));
+    this.batcher = new Batcher(this.#open, services.peers, services.scheduler, message => {
+      this.#send([message]);
+      services.peers.flush();
+    });
     this.#outline = new LogSummary(services.status, Cell.logSummary);
     publishLog(this.#outline, this.#open.log);
   }
@@ -63,7 +66,7 @@ export class ReadyProcessor {
       if (ready.softState.role !== Role.Leader) this.#snapshots.sender.abandon();
       this.#leadership.changed(ready.softState);
     }
-    if (ready.sendNow.length > 0) this.#send(ready.sendNow);
+    if (ready.sendNow.length > 0) this.#send(ready.sendNow, ready);
     // Flushed first, so that the peers write to their disks at the same time as this member. With nothing to write, the
     // responses to clients go first.
     if (ready.entries.length > 0 && ready.sendNow.length > 0) peers.flush();
@@ -113,20 +116,11 @@ export class ReadyProcessor {
     this.#services.peers.flush();
   }
 
-  #send(messages: readonly Message[]): void {
+  #send(messages: readonly Message[], ready?: Ready): void {
     for (let at = 0; at < messages.length; at += 1) {
       const message = messages[at] as Message;
       if (message.type === MessageType.Snap) this.#snapshots.send(message);
-      else if (!this.#sendOne(message)) this.#open.raft.reportUnreachable(message.to);
+      else if (!this.batcher.standby.send(message, ready)) this.#open.raft.reportUnreachable(message.to);
     }
-  }
-
-  #sendOne(message: Message): boolean {
-    const { peers, scheduler } = this.#services;
-    if (message.type !== MessageType.App) return peers.send(message);
-    const isOutsideQuorum = this.#open.raft.isOutsideQuorum(message.to);
-    // A follower that coalesces wakeups is not woken for a commit index alone, or if the quorum does not need it.
-    const canWait = scheduler.hasOnlyWrites && (isOutsideQuorum || message.entries.length === 0);
-    return peers.send(message, canWait, isOutsideQuorum);
   }
 }

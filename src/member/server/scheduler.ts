@@ -12,6 +12,8 @@ const BACKGROUND_TURNS = 2;
 export class Scheduler {
   /** The start of the current turn, on a monotonic clock. */
   nowMs = 0;
+  /** Whether the current turn is a tick. */
+  isTick = false;
   /** How much later than a heartbeat interval after the last tick the next one is planned (ticker.ts). */
   tickDeferredMs = 0;
   /** How many turns, beginning with this one, run the background tasks. */
@@ -29,7 +31,8 @@ export class Scheduler {
     return this.#backgroundTurns === 0 && !this.#hasReads;
   }
 
-  beginTurn(nowMs: number): void {
+  beginTurn(nowMs: number, isTick: boolean): void {
+    this.isTick = isTick;
     this.nowMs = nowMs;
     this.#hasReads = false;
   }

@@ -81,7 +81,7 @@ test('a full ring pauses the link until the member has made space, and loses not
   assert.deepEqual(received, sent);
 });
 
-test('messages that can wait are held only while the peer coalesces, until an urgent one or a timeout', async t => {
+test('messages that can wait are held only while the peer is on standby, until an urgent one or a timeout', async t => {
   const [leader, follower] = [setUp(), setUp()];
   const flush = t.mock.method(leader.link, 'flush');
   t.mock.method(follower.link, 'send', leader.bridge.onFrame.bind(leader.bridge));
@@ -92,14 +92,26 @@ test('messages that can wait are held only while the peer coalesces, until an ur
     return flush.mock.callCount();
   };
   assert.equal(send(leader, FLAG_CAN_WAIT), 1);
-  follower.doorbell.setCoalescing(true);
+  follower.doorbell.setStandby(true);
   send(follower, 0);
   assert.deepEqual([send(leader, FLAG_CAN_WAIT), send(leader, 0), send(leader, FLAG_CAN_WAIT)], [1, 2, 2]);
   await eventually(
     () => flush.mock.callCount(),
     count => count >= 3,
   );
-  follower.doorbell.setCoalescing(false);
+  follower.doorbell.setStandby(false);
   send(follower, 0);
   assert.equal(send(leader, FLAG_CAN_WAIT), 4);
+});
+
+test('a message that can wait wakes a member on standby only after a timeout', async t => {
+  const [leader, follower] = [setUp(), setUp()];
+  t.mock.method(leader.link, 'send', follower.bridge.onFrame.bind(follower.bridge));
+  leader.member.sender.trySend(EnvelopeKind.Raft, 0, 0, Buffer.from('message'), undefined, FLAG_CAN_WAIT);
+  leader.member.sender.flush();
+  follower.doorbell.setStandby(true);
+  leader.bridge.drain(1);
+  follower.bridge.onBatchEnd();
+  assert.deepEqual([follower.member.receiver.isIdle, follower.doorbell.block(0)], [false, false]);
+  await eventually(() => follower.doorbell.block(0));
 });
