@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readArgs } from '../../src/cli/arguments.js';
 import { benchCommand } from '../../src/cli/bench/bench.js';
+import { describeBusyMachine } from '../../src/cli/bench/busy.js';
 import { createGroups } from '../../src/cli/bench/compare/groups.js';
-import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
+import { benchOptions, COMPARE_GROUPS, createPlan } from '../../src/cli/bench/flags.js';
+import type { Outcome } from '../../src/cli/bench/measure.js';
 import { findShortfalls, isGeneratorLimited, isSteady } from '../../src/cli/bench/method.js';
 import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
 import { median } from '../../src/cli/bench/numbers.js';
@@ -217,5 +219,46 @@ test('bench compare selects calls by default, and with all every group whose row
       .map(({ name }) => name)
       .join(' ');
   assert.equal(listGroups(), 'calls');
-  assert.equal(listGroups('all'), 'tls tail idle kubernetes bulk cold watch lease memory processes sizes');
+  assert.equal(listGroups('all'), 'tls tail idle kubernetes bulk cold mixed watch lease memory processes sizes');
+});
+
+function createGroup(name: string, ...flags: string[]) {
+  return createGroups(readArgs(['--vs', 'etcd', ...flags], benchOptions).values, [name])[0]!;
+}
+
+test('every group of bench compare has 3 pairs and may add more, unless --pairs is given', () => {
+  for (const name of COMPARE_GROUPS) {
+    const [free, fixed] = [createGroup(name), createGroup(name, '--pairs', '2')];
+    assert.deepEqual([free.pairs, free.addsPairs, fixed.pairs, fixed.addsPairs], [3, true, 2, false], name);
+  }
+});
+
+test('the group cold measures 1,000 puts, or the time of --seconds', () => {
+  const describe = (...flags: string[]) =>
+    createGroup('cold', ...flags).cells.map(({ row, plan }) => [row, plan.total]);
+  assert.deepEqual(describe(), [['puts, one client, first 1,000 of a cluster', 1_000]]);
+  assert.deepEqual(describe('--seconds', '3'), [['puts, one client, first 3 s of a cluster', undefined]]);
+});
+
+test('the group tail tries a lower rate if a side misses the rate in at least half of the pairs', () => {
+  const { cells, needsNextCell } = createGroup('tail');
+  assert.deepEqual(
+    cells.map(({ plan }) => plan.ratePerSecond),
+    [10_000, 5_000, 2_000],
+  );
+  const sustained = { rate: 10_000, perSecond: 9_900, errors: [], latencyMs: { ...latencyMs, p99: 500 } };
+  const needsLowerRate = (...changes: object[]) => {
+    const pairs = changes.map(change => [sustained, { ...sustained, ...change }] as unknown as Outcome[]);
+    return needsNextCell?.({ row: '', clients: 1, pairs });
+  };
+  const [slow, failing] = [{ perSecond: 9_899 }, { errors: [{ status: 14, message: '', count: 1 }] }];
+  assert.deepEqual([needsLowerRate({}), needsLowerRate({}, slow, {})], [false, false]);
+  assert.deepEqual([needsLowerRate({}, slow), needsLowerRate(failing, slow, {})], [true, true]);
+});
+
+test('the machine was busy if others used a quarter of the CPUs before the run, or in a tenth of the samples', () => {
+  const isBusy = (...samples: number[]) => describeBusyMachine(samples) !== undefined;
+  const quiet = (length: number) => Array<number>(length).fill(0.24);
+  assert.deepEqual([isBusy(), isBusy(...quiet(50)), isBusy(...quiet(10), 1)], [false, false, false]);
+  assert.deepEqual([isBusy(0.25, ...quiet(50)), isBusy(...quiet(9), 0.25)], [true, true]);
 });

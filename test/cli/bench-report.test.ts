@@ -46,6 +46,7 @@ function render(
   change: (cell: number, pair: number, side: number) => Partial<Outcome>,
   hasFsync = true,
   fsyncMs = 0.2,
+  otherLoad = [0],
 ) {
   const { values, positionals } = readArgs(args, benchOptions);
   const program = createProgram(values, positionals);
@@ -70,7 +71,7 @@ function render(
     sides: names,
     conditions: '',
     seconds: 1,
-    figures: cells.map(toThroughput),
+    figures: cells.flatMap((program.mode === 'compare' && program.groups[0]?.toFigures) || toThroughput),
     failures: [],
   };
   const results = {
@@ -79,7 +80,7 @@ function render(
     warmUps: names.map(() => []),
     ...(program.mode === 'compare' && { groups: [group] }),
   };
-  const report = createReport(program, results, MACHINE, []);
+  const report = createReport(program, results, { ...MACHINE, otherLoad }, []);
   const summary = summarize(program, report);
   const [html, svg] = [formatHtml(report, summary), formatSvg(report, summary)];
   assert.doesNotMatch(html + svg, /NaN|Infinity|undefined|<a>|<b>/);
@@ -200,4 +201,36 @@ test('the summary explains a slow fsync, and how to measure without it', () => {
   for (const output of [text, html])
     assert.match(output.replace(/\s+/g, ' '), /fsync takes 18.*macOS.*--unsafe-no-fsync/);
   assert.doesNotMatch(outputs(0.2).text, /--unsafe-no-fsync/);
+});
+
+test('a comparison prints undecided for a row whose pairs disagree, in the terminal and in HTML', () => {
+  const { text, html, svg } = render(['compare', '--vs', 'etcd'], (cell, pair, side) =>
+    side === 0 ? { perSecond: cell === 0 && pair === 0 ? 9_000 : 20_000 } : {},
+  );
+  assert.match(text, /^\| puts, one client .*\| 2\.00 +\| 0\.90–2\.00 \| undecided \|/m);
+  assert.match(text, /^\| puts, 100 in flight .*\| 2\.00–2\.00 \| <a> +\|/m);
+  assert.equal(html.match(/<td>undecided<\/td>/g)?.length, 1);
+  assert.match(svg, /pale bars are undecided/);
+});
+
+test('a comparison prints no latency and no ratio for a side that does not sustain the rate', () => {
+  const { text, html } = render(['compare', 'tail', '--vs', 'etcd'], (cell, _, side) =>
+    side === 0 ? {} : { perSecond: 8_000, latencyMs: { ...OUTCOME.latencyMs, p99: cell === 0 ? 7_340 : 25 } },
+  );
+  assert.match(text, /^\| achieved rate at 10,000 puts\/s +\| 10,000\/s +\| 8,000\/s +\| 1\.25 /m);
+  assert.match(text, /^\| p99 at 10,000 puts\/s +\| 12\.5 ms +\| not sustained \| - +\| - +\| - +\|$/m);
+  assert.match(text, /^\| p99 at 5,000 puts\/s +\| 12\.5 ms +\| 25\.0 ms +\| 0\.50 +\| 0\.50–0\.50 \| <a> +\|$/m);
+  assert.match(html, /<td>not sustained<\/td>/);
+  assert.doesNotMatch(text + html, /7,340/);
+});
+
+test('every report begins with a warning if the machine was busy', () => {
+  for (const args of [[], ['put'], ['compare', '--vs', 'etcd'], ['matrix', '--vs', 'etcd']]) {
+    const outputs = (otherLoad: number[]) => render(args, () => ({ serverMicros: 1 }), true, 0.2, otherLoad);
+    const { text, html, svg } = outputs([0, 0.5]);
+    assert.match(text.replace(/\s+/g, ' '), /^The machine was busy, .* 50% of the CPUs in 1 of 2 samples\./);
+    assert.match(html, /<\/header>\n<section class="warning">The machine was busy/);
+    assert.match(svg, /the machine was busy/);
+    assert.doesNotMatch(Object.values(outputs([0, 0.1])).join(), /was busy/);
+  }
 });

@@ -48,11 +48,14 @@ export async function compareGroups(t: TestContext, etcd: string, expected: Reco
     groups.flatMap(({ failures }) => failures),
     [],
   );
-  assert.deepEqual(countFigures(result.report), expected);
+  // The group tail has its figures for each rate that it tries.
+  const rates = result.report.cells.filter(({ row }) => row.endsWith(' puts/s')).length;
+  assert.deepEqual(countFigures(result.report), { ...expected, ...(expected.tail && { tail: expected.tail * rates }) });
   assert.deepEqual(
     checkRatios(result.stdout),
     groups.flatMap(({ figures }) => figures.map(({ row }) => row)),
   );
+  assert.doesNotMatch(result.stdout, /\d +\| (kvorum|processes|etcd) +\|/, 'a single pair names no side');
   return result;
 }
 

@@ -1,11 +1,12 @@
-/** The groups of `kvorum bench compare` for tail latency, idle and new clusters, beside a real etcd. */
-
+/** The groups of `kvorum bench compare` for tail latency, idle and new clusters and the mixed load, beside a real etcd. */
+import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { requireEtcd } from '../support/etcd.js';
 import { compareGroups } from './bench-support.js';
 
-test('bench compare measures the groups tail, idle and cold', async t => {
+test('bench compare measures the groups tail, idle, cold and mixed', async t => {
   const etcd = await requireEtcd(t, '3.5');
   if (etcd === undefined) return;
-  await compareGroups(t, etcd.server, { tail: 5, idle: 2, cold: 1 });
+  const { report } = await compareGroups(t, etcd.server, { tail: 5, idle: 2, cold: 2, mixed: 2 });
+  assert.equal(report.cells[0]?.row, '10,000 puts/s');
 });

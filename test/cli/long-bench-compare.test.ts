@@ -16,7 +16,7 @@ test('bench compare keeps the other results if a scenario fails, and exits with 
   symlinkSync(etcd.server, join(directory, 'etcd'));
   const args = ['compare', 'bulk', 'cold', '--vs', join(directory, 'etcd'), ...SMALL];
   const { code, stdout, report } = await bench(t, args, { PATH: directory });
-  assert.deepEqual([code, countFigures(report)], [1, { bulk: 6, cold: 1 }]);
+  assert.deepEqual([code, countFigures(report)], [1, { bulk: 6, cold: 2 }]);
   assert.match(stdout, /^Failed in bulk: snapshot save and restore: cannot find etcdctl/m);
 });
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 
 /**
  * Asserts for each Markdown table with a column `ratio` that the ratio is the quotient of the two figures before it, and
- * that the column `ahead` names the better side. Returns the names of the rows.
+ * that the column `ahead` names the better side, unless the row is undecided. Returns the names of the rows.
  */
 export function checkRatios(markdown: string): string[] {
   return (markdown.match(/(?:^\|.*\|\n)+/gm) ?? []).flatMap(table => {
@@ -11,16 +11,28 @@ export function checkRatios(markdown: string): string[] {
     if (head[3] !== 'ratio') return [];
     return rows.map(cells => {
       const [name = '', first = '', second = '', ratio = ''] = cells;
+      const ahead = cells[head.indexOf('ahead')];
+      if ([first, second].includes('not sustained')) {
+        assert.deepEqual([ratio, ahead], ['-', '-'], name);
+        return name;
+      }
       const [own, other] = [parseFigure(first), parseFigure(second)];
       assert.equal(own.unit, other.unit, name);
       const decimals = ratio.split('.')[1]?.length;
       assert.equal(ratio, own.value < 0 || other.value <= 0 ? '-' : (own.value / other.value).toFixed(decimals), name);
       const isFirstAhead = own.unit === '/s' ? own.value > other.value : own.value < other.value;
-      const expected = ratio === '1.00' || own.value === other.value ? '' : head[isFirstAhead ? 1 : 2]?.split(' ')[0];
-      assert.equal(cells[head.indexOf('ahead')], expected, name);
+      const better = ['1.00', '-'].includes(ratio) ? 'undecided' : head[isFirstAhead ? 1 : 2]?.split(' ')[0];
+      const range = cells[head.indexOf('range')];
+      if (range === undefined) assert.ok(ahead === better || ahead === 'undecided', name);
+      else assert.equal(ahead, isOnSideOf(range, Number(ratio)) ? better : 'undecided', name);
       return name;
     });
   });
+}
+
+/** Returns true if both ends of a range are on the same side of 1 as the ratio. */
+function isOnSideOf(range: string, ratio: number): boolean {
+  return range.split('–').every(end => (Number(end) - 1) * (ratio - 1) > 0);
 }
 
 function splitRow(line: string): string[] {

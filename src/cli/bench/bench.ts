@@ -14,6 +14,7 @@ import { type Printer, readArgs } from '../arguments.js';
 import { askedHelp } from '../help.js';
 import { escapeLine } from '../terminal/escape.js';
 import { createPaint } from '../terminal/style.js';
+import { sampleOtherLoad } from './busy.js';
 import { runGroups } from './compare/run.js';
 import { benchHelp, benchOptions, startsAllSides, type Values } from './flags.js';
 import { LiveView } from './live.js';
@@ -61,9 +62,13 @@ async function run(program: BenchProgram, values: Values, print: Printer): Promi
     note: (text: string) => void notes.push(text),
     warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : '\r\x1b[K'}kvorum: ${text}\n`),
   };
-  const context = { sides, options, view: new LiveView(print, terminalWidth, program.mode === 'compare') };
+  const otherLoad = [await sampleOtherLoad()];
+  const sampleMachine = async (pids: readonly number[]) => void otherLoad.push(await sampleOtherLoad(pids));
+  const view = new LiveView(print, terminalWidth, program.mode === 'compare');
+  const context = { sides, options, view, sampleMachine };
   const loadBefore = loadavg()[0] as number;
-  const toReport = (results: Results): Report => createReport(program, results, describeMachine(loadBefore), notes);
+  const toReport = (results: Results): Report =>
+    createReport(program, results, describeMachine(loadBefore, otherLoad), notes);
   // An interrupted comparison leaves the results of its completed groups.
   const save = async (results: Results): Promise<void> => {
     const path = values.json as string | undefined;
@@ -72,6 +77,8 @@ async function run(program: BenchProgram, values: Values, print: Printer): Promi
   const results = await (program.mode === 'compare'
     ? runGroups(program.groups, context, save)
     : runProgram(program, context));
+  // Two sides are sampled between their pairs. A cluster of the user may still be working off the run.
+  if (sides.length === 1 && startsAllSides(values)) await sampleMachine([]);
   if ('plan' in program && values.target === undefined && startsAllSides(values)) {
     notes.push(...[await describeUnusedCluster(process.env)].filter(note => note !== undefined));
   }

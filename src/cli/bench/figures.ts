@@ -1,6 +1,7 @@
 /** The results of a comparison, and their ratios. A ratio is the quotient of the two values as they are printed. */
+import { estimateMedian } from './confidence.js';
 import type { Outcome } from './measure.js';
-import { type Spread, spreadOf } from './method.js';
+import type { Spread } from './method.js';
 import { median } from './numbers.js';
 
 /** A higher rate (`/s`) is better. For every other unit, a lower value is. */
@@ -21,6 +22,8 @@ export interface Figure {
   readonly pairs: readonly (readonly number[])[];
   /** For a rate, the p99 latencies by pair and side. */
   readonly p99Ms?: readonly (readonly number[])[];
+  /** The sides that did not sustain the offered rate. Their values are neither shown nor compared. */
+  readonly overloaded?: readonly number[];
 }
 
 export interface Comparison {
@@ -28,19 +31,20 @@ export interface Comparison {
   readonly values: readonly number[];
   /** The first value divided by the second. NaN if they have no meaningful ratio. */
   readonly ratio: number;
-  /** The ratios of the single pairs. */
+  /** The median of the per-pair ratios, and its confidence interval. */
   readonly spread: Spread;
-  /** The side with the better value. Undefined if the ratio is printed as 1.00. */
+  /** The side with the better value. Undefined unless the ratio and both ends of the interval favor that side. */
   readonly ahead: number | undefined;
 }
 
-/** Converts the readings of a task, by pair and side, to figures. */
+/** Converts readings, by pair and side, to figures. A row with an unknown value (NaN) is left out. */
 export function toFigures(pairs: readonly (readonly (readonly Reading[])[])[]): Figure[] {
-  return (pairs[0]?.[0] ?? []).map(({ row, unit }, at) => ({
+  const figures = (pairs[0]?.[0] ?? []).map(({ row, unit }, at) => ({
     row,
     unit,
     pairs: pairs.map(sides => sides.map(readings => readings[at]!.value)),
   }));
+  return figures.filter(figure => figure.pairs.flat().every(Number.isFinite));
 }
 
 export function toThroughput(cell: { readonly row: string; readonly pairs: readonly (readonly Outcome[])[] }): Figure {
@@ -49,14 +53,31 @@ export function toThroughput(cell: { readonly row: string; readonly pairs: reado
   return { row: cell.row, unit: '/s', pairs, p99Ms };
 }
 
-export function compareSides({ unit, pairs }: Figure): Comparison {
+export function compareSides(figure: Figure): Comparison {
+  const { unit, pairs, overloaded } = figure;
   const values = [0, 1].map(side => round(median(pairs.map(pair => pair[side]!))));
-  const [first, second] = values as [number, number];
-  const ratio = divide(values);
-  const isEven = first === second || formatRatio(ratio) === '1.00';
-  const isFirstAhead = unit === '/s' ? first > second : first < second;
-  const spread = spreadOf(pairs.map(pair => divide(pair.map(round))));
-  return { values, ratio, spread, ahead: isEven ? undefined : isFirstAhead ? 0 : 1 };
+  const ratio = overloaded === undefined ? divide(values) : Number.NaN;
+  const spread = estimateMedian(listPairRatios(figure));
+  const favored = findFavoredSide(unit, ratio);
+  const isDecided = pairs.length > 1 && [spread.min, spread.max].every(end => findFavoredSide(unit, end) === favored);
+  return { values, ratio, spread, ahead: isDecided ? favored : undefined };
+}
+
+/** Returns the number of pairs that do not favor the side that most pairs favor. */
+export function countDissent(figure: Figure): number {
+  const favored = listPairRatios(figure).map(ratio => findFavoredSide(figure.unit, ratio));
+  return Math.min(...[0, 1].map(side => favored.filter(each => each !== side).length));
+}
+
+function listPairRatios({ pairs, overloaded }: Figure): number[] {
+  return pairs.map(pair => (overloaded === undefined ? divide(pair.map(round)) : Number.NaN));
+}
+
+/** Judges a ratio as it is printed, so 1.004 favors neither side. */
+function findFavoredSide(unit: Unit, ratio: number): number | undefined {
+  if (Number.isNaN(ratio) || formatRatio(ratio) === '1.00') return undefined;
+  const isFirstHigher = ratio > 1;
+  return isFirstHigher === (unit === '/s') ? 0 : 1;
 }
 
 /** Formats a value with three significant digits, or as an integer from 100 on. */

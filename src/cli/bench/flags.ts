@@ -23,6 +23,7 @@ export const COMPARE_GROUPS = [
   'kubernetes',
   'bulk',
   'cold',
+  'mixed',
   'watch',
   'lease',
   'memory',
@@ -40,7 +41,11 @@ const targetFlags = {
     placeholder: 'URL,…|ETCD',
     help: 'second target to compare with: endpoints, or an etcd binary to start three members from',
   },
-  pairs: { type: 'string', placeholder: 'N', help: 'measurements per side (default 3 with --vs; matrix: 5)' },
+  pairs: {
+    type: 'string',
+    placeholder: 'N',
+    help: 'measurements per side (default 3 with --vs; compare: more if undecided; matrix: 5)',
+  },
 } as const satisfies FlagTable;
 
 const otherTargetFlags = {

@@ -1,15 +1,16 @@
 /**
  * The one runner of all modes: measures each cell on each side, `pairs` times.
  *
- *     open the sides; warm up each; for each pair, for each cell: measure the sides, alternating which goes first
+ *     open the sides; warm up each; for each pair that pairs.ts selects: measure the sides, alternating which is first
  *     a cold cell or task starts a new cluster for every measurement
  *
  * A ratio compares two consecutive measurements, so that a machine whose speed drifts affects both equally.
  */
-import { type Figure, type Reading, toFigures } from './figures.js';
+import { type Figure, type Reading, toFigures, toThroughput } from './figures.js';
 import type { LiveView } from './live.js';
 import { type Cell, measure, type Outcome } from './measure.js';
 import { orderSides } from './method.js';
+import { type ExtraTime, measurePairs, type Scenario } from './pairs.js';
 import { waitUntilIdle } from './settle.js';
 import type { Side } from './sides.js';
 import { type ClusterInfo, type Target, type TargetOptions, withTargets } from './target.js';
@@ -30,6 +31,10 @@ export interface Program {
   /** Runs once on each cluster before the warm-ups. */
   readonly prepare?: (target: Target) => Promise<void>;
   readonly pairs: number;
+  /** If set, each cell after the first is measured only if this returns true for the cell before it. */
+  readonly needsNextCell?: (cell: MeasuredCell) => boolean;
+  /** Returns the figures of a cell. The default is its throughput. */
+  readonly toFigures?: (cell: MeasuredCell) => Figure[];
   /** Run once on each cluster before the cells. */
   readonly warmUps?: readonly Cell[];
   /** Starts new clusters for each pair, which bounds the size of their data. */
@@ -53,7 +58,7 @@ export interface Results {
 }
 
 export interface ProgramResults extends Results {
-  /** The results of the tasks. */
+  /** The figures of the cells, followed by those of the tasks. */
   readonly figures: readonly Figure[];
 }
 
@@ -61,12 +66,16 @@ export interface RunContext {
   readonly sides: readonly Side[];
   readonly options: TargetOptions;
   readonly view: LiveView;
+  /** Records the CPU use of other processes. `ownPids` are those of the clusters that are open, which must be idle. */
+  readonly sampleMachine: (ownPids: readonly number[]) => Promise<void>;
+  /** The time for extra pairs of undecided rows. If undefined, there are none. */
+  readonly extraTime?: ExtraTime | undefined;
   /** If set, a cell or task that fails is left out from then on, and the others continue. */
   readonly onFailure?: (row: string, error: Error) => void;
 }
 
 /** A cell or a task, with the place for its results. */
-interface Step {
+interface Step extends Omit<Scenario, 'measurePair'> {
   readonly row: string;
   readonly isCold: boolean;
   readonly usesTls: boolean;
@@ -75,7 +84,7 @@ interface Step {
 }
 
 export async function runProgram(program: Program, context: RunContext): Promise<ProgramResults> {
-  const { sides, options, view, onFailure } = context;
+  const { sides, options, view, sampleMachine, extraTime, onFailure } = context;
   const cells = program.cells.map(({ row, clients }) => ({ row, clients, pairs: [] as Outcome[][] }));
   const readings = (program.tasks ?? []).map(() => [] as (readonly Reading[])[][]);
   const clusters: ClusterInfo[] = [];
@@ -86,12 +95,21 @@ export async function runProgram(program: Program, context: RunContext): Promise
     if (sides.length > 1 && !cell.plan.isCold) await waitUntilIdle(target, outcome.seconds, hasWritten);
     return outcome;
   };
+  const isCellWanted = (at: number): boolean => {
+    const previous = cells[at - 1];
+    if (program.needsNextCell === undefined || previous === undefined) return true;
+    return previous.pairs.length > 0 && program.needsNextCell(previous);
+  };
+  const listCellFigures = (cell: MeasuredCell): Figure[] =>
+    cell.pairs.length === 0 ? [] : (program.toFigures?.(cell) ?? [toThroughput(cell)]);
   const steps: Step[] = [
     ...program.cells.map(
       (cell, at): Step => ({
         row: cell.row,
         isCold: cell.plan.isCold,
         usesTls: cell.usesTls === true,
+        isWanted: () => isCellWanted(at),
+        listFigures: () => listCellFigures(cells[at]!),
         measurePair: async onSide => void cells[at]?.pairs.push(await onSide(target => measureCell(cell, target))),
       }),
     ),
@@ -100,20 +118,26 @@ export async function runProgram(program: Program, context: RunContext): Promise
         row,
         isCold,
         usesTls: false,
+        isWanted: () => true,
+        listFigures: () => toFigures(readings[at]!),
         measurePair: async onSide => void readings[at]?.push(await onSide(run)),
       }),
     ),
   ];
   const failed = new Set<Step>();
-  const begin = (pair: number, target: Target, row: string): void =>
-    view.begin([program.pairs > 1 ? `${pair + 1}/${program.pairs}` : '', target.name, row]);
-  const measurePair = async (pair: number, isCold: boolean, provide: ProvideTarget): Promise<void> => {
-    for (const [at, step] of steps.entries()) {
-      if (step.isCold !== isCold || failed.has(step)) continue;
+  const begin = (pair: number, target: Target, row: string): void => {
+    const position = pair < program.pairs ? `${pair + 1}/${program.pairs}` : `extra ${pair + 1 - program.pairs}`;
+    view.begin([program.pairs > 1 ? position : '', target.name, row]);
+  };
+  const toScenario = (step: Step, provide: ProvideTarget): Scenario => ({
+    isWanted: () => !failed.has(step) && step.isWanted(),
+    listFigures: step.listFigures,
+    async measurePair(pair) {
+      const fromMs = performance.now();
       let signal: AbortSignal | undefined;
       const onSide = async <Result>(run: (target: Target) => Promise<Result>): Promise<Result[]> => {
         const results: Result[] = [];
-        for (const side of orderSides(sides.length, pair + at)) {
+        for (const side of orderSides(sides.length, pair + steps.indexOf(step))) {
           results[side] = await provide(step, side, target => {
             ({ signal } = target);
             begin(pair, target, step.row);
@@ -127,7 +151,14 @@ export async function runProgram(program: Program, context: RunContext): Promise
         failed.add(step);
         onFailure(step.row, error);
       });
-    }
+      return (performance.now() - fromMs) / 1_000;
+    },
+  });
+  const measureSteps = (pairs: readonly number[], isCold: boolean, provide: ProvideTarget, pids: readonly number[]) => {
+    const scenarios = steps.filter(step => step.isCold === isCold).map(step => toScenario(step, provide));
+    // With one side, the run does not wait until the cluster is idle.
+    const afterRound = async (): Promise<void> => (sides.length > 1 ? sampleMachine(pids) : undefined);
+    return measurePairs(scenarios, { pairs, extraTime, afterRound });
   };
   /** The targets are those of the sides, followed by those with TLS if a cell needs them. */
   const measureWarm = async (pairs: readonly number[], targets: readonly Target[]): Promise<void> => {
@@ -142,7 +173,8 @@ export async function runProgram(program: Program, context: RunContext): Promise
       }
     }
     const provide: ProvideTarget = (step, side, use) => use(targets[side + (step.usesTls ? sides.length : 0)]!);
-    for (const pair of pairs) await measurePair(pair, false, provide);
+    const pids = targets.flatMap(target => target.pids);
+    await measureSteps(pairs, false, provide, pids);
     for (const side of sides.keys()) clusters[side] = await targets[side]!.describe();
   };
   const provideNew: ProvideTarget = (_, side, use) =>
@@ -161,9 +193,9 @@ export async function runProgram(program: Program, context: RunContext): Promise
     if (steps.some(({ isCold }) => !isCold)) {
       await withTargets(sides, targets => measureWarm(pairs, targets), options, tlsSides);
     }
-    for (const pair of pairs) await measurePair(pair, true, provideNew);
+    await measureSteps(pairs, true, provideNew, []);
   }
-  const figures = readings.flatMap(toFigures);
+  const figures = steps.flatMap(step => step.listFigures());
   return { clusters, warmUps, cells: cells.filter(({ pairs }) => pairs.length > 0), figures };
 }
 

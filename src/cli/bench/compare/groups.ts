@@ -1,19 +1,21 @@
 /**
- * The scenario groups of `kvorum bench compare`. With their default durations, all together take about 15 minutes on two
- * cores. --seconds, --warmup, --pairs and --key-space-size scale every group.
+ * The scenario groups of `kvorum bench compare`. With their default durations, all together take up to about 20 minutes
+ * on two cores. --seconds, --warmup, --pairs and --key-space-size scale every group.
  */
 import { invalidOption } from '../../../host/start-error.js';
 import { platform } from '../../../runtime/platform.js';
 import { oneOf } from '../../arguments.js';
-import { type Figure, toFigures } from '../figures.js';
+import { type Figure, toFigures, toThroughput } from '../figures.js';
 import { type BenchPlan, COMPARE_GROUPS, createPlan, parsePairs, startsAllSides, type Values } from '../flags.js';
 import type { Cell, Outcome } from '../measure.js';
 import { count } from '../numbers.js';
 import type { MeasuredCell, Program } from '../runner.js';
 import type { Target } from '../target.js';
-import { createBulkProgram, fillCompletely } from './bulk.js';
+import { createBulkProgram } from './bulk.js';
 import { createIdleProgram } from './idle.js';
 import { createMemoryTasks } from './memory.js';
+import { measureMixed } from './mixed.js';
+import { createTailProgram } from './tail.js';
 
 type GroupName = (typeof COMPARE_GROUPS)[number];
 
@@ -25,8 +27,8 @@ export interface Group extends Program {
   readonly target?: string;
   /** Returns the reason why the group cannot run on this machine, if there is one. */
   readonly findObstacle?: () => Promise<string | undefined>;
-  /** Returns the figures of a cell. The default is its throughput. */
-  readonly toFigures?: (cell: MeasuredCell) => Figure[];
+  /** Whether undecided rows get extra pairs. */
+  readonly addsPairs: boolean;
 }
 
 type Scenario = readonly [row: string, operation: string, clients: number, flags?: Values, usesFollowers?: true];
@@ -72,6 +74,7 @@ const SCENARIOS = {
   sizes: [
     ['puts of 4 KB, 100 in flight', 'put', 100, createSizeFlags(4 * 1024)],
     ['puts of 100 KB, one client', 'put', 1, createSizeFlags(100 * 1024)],
+    ['puts of 100 KB, 8 in flight', 'put', 8, createSizeFlags(100 * 1024)],
     ['puts of 100 KB, 100 in flight', 'put', 100, createSizeFlags(100 * 1024)],
     ['puts of 1 MB, one client', 'put', 1, createSizeFlags(1024 * 1024)],
   ],
@@ -79,7 +82,9 @@ const SCENARIOS = {
 
 /** The groups that can load a cluster of the user. */
 const GROUPS_FOR_ANY_CLUSTER: readonly GroupName[] = ['calls', 'tail', 'watch', 'lease'];
-const TAIL = { rate: '10000', seconds: 60, outstanding: 4_000 } as const;
+const TAIL = { rate: '10000', seconds: 8, warmup: '1' } as const;
+/** A fixed number of puts gives both sides the same work, however fast they are. */
+const COLD_PUTS = 1_000;
 /** The sizes of groups relative to --key-space-size, whose default is 100,000. */
 const KEY_SPACE_FRACTION = { bulk: 0.6, memory: 0.5 } as const;
 const BULK_VALUE_BYTES = 2_048;
@@ -103,34 +108,23 @@ export function createGroups(values: Values, given: readonly string[]): Group[] 
   }
   // The group tls includes the rows of calls.
   const distinct = names.filter(name => name !== 'calls' || !isChosen('tls'));
-  return distinct.map(name => ({ name, cells: [], pairs: parsePairs(values), ...GROUPS[name](values) }));
+  const common = { cells: [], pairs: parsePairs(values), addsPairs: values.pairs === undefined };
+  return distinct.map(name => ({ name, ...common, ...GROUPS[name](values) }));
 }
 
 const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group, 'conditions'>> = {
   calls: values => createLoads(values, SCENARIOS.calls, 2),
   tls(values) {
-    const { cells, ...rest } = createLoads(values, SCENARIOS.calls, 1.2);
+    const { cells, ...rest } = createLoads(values, SCENARIOS.calls, 1);
     return { ...rest, cells: cells.flatMap(cell => [cell, { ...cell, row: `${cell.row}, TLS`, usesTls: true }]) };
   },
   tail(values) {
-    const rate = values.rate ?? TAIL.rate;
-    const plan = createTimedPlan({ ...values, rate, warmup: values.warmup ?? '6' }, TAIL.seconds);
-    const cells = [{ row: `${count(Number(rate))} puts/s`, clients: TAIL.outstanding, plan }];
-    const setup = `writing ${count(plan.keySpace)} keys and a warm-up of ${plan.warmup} s`;
-    const conditions = `${plan.seconds} s per side, after ${setup}`;
-    return {
-      conditions,
-      cells,
-      prepare: target => fillCompletely(plan, target),
-      pairs: parsePairs(values, 1),
-      toFigures: toTail,
-    };
+    const defaults = { rate: values.rate ?? TAIL.rate, warmup: values.warmup ?? TAIL.warmup };
+    const plan = createTimedPlan({ ...values, ...defaults }, TAIL.seconds);
+    const times = `${plan.seconds} s per measurement after a warm-up of ${plan.warmup} s`;
+    return { ...createTailProgram(plan), conditions: `${times}, on ${count(plan.keySpace)} existing keys` };
   },
-  idle: values => ({
-    ...createIdleProgram(createTimedPlan(values, 15).seconds),
-    pairs: parsePairs(values, 1),
-    findObstacle: requireLinux,
-  }),
+  idle: values => ({ ...createIdleProgram(createTimedPlan(values, 5).seconds), findObstacle: requireLinux }),
   kubernetes(values) {
     const { seconds } = createTimedPlan(values, 5);
     const load = () => import('./kubernetes.js');
@@ -138,7 +132,6 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
     return {
       conditions: `${seconds} s for each of the last two rows`,
       tasks: [{ row: 'kube-apiserver', isCold: true, run }],
-      pairs: parsePairs(values, 2),
       findObstacle: async () => (await requireLinux()) ?? (await load()).findObstacle(),
     };
   },
@@ -149,21 +142,29 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
     return { ...program, conditions: `${count(keySpace)} keys with ${count(BULK_VALUE_BYTES)}-byte values` };
   },
   cold(values) {
-    const plan = createTimedPlan({ ...values, cold: true }, 3);
-    const cells = [{ row: `puts, one client, first ${plan.seconds} s of a cluster`, clients: 1, plan }];
-    return { cells, conditions: 'a new cluster for each measurement' };
+    const isTimed = values.seconds !== undefined;
+    const plan = createPlan({ ...values, cold: true, total: isTimed ? undefined : String(COLD_PUTS) }, ['put']);
+    const extent = `first ${isTimed ? `${plan.seconds} s` : count(COLD_PUTS)} of a cluster`;
+    return {
+      conditions: 'a new cluster for each measurement',
+      cells: [{ row: `puts, one client, ${extent}`, clients: 1, plan }],
+      toFigures: cell => [toThroughput(cell), ...toCpuFigures(`CPU time per put, ${extent}`, cell)],
+    };
+  },
+  mixed(values) {
+    const { seconds, warmup } = createTimedPlan({ ...values, warmup: values.warmup ?? '0.5' }, 5);
+    return {
+      conditions: `${seconds} s after a warm-up of ${warmup} s, a new cluster for each measurement`,
+      tasks: [{ row: 'mixed requests', isCold: true, run: target => measureMixed(target, warmup, seconds) }],
+      findObstacle: requireLinux,
+    };
   },
   watch: values => createLoads(values, SCENARIOS.watch, 1),
   lease: values => createLoads(values, SCENARIOS.lease, 1),
   memory(values) {
-    const { keySpace, seconds } = createTimedPlan(values, 2);
+    const { keySpace, seconds } = createTimedPlan(values, 1);
     const tasks = createMemoryTasks(keySpace * KEY_SPACE_FRACTION.memory, seconds);
-    return {
-      conditions: 'a new cluster for each measurement',
-      tasks,
-      pairs: parsePairs(values, 1),
-      findObstacle: requireLinux,
-    };
+    return { conditions: 'a new cluster for each measurement', tasks, findObstacle: requireLinux };
   },
   processes: values => ({ ...createLoads(values, SCENARIOS.processes, 1), target: 'processes' }),
   sizes: values => createLoads(values, SCENARIOS.sizes, 1),
@@ -189,19 +190,10 @@ function createLoads(values: Values, scenarios: readonly Scenario[], seconds: nu
   };
 }
 
-function toTail({ row, pairs }: MeasuredCell): Figure[] {
-  const toReadings = ({ perSecond, latencyMs, serverMicros }: Outcome) =>
-    [
-      { row: `achieved rate at ${row}`, unit: '/s', value: perSecond },
-      { row: `p50 at ${row}`, unit: 'ms', value: latencyMs.p50 },
-      { row: `p99 at ${row}`, unit: 'ms', value: latencyMs.p99 },
-      { row: `p99.9 at ${row}`, unit: 'ms', value: latencyMs.p999 },
-      { row: `CPU time per put at ${row}`, unit: 'µs', value: serverMicros ?? Number.NaN },
-    ] as const;
-  // The CPU time of a cluster is not always known.
-  return toFigures(pairs.map(pair => pair.map(toReadings))).filter(figure =>
-    figure.pairs.flat().every(Number.isFinite),
-  );
+/** Returns no figure where the CPU time of a cluster is unknown. */
+function toCpuFigures(row: string, { pairs }: MeasuredCell): Figure[] {
+  const toReadings = ({ serverMicros = Number.NaN }: Outcome) => [{ row, unit: 'µs', value: serverMicros }] as const;
+  return toFigures(pairs.map(pair => pair.map(toReadings)));
 }
 
 async function requireLinux(): Promise<string | undefined> {

@@ -6,12 +6,13 @@ import type { Target } from '../target.js';
 import { measureUsage, readRss } from './usage.js';
 
 /** The wait before the measurements, relative to their duration. V8 shrinks its heaps during most of the first minute. */
-const SETTLE_FACTOR = 3;
+const SETTLE_FACTOR = 9;
+const MAX_SETTLE_MS = 45_000;
 
 export function createIdleProgram(
   seconds: number,
 ): Pick<Program, 'prepare' | 'tasks'> & { readonly conditions: string } {
-  const settleMs = Math.round(seconds * SETTLE_FACTOR * 1_000);
+  const settleMs = Math.min(MAX_SETTLE_MS, Math.round(seconds * SETTLE_FACTOR * 1_000));
   let settled: Promise<void> | undefined;
   const run = async (target: Target): Promise<Reading[]> => {
     const usage = await measureUsage(target, () => delay(seconds * 1_000));
@@ -21,7 +22,7 @@ export function createIdleProgram(
     ];
   };
   return {
-    conditions: `${seconds} s per side, at least ${settleMs / 1_000} s after the start`,
+    conditions: `${seconds} s per measurement, at least ${settleMs / 1_000} s after the start`,
     // The clusters of both sides settle at the same time.
     prepare: () => (settled ??= delay(settleMs)),
     tasks: [{ row: 'idle cluster', isCold: false, run }],

@@ -11,11 +11,10 @@ import { Workspace } from '../../../kubernetes/workspace.js';
 import type { Reading } from '../figures.js';
 import { waitUntilIdle } from '../settle.js';
 import type { Target } from '../target.js';
+import { listRequests, REQUEST_TIMEOUT_MS, REQUESTS_PER_SECOND, type Request, sendPaced } from './pace.js';
 import { measureUsage } from './usage.js';
 
 const START_TIMEOUT_MS = 300_000;
-const REQUEST_TIMEOUT_MS = 60_000;
-const REQUESTS_PER_SECOND = 50;
 /** The wait after the start, relative to a measurement. The API server still fills its caches when it is ready. */
 const SETTLE_FRACTION = 0.25;
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
@@ -44,13 +43,14 @@ export async function measureUnderApiServer(target: Target, seconds: number): Pr
     try {
       await delay(seconds * SETTLE_FRACTION * 1_000);
       const steady = await measureUsage(target, () => delay(seconds * 1_000));
-      const load = await measureUsage(target, () => sendRequests(api, seconds));
+      const requests = listRequests(seconds, cycle => createCycle(api, `bench-${cycle}`));
+      const load = await measureUsage(target, () => sendPaced(requests));
       const name = `kube-apiserver ${version.replace(/^v/, '')}`;
       return [
         { row: `first start of ${name}`, unit: 'ms', value: start.seconds * 1_000 },
         { row: 'CPU time during that start', unit: 'ms', value: start.cpuMs },
         { row: 'CPU time, steady without API clients', unit: 'ms/s', value: steady.cpuMs / steady.seconds },
-        { row: `CPU time per API request, ${REQUESTS_PER_SECOND}/s`, unit: 'ms', value: load.cpuMs / load.result },
+        { row: `CPU time per API request, ${REQUESTS_PER_SECOND}/s`, unit: 'ms', value: load.cpuMs / requests.length },
       ];
     } finally {
       api.close();
@@ -60,21 +60,15 @@ export async function measureUnderApiServer(target: Target, seconds: number): Pr
   }
 }
 
-/** Creates, reads, updates, lists and deletes ConfigMaps, one request at a time. Returns the number of requests. */
-async function sendRequests(api: ApiClient, seconds: number): Promise<number> {
-  const fromMs = performance.now();
-  let sent = 0;
-  const send = async (method: Parameters<ApiClient['request']>[0], path: string, body?: object): Promise<void> => {
-    await delay(Math.max(0, fromMs + (sent++ * 1_000) / REQUESTS_PER_SECOND - performance.now()));
-    await api.request(method, path, { body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
-  };
-  while (sent < seconds * REQUESTS_PER_SECOND) {
-    const name = `bench-${sent}`;
-    await send('POST', CONFIG_MAPS, { metadata: { name }, data: { value: VALUE } });
-    await send('GET', `${CONFIG_MAPS}/${name}`);
-    await send('PATCH', `${CONFIG_MAPS}/${name}`, { data: { state: 'updated' } });
-    await send('GET', CONFIG_MAPS);
-    await send('DELETE', `${CONFIG_MAPS}/${name}`);
-  }
-  return sent;
+/** Returns the requests that create, read, update, list and delete a ConfigMap. */
+function createCycle(api: ApiClient, name: string): Request[] {
+  const send = (method: Parameters<ApiClient['request']>[0], path: string, body?: object) =>
+    api.request(method, path, { body, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  return [
+    () => send('POST', CONFIG_MAPS, { metadata: { name }, data: { value: VALUE } }),
+    () => send('GET', `${CONFIG_MAPS}/${name}`),
+    () => send('PATCH', `${CONFIG_MAPS}/${name}`, { data: { state: 'updated' } }),
+    () => send('GET', CONFIG_MAPS),
+    () => send('DELETE', `${CONFIG_MAPS}/${name}`),
+  ];
 }

@@ -1,7 +1,7 @@
 /** Runs the groups of a comparison, each on clusters of its own. A failure costs only the results of its scenario. */
 import { StartError } from '../../../host/start-error.js';
 import { escapeLine } from '../../terminal/escape.js';
-import { type Figure, toThroughput } from '../figures.js';
+import type { Figure } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { type MeasuredCell, type Results, type RunContext, runProgram } from '../runner.js';
 import type { ClusterInfo } from '../target.js';
@@ -24,6 +24,9 @@ export interface GroupResults extends Results {
   readonly groups: readonly GroupResult[];
 }
 
+/** The time for the extra pairs of a whole run. A part is reserved for each group, and passes to the next if unused. */
+const EXTRA_SECONDS = { run: 150, reservedPerGroup: 10 } as const;
+
 /** Calls `save` with the results so far after each group but the last. Rejects if there are failures and no results. */
 export async function runGroups(
   groups: readonly Group[],
@@ -38,6 +41,7 @@ export async function runGroups(
   };
   const errors: Error[] = [];
   const runFromMs = performance.now();
+  const extraTime = { seconds: EXTRA_SECONDS.run - groups.length * EXTRA_SECONDS.reservedPerGroup };
   for (const [at, group] of groups.entries()) {
     const fromMs = performance.now();
     context.view.log(`${formatClock(fromMs - runFromMs)}  group ${at + 1} of ${groups.length}: ${group.name}`);
@@ -51,9 +55,11 @@ export async function runGroups(
     };
     const skipped = await group.findObstacle?.();
     const sides = context.sides.with(0, group.target ?? context.sides[0]!);
+    extraTime.seconds += EXTRA_SECONDS.reservedPerGroup;
+    const groupContext = { ...context, sides, onFailure, extraTime: group.addsPairs ? extraTime : undefined };
     const results =
       skipped === undefined
-        ? await runProgram(group, { ...context, sides, onFailure }).catch(error => onFailure('setup', error))
+        ? await runProgram(group, groupContext).catch(error => onFailure('setup', error))
         : context.view.log(`  skipped: ${escapeLine(skipped)}`);
     const { clusters = [], warmUps = [], cells = [], figures = [] } = results ?? {};
     // A cold scenario that fails may have described only one side.
@@ -66,7 +72,7 @@ export async function runGroups(
       sides: names,
       conditions: group.conditions,
       seconds: (performance.now() - fromMs) / 1_000,
-      figures: [...cells.flatMap(group.toFigures ?? toThroughput), ...figures],
+      figures,
       skipped,
       failures,
     });

@@ -47,11 +47,12 @@ export function formatSvg(report: Report, summary: Summary): string {
   const { title, height, elements } = listCharts(report, summary)[0] as Chart;
   const values = 'plan' in report ? `, ${report.plan.valueBytes}-byte values` : '';
   const fsync = report.clusters.some(cluster => cluster.fsync?.isOn === false) ? ', fsync off' : '';
+  const heading = `kvorum bench ${summary.subject}${summary.warning === undefined ? '' : ' (the machine was busy)'}`;
   return drawChart({
     title,
     height: height + 60,
     elements: [
-      text(70, 22, `kvorum bench ${summary.subject}`, { color: Color.text, isBold: true }),
+      text(70, 22, heading, { color: Color.text, isBold: true }),
       '<g transform="translate(0 32)">',
       ...elements,
       '</g>',
@@ -126,35 +127,38 @@ function drawHistogram(report: Report, { histogram, target }: Outcome, condition
   };
 }
 
-/** Draws the median ratio of each cell as a bar, and the range as a line. */
 /** Returns a row for each figure of a comparison, or else for the throughput of each cell. */
 function listRatios({ cells, groups }: Pick<MatrixReport, 'cells' | 'groups'>, namesClients: boolean) {
   if (groups === undefined) {
     return cells.map(({ row, clients, pairs }) => ({
       label: namesClients ? `${row}, ${count(clients)} in flight` : row,
       spread: spreadOf(pairs.map(ratioOf)),
+      isUndecided: false,
     }));
   }
-  return groups.flatMap(({ figures }) =>
-    figures.map(figure => {
-      const { ratio, spread } = compareSides(figure);
-      return { label: `${figure.row}${figure.unit === '/s' ? '' : ' ↓'}`, spread: { ...spread, median: ratio } };
-    }),
-  );
+  const compared = groups.flatMap(({ figures }) => figures).filter(({ overloaded }) => overloaded === undefined);
+  return compared.map(figure => {
+    const { ratio, spread, ahead } = compareSides(figure);
+    const label = `${figure.row}${figure.unit === '/s' ? '' : ' ↓'}`;
+    return { label, spread: { ...spread, median: ratio }, isUndecided: ahead === undefined };
+  });
 }
 
+/** Draws the median ratio of each cell as a bar, and the range as a line. */
 function drawRatios(report: Pick<MatrixReport, 'cells' | 'groups' | 'clusters'>, namesClients: boolean): Chart {
   const rows = listRatios(report, namesClients);
-  const legend = rows.some(({ label }) => label.endsWith('↓')) ? '; ↓ lower is better' : '';
+  const legend =
+    (rows.some(({ label }) => label.endsWith('↓')) ? '; ↓ lower is better' : '') +
+    (rows.some(({ isUndecided }) => isUndecided) ? '; pale bars are undecided' : '');
   const ticks = roundSteps(Math.max(1, ...rows.map(({ spread }) => spread.max).filter(Number.isFinite)), 6);
   const x = (ratio: number): number => 340 + (400 * (Number.isFinite(ratio) ? Math.max(0, ratio) : 0)) / ticks.at(-1)!;
   const bottom = 30 + rows.length * 26;
   const title = `Ratio of ${report.clusters.map(({ name }) => name).join(' to ')}: median and range${legend}`;
-  const bars = rows.flatMap(({ label, spread }, at) => {
+  const bars = rows.flatMap(({ label, spread, isUndecided }, at) => {
     const top = 34 + at * 26;
     return [
       text(x(0) - 8, top + 13, label, { color: Color.text, anchor: 'end' }),
-      rect({ left: x(0), top, width: x(spread.median) - x(0), height: 18 }, Color.first, 0.5),
+      rect({ left: x(0), top, width: x(spread.median) - x(0), height: 18 }, Color.first, isUndecided ? 0.15 : 0.5),
       line([x(spread.min), top + 9], [x(spread.max), top + 9], Color.text),
       text(756, top + 13, formatSpread(spread), { color: Color.text }),
     ];

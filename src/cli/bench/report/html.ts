@@ -19,6 +19,7 @@ section:has(svg, table) { overflow-x: auto; }
 .verdict { border-left: 6px solid var(--color); }
 .verdict h2 { font-size: 22px; line-height: 1.3; color: var(--color); }
 .reached { --color: #15803d; }
+.warning { border-left: 6px solid #b45309; font-weight: 600; }
 .missed { --color: #b91c1c; }
 .tiles { display: grid; grid-template-columns: repeat(auto-fit, minmax(128px, 1fr)); gap: 8px; margin: 16px 0; }
 .tiles div { padding: 8px 12px; background: #f3f4f6; border-radius: 6px; }
@@ -38,7 +39,7 @@ svg { display: block; min-width: 640px; }
 `;
 
 export function formatHtml(report: Report, summary: Summary): string {
-  const { subject, verdicts, tables, captions, conditions, events, errors, notes } = summary;
+  const { subject, warning, verdicts, tables, captions, conditions, events, errors, notes } = summary;
   const title = escapeHtml(`kvorum bench ${subject}`.trim());
   const [main, ...otherCharts] = listCharts(report, summary).map(chart => section(chart.title, [drawChart(chart)]));
   return [
@@ -51,6 +52,7 @@ export function formatHtml(report: Report, summary: Summary): string {
     `<style>${STYLE}</style>`,
     '<main>',
     `<header><h1>${title}</h1><time>${escapeHtml(report.at.slice(0, 16).replace('T', ' '))} UTC</time></header>`,
+    warning === undefined ? '' : `<section class="warning">${escapeHtml(warning)}</section>`,
     ...verdicts.map(formatVerdict),
     section('Results', [...tables.map(formatTable), ...captions.map(text => `<p>${escapeHtml(text)}</p>`)]),
     main,

@@ -16,6 +16,8 @@ export interface Machine {
   readonly platform: string;
   /** The one-minute load average before and after the run. Windows has none, and reports 0. */
   readonly load: readonly [number, number];
+  /** The fraction of all CPUs that other processes used: before the run, and then in its pauses. */
+  readonly otherLoad: readonly number[];
 }
 
 export interface Verdict {
@@ -68,13 +70,14 @@ export interface MatrixReport extends CommonReport {
 
 export type Report = BenchReport | MatrixReport;
 
-export function describeMachine(loadBefore: number): Machine {
+export function describeMachine(loadBefore: number, otherLoad: readonly number[]): Machine {
   return {
     cpus: availableParallelism(),
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
     memoryBytes: totalmem(),
     platform: `${platform.name} ${arch()}`,
     load: [loadBefore, loadavg()[0] as number],
+    otherLoad,
   };
 }
 

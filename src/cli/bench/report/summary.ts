@@ -2,6 +2,7 @@
 import { mergeErrors } from '../../../load/recorder.js';
 import { hasLoadAverage } from '../../../runtime/platform.js';
 import { escapeLine } from '../../terminal/escape.js';
+import { describeBusyMachine } from '../busy.js';
 import type { GroupResult } from '../compare/run.js';
 import { toThroughput } from '../figures.js';
 import type { Outcome } from '../measure.js';
@@ -34,6 +35,8 @@ export interface Summary {
   readonly mode: BenchProgram['mode'];
   /** What follows `kvorum bench` in the title. */
   readonly subject: string;
+  /** The statement that the machine was busy, which precedes all results. */
+  readonly warning: string | undefined;
   readonly verdicts: readonly VerdictSummary[];
   readonly tables: readonly Table[];
   /** Sentences that belong directly below the tables. */
@@ -48,10 +51,17 @@ export interface Summary {
 
 /** The number of gaps that are listed for each side. */
 const MAX_GAPS = 5;
+const COMPARISON_CAPTIONS = [
+  'ratio: the quotient of the two medians',
+  'range: the ratios of the single pairs; from 7 pairs on, without the extremes',
+  'undecided: the range includes 1, or there is only one pair',
+];
+const OVERLOAD_CAPTION = 'not sustained: the side missed the offered rate, so latencies are not compared';
 
 export function summarize(program: BenchProgram, report: Report): Summary {
   const common = {
     mode: program.mode,
+    warning: describeBusyMachine(report.machine.otherLoad),
     conditions: listConditions(program, report),
     events: listEvents(report),
     errors: listErrors(report),
@@ -61,7 +71,8 @@ export function summarize(program: BenchProgram, report: Report): Summary {
     const groups = report.groups.filter(({ figures }) => figures.length > 0);
     const tables = groups.map(({ name, sides, figures }) => createComparisonTable(name, sides, figures));
     const problems = report.groups.flatMap(listProblems);
-    const captions = ['each ratio is the quotient of the two medians; its range is that of the single pairs'];
+    const hasOverload = groups.some(({ figures }) => figures.some(({ overloaded }) => overloaded !== undefined));
+    const captions = [...COMPARISON_CAPTIONS, ...(hasOverload ? [OVERLOAD_CAPTION] : [])];
     return { ...common, subject: 'compare', verdicts: [], tables, captions, notes: [...problems, ...common.notes] };
   }
   if (!('plan' in report)) {
@@ -231,7 +242,6 @@ export function listCaveats(report: Report): string[] {
     'The run ended behind its schedule; latencies include the wait of the unsent requests until then',
   );
   add(({ isCutShort }) => isCutShort, 'Stopped early, to stay below the storage quota');
-  if (report.machine.load[0] > report.machine.cpus) notes.push('The machine was already busy before the run.');
   return notes;
 }
 

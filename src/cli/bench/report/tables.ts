@@ -62,23 +62,31 @@ export function createPhaseTable({ warmUps, cells }: BenchReport, side: number):
   return { head: ['phase', 'time', 'writes/s', 'p50', 'p99', 'p99.9', 'errors'], rows, textColumns: [0] };
 }
 
-/** Returns each side's median, their quotient, and the range of the per-pair ratios. */
+/** Returns each side's median, their quotient, its range, and the side that is ahead. */
 export function createComparisonTable(title: string, sides: readonly string[], figures: readonly Figure[]): Table {
   const hasP99 = figures.some(({ p99Ms }) => p99Ms !== undefined);
-  const hasPairs = figures.some(({ pairs }) => pairs.length > 1);
+  const hasRange = figures.some(({ pairs }) => pairs.length > 1);
+  const hasCounts = new Set(figures.map(({ pairs }) => pairs.length)).size > 1;
   const rows = figures.map(figure => {
+    const { row, unit, pairs, p99Ms, overloaded } = figure;
     const { values, ratio, spread, ahead } = compareSides(figure);
-    const p99 = sides.map((_, side) => figure.p99Ms && formatValue(median(figure.p99Ms.map(pair => pair[side]!))));
+    const p99 = sides.map((_, side) => p99Ms && formatValue(median(p99Ms.map(pair => pair[side]!))));
+    const isRanged = pairs.length > 1 && !Number.isNaN(spread.median);
+    const verdict = ahead === undefined ? 'undecided' : sides[ahead]!.replace(/^(etcd) [\d.]+$/, '$1');
     return [
-      figure.row,
-      ...values.map(value => `${formatValue(value)}${figure.unit === '/s' ? '' : ' '}${figure.unit}`),
+      row,
+      ...values.map((value, side) =>
+        overloaded?.includes(side) ? 'not sustained' : `${formatValue(value)}${unit === '/s' ? '' : ' '}${unit}`,
+      ),
       formatRatio(ratio),
-      ...(hasPairs ? [`${formatRatio(spread.min)}–${formatRatio(spread.max)}`] : []),
-      ahead === undefined ? '' : (sides[ahead] as string).replace(/^(etcd) [\d.]+$/, '$1'),
-      ...(hasP99 ? [figure.p99Ms === undefined ? '' : p99.join(' : ')] : []),
+      ...(hasCounts ? [String(pairs.length)] : []),
+      ...(hasRange ? [isRanged ? `${formatRatio(spread.min)}–${formatRatio(spread.max)}` : '-'] : []),
+      overloaded === undefined ? verdict : '-',
+      ...(hasP99 ? [p99Ms === undefined ? '' : p99.join(' : ')] : []),
     ];
   });
-  const head = [title, ...sides, 'ratio', ...(hasPairs ? ['range'] : []), 'ahead', ...(hasP99 ? ['p99, ms'] : [])];
+  const pairColumns = [...(hasCounts ? ['pairs'] : []), ...(hasRange ? ['range'] : [])];
+  const head = [title, ...sides, 'ratio', ...pairColumns, 'ahead', ...(hasP99 ? ['p99, ms'] : [])];
   return { head, rows, textColumns: [0] };
 }
 

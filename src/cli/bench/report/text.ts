@@ -10,9 +10,10 @@ const COLUMNS = 80;
 const BAR_CELLS = 40;
 
 export function formatSummary(summary: Summary, paint: Paint): string {
-  const { mode, subject, verdicts, tables, captions, conditions, events, errors, notes } = summary;
+  const { mode, subject, warning, verdicts, tables, captions, conditions, events, errors, notes } = summary;
   const isSingle = verdicts.length === 1;
   const blocks: (readonly string[])[] = [
+    warning === undefined ? [] : wrapped(warning, COLUMNS).map(line => paint('yellow', line)),
     ...verdicts.flatMap(({ headline, facts, verdict, phases }) => [
       wrapped(headline, COLUMNS).map(line => paint(verdict.isReached ? 'green' : 'red', line)),
       formatFacts(isSingle ? [...facts, ...conditions] : facts),
