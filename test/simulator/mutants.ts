@@ -130,7 +130,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'return respond(core, from, context, core.log.committed);',
     // Lease renewals are confirmed in the same way as reads.
     by: [...ANY_READ, 'leases'],
-    seed: 18,
+    seed: 36,
   },
   'reads are served before the leader commits in its term': {
     file: 'raft/reads',
@@ -152,7 +152,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#send(ready.sendNow, ready);',
     to: 'this.#send(ready.sendNow, ready); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
-    seed: 4,
+    seed: 6,
   },
   'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
@@ -160,7 +160,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
-    seed: 22,
+    seed: 25,
   },
   'the state is committed before the deferred entries': {
     file: 'open',
@@ -168,7 +168,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['disk'],
     plan: { clients: 6, limits: { burstWrites: 1, deferMs: 300 } },
-    seed: 4,
+    seed: 5,
   },
   'a follower commits entries that it has not matched': {
     file: 'raft/follower',
@@ -317,7 +317,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'advance(watcher, end);',
     to: 'advance(watcher, end + 1);',
     by: ['watches', 'invariant', 'progress', 'events'],
-    seed: 4,
+    seed: 9,
   },
   'a watcher receives an event twice': {
     file: 'watch/live',
@@ -352,7 +352,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);',
     to: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 500);',
     by: ['leases'],
-    seed: 1,
+    seed: 2,
   },
   'a new leader does not extend leases': {
     file: 'lease/lessor',
@@ -366,7 +366,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);\n        const clearsCheckpoint',
     to: 'const clearsCheckpoint',
     by: ['leases'],
-    seed: 3,
+    seed: 8,
   },
   'a leader renews leases without confirming its leadership': {
     file: 'calls/lease',
@@ -405,7 +405,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['leaks'],
     plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
-    seed: 21,
+    seed: 36,
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',
