@@ -14,6 +14,12 @@ const BUSY_SAMPLE_FRACTION = 0.1;
 
 /** Returns the fraction of all CPUs that is used by processes other than this one and `ownPids`. */
 export async function sampleOtherLoad(ownPids: readonly number[] = []): Promise<number> {
+  const first = await measureOtherLoad(ownPids);
+  // The kernel may still be freeing the memory and files of a cluster that the run has just stopped.
+  return first < BUSY_CPU_FRACTION ? first : Math.min(first, await measureOtherLoad(ownPids));
+}
+
+async function measureOtherLoad(ownPids: readonly number[]): Promise<number> {
   const [before, selfBefore, ownBefore] = [readSystemMs(), process.cpuUsage(), cpuMicros(ownPids)];
   await delay(SAMPLE_MS);
   const [after, self] = [readSystemMs(), process.cpuUsage(selfBefore)];
