@@ -2,7 +2,8 @@
  * Checks liveness while a minority is unreachable: a healed majority must accept writes.
  *
  * A member with an uncertain log counts toward that majority only together with a leader of its uncertain term (I25).
- * Otherwise the group grows, if necessary until it has all members.
+ * A new member counts only if a member of the group has applied its addition, because Raft uses a configuration from then
+ * on. Otherwise the group grows, if necessary until it has all members.
  */
 import type { Prng } from '../../src/base/prng.js';
 import { PAGE_BYTES } from '../../src/simulator/disk/file.js';
@@ -70,7 +71,10 @@ export class MajorityProgress {
   }
 
   /** Whether the vote of a member counts. A member that is down is about to restart. */
-  #counts({ running }: SimulatedMember): boolean {
+  #counts({ running, identity, joins }: SimulatedMember): boolean {
+    const hasAddedIt = (other: SimulatedMember): boolean =>
+      other.running === undefined || other.running.state.members.get(identity.id) !== undefined;
+    if (joins && !this.#group.some(hasAddedIt)) return false;
     if (running?.uncertain !== true) return true;
     return this.#group.some(({ isUp, ledTerm }) => isUp && ledTerm >= running.uncertainTerm);
   }
