@@ -136,6 +136,7 @@ export class MemberMetrics implements SendTimes {
     cells.set(Scalar.proposalsPending, proposals.size);
     cells.set(Scalar.proposalsFailed, proposals.failed);
     cells.set(Scalar.currentRevision, state.applier.currentRevision);
+    cells.set(Scalar.isOutOfSpace, state.store.noSpaceReason === undefined ? 0 : 1);
     cells.flush();
   }
 
@@ -166,7 +167,6 @@ export class MemberMetrics implements SendTimes {
     const follows = !raft.isLeaderSilent && peers.isReachable(raft.leader);
     cells.set(Scalar.leaderReachable, raft.isLeader || follows ? 1 : 0);
     cells.set(Scalar.raftVoters, raft.confState.voters.length);
-    cells.set(Scalar.isOutOfSpace, store.noSpaceReason === undefined ? 0 : 1);
     cells.set(Scalar.dbSizeBytes, store.sizeBytes());
     cells.set(Scalar.dbSizeInUseBytes, store.sizeInUseBytes());
     cells.set(Scalar.dbOpenReads, store.heldViews);
