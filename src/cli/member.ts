@@ -75,6 +75,7 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
       `member ${subcommand} takes ${argument ? `one ${argument}; see kvorum member list` : 'only flags'}`,
     );
   }
+  const id = argument === 'ID' ? parseMemberId(ids[0] as string) : undefined;
   const dataDirs = resolveDataDirs(subcommand, values['data-dir'], values.endpoints);
   if (dataDirs !== undefined) {
     await (subcommand === 'recover'
@@ -89,7 +90,7 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
     else if (subcommand === 'list')
       for (const member of await client.memberList()) print.out(`${formatMember(member)}\n`);
     else if (subcommand === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
-    else if (subcommand !== 'recover') await change(client, subcommand, parseMemberId(ids[0] as string), print);
+    else if (subcommand !== 'recover') await change(client, subcommand, id as bigint, print);
     return 0;
   } catch (error) {
     if (error instanceof EtcdError || error instanceof TypeError)

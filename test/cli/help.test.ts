@@ -92,6 +92,7 @@ test('a mistyped subcommand or flag is rejected with a suggestion', async () => 
   for (const [name, args, message] of cases) {
     await assert.rejects(runSubcommand(commands[name]!, ...args), { message });
   }
-  const { code, error } = await runSubcommand(commands.lease!, 'grnat', '5');
+  // Without endpoints, the command would look for a cluster in the working directory. It does not connect.
+  const { code, error } = await runSubcommand(commands.lease!, 'grnat', '5', '--endpoints=127.0.0.1:2379');
   assert.deepEqual([code, error], [1, 'Error: unknown command lease grnat; did you mean grant?\n']);
 });
