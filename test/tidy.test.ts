@@ -154,9 +154,6 @@ test('no files in src import each other in a cycle', () => {
   assert.deepEqual(findCycles(new Map(sources.map(({ path, imports }) => [path, new Set(imports)]))), []);
 });
 
-/** Folders whose subfolders may depend on each other, as long as their files form no cycle. */
-const FOLDERS_WITH_MODULE_CYCLES = ['src/cli'];
-
 test('in every folder of src, the modules (subfolders and files) import each other in no cycle', () => {
   const graph = new Map<string, Set<string>>();
   for (const { path, imports } of files.filter(file => file.path.startsWith('src/'))) {
@@ -164,7 +161,6 @@ test('in every folder of src, the modules (subfolders and files) import each oth
       // An import is an edge between two entries of the innermost folder that contains both files.
       const [from, to] = [path.split('/'), target.split('/')];
       const depth = from.findIndex((name, at) => name !== to[at]);
-      if (FOLDERS_WITH_MODULE_CYCLES.includes(from.slice(0, depth).join('/'))) continue;
       const moduleOf = (names: readonly string[]): string => names.slice(0, depth + 1).join('/');
       graph.set(moduleOf(from), (graph.get(moduleOf(from)) ?? new Set<string>()).add(moduleOf(to)));
     }

@@ -8,6 +8,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { wrapped } from '../../src/cli/args/help.js';
 import { describeBusyMachine } from '../../src/cli/bench/busy.js';
 import type { GroupResult } from '../../src/cli/bench/compare/run.js';
 import { compareSides, type Figure } from '../../src/cli/bench/figures.js';
@@ -16,7 +17,6 @@ import type { MatrixReport } from '../../src/cli/bench/report/report.js';
 import { listCaveats, listProblems } from '../../src/cli/bench/report/summary.js';
 import { createComparisonTable, type Table } from '../../src/cli/bench/report/tables.js';
 import { formatMarkdownTable } from '../../src/cli/bench/report/text.js';
-import { wrapped } from '../../src/cli/help.js';
 
 /** The part of a report that the pages show. */
 export interface Run extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'machine' | 'sides' | 'failed'> {

@@ -14,25 +14,25 @@ import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
 import { explainFileError, invalidOption, StartError } from '../host/start-error.js';
-import type { Printer } from './arguments.js';
+import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from './args/cluster-options.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
-import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from './flags.js';
 import { escapeText } from './terminal/escape.js';
+import type { Printer } from './terminal/printer.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
 /** The commands other than `start`. They are loaded on demand to keep startup fast. */
 const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   status: async () => (await import('./status/command.js')).statusCommand,
-  exec: async () => (await import('./exec.js')).execCommand,
-  member: async () => (await import('./member.js')).memberCommand,
-  snapshot: async () => (await import('./snapshot.js')).snapshotCommand,
-  lab: async () => (await import('./lab.js')).labCommand,
+  exec: async () => (await import('./exec/command.js')).execCommand,
+  member: async () => (await import('./member/command.js')).memberCommand,
+  snapshot: async () => (await import('./snapshot/command.js')).snapshotCommand,
+  lab: async () => (await import('./lab/command.js')).labCommand,
   trace: async () => (await import('./trace/command.js')).traceCommand,
   kubernetes: async () => (await (await import('./load-kubernetes.js')).loadKubernetes()).kubernetesCommand,
   migrate: async () => (await import('./migrate/command.js')).migrateCommand,
-  dashboards: async () => (await import('./dashboards.js')).dashboardsCommand,
-  bench: async () => (await import('./bench/bench.js')).benchCommand,
+  dashboards: async () => (await import('./dashboards/command.js')).dashboardsCommand,
+  bench: async () => (await import('./bench/command.js')).benchCommand,
   get: async () => (await import('./control/subcommands.js')).controlCommand('get'),
   put: async () => (await import('./control/subcommands.js')).controlCommand('put'),
   del: async () => (await import('./control/subcommands.js')).controlCommand('del'),
@@ -80,7 +80,7 @@ async function main(args: string[]): Promise<void> {
     process.env,
   );
   for (const name of ['help', 'help-all']) {
-    if (readBooleanFlag(values, name)) return print((await import('./start-help.js')).startHelp(name === 'help-all'));
+    if (readBooleanFlag(values, name)) return print((await import('./start/help.js')).startHelp(name === 'help-all'));
   }
   if (readBooleanFlag(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
   const options = clusterOptions(values, DEFAULT_CLIENT_PORTS);
@@ -88,7 +88,7 @@ async function main(args: string[]): Promise<void> {
   // Start the member threads before loading the rest of the host, so that both load concurrently.
   const members = Math.min(options.members ?? 1, MEMBERS_MAX);
   const threads = new MemberThreads(options).load(members);
-  const { start } = await import('./start.js');
+  const { start } = await import('./start/start.js');
   await start(wantsLab, values, options, threads);
 }
 

@@ -1,9 +1,9 @@
 /** The method of `kvorum bench`, on given times and results: schedule, gaps, steadiness, verdict and space. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readArgs } from '../../src/cli/arguments.js';
-import { benchCommand } from '../../src/cli/bench/bench.js';
+import { readArgs } from '../../src/cli/args/arguments.js';
 import { describeBusyMachine } from '../../src/cli/bench/busy.js';
+import { benchCommand } from '../../src/cli/bench/command.js';
 import { createGroups } from '../../src/cli/bench/compare/groups.js';
 import { benchOptions, COMPARE_GROUPS, createPlan } from '../../src/cli/bench/flags.js';
 import type { Outcome } from '../../src/cli/bench/measure.js';

@@ -1,7 +1,7 @@
 /** The outputs of `kvorum bench` for given results: text, exit code, chart, HTML and the progress line. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readArgs } from '../../src/cli/arguments.js';
+import { readArgs } from '../../src/cli/args/arguments.js';
 import { toThroughput } from '../../src/cli/bench/figures.js';
 import { benchOptions } from '../../src/cli/bench/flags.js';
 import { LiveView } from '../../src/cli/bench/live.js';

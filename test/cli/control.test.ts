@@ -11,7 +11,7 @@ import { quote, unquote } from '../../src/base/escape.js';
 import { ExitCode } from '../../src/cli/control/errors.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { parseComparison, parseOperation } from '../../src/cli/control/txn.js';
-import { memberCommand } from '../../src/cli/member.js';
+import { memberCommand } from '../../src/cli/member/command.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
 import { useTestCluster } from '../support/cluster.js';
 import { KVORUM, runKvorum, startKvorum } from '../support/command.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readCredentials } from '../../src/cli/credentials.js';
+import { readCredentials } from '../../src/cli/connect/credentials.js';
 
 const prompt = async (): Promise<string> => 'typed';
 

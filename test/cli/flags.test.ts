@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { KUBERNETES_FLAGS, START_FLAGS } from '../../src/cli/flag-table.js';
-import { clusterOptions, evenSizeWarning, readFlags, unknownVariables } from '../../src/cli/flags.js';
-import { tlsOptionsOf } from '../../src/cli/tls.js';
+import { clusterOptions, evenSizeWarning, readFlags, unknownVariables } from '../../src/cli/args/cluster-options.js';
+import { KUBERNETES_FLAGS, START_FLAGS } from '../../src/cli/args/start-flags.js';
+import { tlsOptionsOf } from '../../src/cli/connect/tls.js';
 import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
 
 test("readFlags accepts all of etcd's flag syntaxes", () => {

@@ -1,8 +1,8 @@
 /** A folder with a cluster and its displays: `kvorum status`, the console, the dashboards' tiles and the alerts. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { labCommand } from '../../src/cli/lab.js';
-import { requireRunningCluster } from '../../src/cli/running-cluster.js';
+import { requireRunningCluster } from '../../src/cli/connect/running-cluster.js';
+import { labCommand } from '../../src/cli/lab/command.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import type { StatusReport } from '../../src/cli/status/report.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';

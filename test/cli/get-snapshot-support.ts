@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import { connect } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
-import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { seeds } from '../support/seeds.js';
 import { runSubcommand } from '../support/subcommand.js';

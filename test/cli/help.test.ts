@@ -3,19 +3,19 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Printer } from '../../src/cli/arguments.js';
-import { benchCommand } from '../../src/cli/bench/bench.js';
+import { START_FLAGS } from '../../src/cli/args/start-flags.js';
+import { benchCommand } from '../../src/cli/bench/command.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
-import { dashboardsCommand } from '../../src/cli/dashboards.js';
-import { execCommand } from '../../src/cli/exec.js';
-import { START_FLAGS } from '../../src/cli/flag-table.js';
+import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
+import { execCommand } from '../../src/cli/exec/command.js';
 import { kubernetesCommand } from '../../src/cli/kubernetes/command.js';
-import { labCommand } from '../../src/cli/lab.js';
-import { memberCommand } from '../../src/cli/member.js';
+import { labCommand } from '../../src/cli/lab/command.js';
+import { memberCommand } from '../../src/cli/member/command.js';
 import { migrateCommand, moveOutCommand } from '../../src/cli/migrate/command.js';
-import { snapshotCommand } from '../../src/cli/snapshot.js';
-import { startHelp } from '../../src/cli/start-help.js';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
+import { startHelp } from '../../src/cli/start/help.js';
 import { statusCommand } from '../../src/cli/status/command.js';
+import type { Printer } from '../../src/cli/terminal/printer.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
 import { runKvorum } from '../support/command.js';
 import { runSubcommand } from '../support/subcommand.js';

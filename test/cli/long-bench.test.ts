@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { benchCommand } from '../../src/cli/bench/bench.js';
+import { benchCommand } from '../../src/cli/bench/command.js';
 import type { BenchReport } from '../../src/cli/bench/report/report.js';
 import { DirectoryLock } from '../../src/host/data/lock.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';

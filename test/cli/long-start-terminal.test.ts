@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
-import { findRunningCluster } from '../../src/cli/running-cluster.js';
+import { findRunningCluster } from '../../src/cli/connect/running-cluster.js';
 import { reservePort } from '../../src/runtime/port-reservation.js';
 import { KVORUM, KVORUM_ETCD, runCommand, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { serveLab } from '../../src/cli/serve-lab.js';
+import { serveLab } from '../../src/cli/start/serve-lab.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';

@@ -1,6 +1,6 @@
 /** Runs `kvorum member` in a test. */
 import type { Cluster } from 'kvorum';
-import { memberCommand } from '../../src/cli/member.js';
+import { memberCommand } from '../../src/cli/member/command.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 export function member(...args: string[]) {

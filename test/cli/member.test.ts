@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { memberCommand } from '../../src/cli/member.js';
+import { memberCommand } from '../../src/cli/member/command.js';
 import { StartError } from '../../src/host/start-error.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
 import { followersOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ExitCode } from '../../src/cli/control/errors.js';
-import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { StartError } from '../../src/host/start-error.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
 import { startTestCluster } from '../support/cluster.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { serveLab } from '../../src/cli/serve-lab.js';
+import { serveLab } from '../../src/cli/start/serve-lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { reportFromProbes } from '../../src/cli/status/report.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';

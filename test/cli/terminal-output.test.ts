@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
-import { ChangeReporter } from '../../src/cli/terminal/events.js';
+import { ChangeReporter } from '../../src/cli/start/events.js';
 import { createPaint, formatTable } from '../../src/cli/terminal/style.js';
 import type { HealthMember } from '../../src/lab/health.js';
 

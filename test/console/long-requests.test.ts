@@ -1,7 +1,7 @@
 /** The Requests view, the proxies and rules of the Cluster view, and a server that is frozen, killed and restarted. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findRunningCluster } from '../../src/cli/running-cluster.js';
+import { findRunningCluster } from '../../src/cli/connect/running-cluster.js';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { openConsole } from '../support/console.js';
 import { temporaryDirectory } from '../support/directory.js';

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Cluster, startCluster } from 'kvorum';
-import { memberCommand } from '../../src/cli/member.js';
+import { memberCommand } from '../../src/cli/member/command.js';
 import { assertIntact, damage, newDirectory, stoppedCluster } from '../host/cluster/damage.js';
 import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { runCommand, startKvorum } from '../support/command.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { clusterOptions, readFlags } from '../../src/cli/flags.js';
+import { clusterOptions, readFlags } from '../../src/cli/args/cluster-options.js';
 import { connectionLimits, connectionsPerListener, isLoopback } from '../../src/host/config/connection-limits.js';
 import { resolveOptions } from '../../src/host/resolve-options.js';
 import { StartError } from '../../src/host/start-error.js';

@@ -7,7 +7,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, startCluster } from 'kvorum';
-import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { utf8Encode } from '../../src/base/bytes.js';
 import { humanSize } from '../../src/base/go-format.js';
-import { snapshotCommand } from '../../src/cli/snapshot.js';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import type { DatabaseWriter } from '../../src/snapshot/bbolt/writer.js';
 import { encodeRecordKey, SnapshotError } from '../../src/snapshot/buckets.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';

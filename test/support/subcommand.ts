@@ -1,6 +1,6 @@
 /** Runs a `kvorum` subcommand in this process, which is about 100 times faster than spawning it. */
 import { Readable } from 'node:stream';
-import type { Printer } from '../../src/cli/arguments.js';
+import type { Printer } from '../../src/cli/terminal/printer.js';
 
 export interface SubcommandResult {
   readonly code: number;

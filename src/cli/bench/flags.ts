@@ -3,10 +3,10 @@
  */
 import { invalidOption } from '../../host/start-error.js';
 import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
-import { oneOf } from '../arguments.js';
-import { type FlagTable, type HelpText, helpFlags } from '../help.js';
-import { targetFlags as clusterFlags } from '../running-cluster.js';
-import { accessFlags } from '../server.js';
+import { oneOf } from '../args/arguments.js';
+import { type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import { targetFlags as clusterFlags } from '../connect/running-cluster.js';
+import { accessFlags } from '../connect/server.js';
 
 /** The operations, named as in etcd's benchmark tool. */
 const BENCH_OPERATIONS = ['put', 'range', 'txn-put', 'txn-mixed', 'watch', 'watch-latency', 'lease-keepalive'] as const;

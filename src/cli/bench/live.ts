@@ -4,7 +4,7 @@
  *     embedded  put, 100 clients  [####----]  38,411/s  p50 2.11 ms  p99 7.80 ms
  */
 import type { LoadProgress } from '../../load/driver.js';
-import type { Printer } from '../arguments.js';
+import type { Printer } from '../terminal/printer.js';
 import { count, milliseconds, plural } from './numbers.js';
 
 const DRAW_INTERVAL_MS = 200;

@@ -3,9 +3,9 @@
  * the current folder nor ETCDCTL_ENDPOINTS is enough.
  */
 import { invalidOption } from '../../host/start-error.js';
-import { readVariable } from '../arguments.js';
-import { findRunningCluster, findTarget } from '../running-cluster.js';
-import { accessFlags, connectTo, readServer, type Server } from '../server.js';
+import { readVariable } from '../args/arguments.js';
+import { findRunningCluster, findTarget } from '../connect/running-cluster.js';
+import { accessFlags, connectTo, readServer, type Server } from '../connect/server.js';
 import { type BenchPlan, findSelector, isEndpointList, startsAllSides, type Values } from './flags.js';
 
 /** A cluster that is already running. */

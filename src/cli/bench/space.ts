@@ -3,7 +3,7 @@
  * overwrites a key. The size is estimated in advance, because the size that a member reports lags behind its log.
  */
 import { StartError } from '../../host/start-error.js';
-import { megabytes } from '../arguments.js';
+import { megabytes } from '../terminal/printer.js';
 
 const USABLE_QUOTA_FRACTION = 0.8;
 /** The revision, the record's other fields, and the tombstone with which the run deletes the key. */

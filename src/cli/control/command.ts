@@ -9,12 +9,13 @@ import { didYouMean } from '../../base/nearest.js';
 import { type CallOptions, type EtcdClient, EtcdError } from '../../client/client.js';
 import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
-import { type Printer, readVariable } from '../arguments.js';
-import { askedHelp, type FlagTable, helpFlags } from '../help.js';
-import { prepareServer } from '../prepare-server.js';
-import { findTarget, targetFlags } from '../running-cluster.js';
-import { accessFlags, connectTo } from '../server.js';
+import { readVariable } from '../args/arguments.js';
+import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import { prepareServer } from '../connect/prepare-server.js';
+import { findTarget, targetFlags } from '../connect/running-cluster.js';
+import { accessFlags, connectTo } from '../connect/server.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
+import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
 import { OUTPUT_FORMATS, Output, type OutputFormat, type OutputStyle } from './output.js';
 

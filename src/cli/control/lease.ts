@@ -2,7 +2,7 @@
 import { GrpcCode } from '../../client/client.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
-import { oneOf } from '../arguments.js';
+import { oneOf } from '../args/arguments.js';
 import { type Invocation, parseLeaseId, type Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 

@@ -6,7 +6,7 @@
 import { bytesToHex, utf8Decode } from '../../base/bytes.js';
 import { quote } from '../../base/escape.js';
 import { encode, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
-import type { Printer } from '../arguments.js';
+import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
 import { toGoFields, toGoJson } from './go-text.js';
 

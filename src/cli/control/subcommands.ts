@@ -1,5 +1,5 @@
 /** The etcdctl-compatible subcommands by name. */
-import type { Printer } from '../arguments.js';
+import type { Printer } from '../terminal/printer.js';
 import { runSubcommand, type Subcommand } from './command.js';
 import { delSubcommand } from './del.js';
 import { getSubcommand } from './get.js';

@@ -5,7 +5,7 @@
 import { createInterface } from 'node:readline';
 import { quote } from '../../base/escape.js';
 import { EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
-import { readVariable } from '../arguments.js';
+import { readVariable } from '../args/arguments.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { runUserCommand } from '../user-command.js';
 import { type Arguments, type Invocation, parseArguments, parseIntegerFlag, type Subcommand } from './command.js';

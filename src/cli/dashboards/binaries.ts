@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { platform } from '../../runtime/platform.js';
 import { findProgram } from '../../runtime/programs.js';
-import type { Printer } from '../arguments.js';
+import type { Printer } from '../terminal/printer.js';
 import type { Command } from './cleanup.js';
 import { connectServers, RETENTION_FLAG, type RunSettings, type Runtime } from './runtime.js';
 import { COMPOSE, DASHBOARD_PROVIDER, editYaml, escapeVariables, PROMETHEUS_CONFIG, type Texts } from './templates.js';

@@ -11,15 +11,15 @@ import { type EtcdClient, EtcdError, GrpcCode, type Member } from '../../client/
 import type { TlsOptions } from '../../client/connect.js';
 import { type ListenAddress, parseClientUrl, urlOf } from '../../host/config/listen-address.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import type { Printer } from '../arguments.js';
 import {
   type ConnectionValues,
   DEFAULT_DATA_DIR,
   findRunningCluster,
   type RunningCluster,
-} from '../running-cluster.js';
-import { connectTo, type Server } from '../server.js';
-import { tlsOptionsOf, withRecordedTls } from '../tls.js';
+} from '../connect/running-cluster.js';
+import { connectTo, type Server } from '../connect/server.js';
+import { tlsOptionsOf, withRecordedTls } from '../connect/tls.js';
+import type { Printer } from '../terminal/printer.js';
 
 export interface ScrapeTarget {
   /** The value of the `member` label. */

@@ -2,7 +2,7 @@
 import { parseDurationMs } from '../../host/config/duration.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { isUnavailableSuite } from '../../host/tls/cipher-suites.js';
-import type { FlagValues } from '../flags.js';
+import type { FlagValues } from '../args/cluster-options.js';
 
 const LISTEN_FLAGS = ['listen-client-urls', 'listen-client-http-urls', 'listen-peer-urls', 'listen-metrics-urls'];
 

@@ -7,9 +7,9 @@
 import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
-import { describeFlag, KUBERNETES_FLAGS, START_FLAGS } from '../flag-table.js';
-import type { FlagValues } from '../flags.js';
-import { type EtcdFlag, findFlag, GATE_FLAGS } from './flags.js';
+import type { FlagValues } from '../args/cluster-options.js';
+import { type EtcdFlag, findFlag, GATE_FLAGS } from '../args/etcd-flags.js';
+import { describeFlag, KUBERNETES_FLAGS, START_FLAGS } from '../args/start-flags.js';
 
 /** An invalid command line for which etcd prints its usage and exits with code 2. */
 export class UsageError extends Error {

@@ -12,9 +12,9 @@ import { readFileSync } from 'node:fs';
 import { isCollection, isMap, isScalar, isSeq } from 'yaml';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import type { FlagValues } from '../flags.js';
+import type { FlagValues } from '../args/cluster-options.js';
+import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
 import { findValueError, setFlag } from './command-line.js';
-import { CURRENT_FLAGS, type EtcdFlag, findFlag } from './flags.js';
 import { decodeYaml, isNull, type YamlEntry, YamlFile } from './yaml-mapping.js';
 
 /** The prefix that turns the keys of each section into flag names. */

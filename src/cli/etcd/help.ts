@@ -1,7 +1,7 @@
 /** The output of `kvorum-etcd --help` and `--version`. Scripts search it for flags and for the version. */
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
+import { ETCD_FLAG_GROUPS, type EtcdFlag } from '../args/etcd-flags.js';
 import { KVORUM_ONLY_FLAGS } from './command-line.js';
-import { ETCD_FLAG_GROUPS, type EtcdFlag } from './flags.js';
 
 export const USAGE = `Usage:
 

@@ -4,9 +4,9 @@
  */
 import type { PeerTlsOptions } from '../../host/peers/port/types.js';
 import { invalidOption } from '../../host/start-error.js';
-import type { FlagValues } from '../flags.js';
+import type { FlagValues } from '../args/cluster-options.js';
+import { findFlag, isEtcd2Flag } from '../args/etcd-flags.js';
 import { isTrue } from './command-line.js';
-import { findFlag, isEtcd2Flag } from './flags.js';
 
 /** The flags that make callers present a certificate. */
 const AUTHENTICATING_FLAGS = ['peer-client-cert-auth', 'peer-trusted-ca-file'];

@@ -10,9 +10,9 @@ import { type Log, openLog } from '../../host/logger.js';
 import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
 import { StartError } from '../../host/start-error.js';
-import { withServer } from '../from.js';
 import { watchNpm } from '../npm-parent.js';
-import { stopOnSignals } from '../start.js';
+import { withServer } from '../start/from.js';
+import { stopOnSignals } from '../start/start.js';
 import type { Settings } from './settings.js';
 import { notifySystemd } from './systemd.js';
 
@@ -34,7 +34,7 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
     return logEnd('failed to start etcd', error, options);
   }
   stopOnSignals(cluster, stopWatchingNpm, exitWithSignal);
-  if (servesLab) await (await import('../serve-lab.js')).serveLabForPrograms(cluster);
+  if (servesLab) await (await import('../start/serve-lab.js')).serveLabForPrograms(cluster);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);
   let isReady = false;

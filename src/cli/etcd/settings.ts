@@ -11,11 +11,11 @@ import type { NamedMember, PeerOptions } from '../../host/peers/options.js';
 import { DEFAULT_CLIENT_PORTS } from '../../host/resolve-options.js';
 import { invalidOption, type StartError } from '../../host/start-error.js';
 import { canonicalPeerUrls, normalizePeerUrls } from '../../wire/peer-urls.js';
-import { findStartFlag } from '../flag-table.js';
-import { clusterOptions, type FlagValues, readLabFlags } from '../flags.js';
+import { clusterOptions, type FlagValues, readLabFlags } from '../args/cluster-options.js';
+import { CURRENT_FLAGS, findFlag } from '../args/etcd-flags.js';
+import { findStartFlag } from '../args/start-flags.js';
 import { adjustValues } from './adjust-values.js';
 import { isTrue } from './command-line.js';
-import { CURRENT_FLAGS, findFlag } from './flags.js';
 import { peerTlsOptions, unusedPeerTlsWarnings } from './peer-tls-flags.js';
 
 export interface Settings {

@@ -4,11 +4,11 @@
  */
 import { resolveOptions } from '../../host/resolve-options.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { readVariable } from '../arguments.js';
-import { variableOf } from '../flag-table.js';
-import type { FlagValues } from '../flags.js';
+import { readVariable } from '../args/arguments.js';
+import type { FlagValues } from '../args/cluster-options.js';
+import { type EtcdFlag, isEtcd2Flag, isFlagOfEtcd } from '../args/etcd-flags.js';
+import { variableOf } from '../args/start-flags.js';
 import { findAnyFlag, findValueError, setFlag } from './command-line.js';
-import { type EtcdFlag, isEtcd2Flag, isFlagOfEtcd } from './flags.js';
 import { resolveSettings, type Settings } from './settings.js';
 
 /**

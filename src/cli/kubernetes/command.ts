@@ -5,8 +5,9 @@ import { installRelease } from '../../kubernetes/binaries/install.js';
 import { parseHttpUrl } from '../../kubernetes/binaries/release-index.js';
 import { findStore } from '../../kubernetes/binaries/store.js';
 import { parseVersionPattern } from '../../kubernetes/binaries/versions.js';
-import { oneOf, type Printer, readArgs, readVariable } from '../arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../help.js';
+import { oneOf, readArgs, readVariable } from '../args/arguments.js';
+import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import type { Printer } from '../terminal/printer.js';
 import { DownloadProgress } from './progress.js';
 
 const ENVTEST_INDEX = 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml';

@@ -3,7 +3,7 @@
  *
  *     [########------------]  40 %  20.1 MB of 50.2 MB
  */
-import { megabytes, type Printer, ProgressLine } from '../arguments.js';
+import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
 
 const BAR_CELLS = 30;
 const DRAW_INTERVAL_MS = 100;

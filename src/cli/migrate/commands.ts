@@ -1,9 +1,9 @@
 /** The README's commands that connect to a cluster. They have the TLS flags and the user, but no password. */
 import { resolve } from 'node:path';
 import { posixQuote } from '../../host/data/files.js';
-import { readVariable } from '../arguments.js';
-import type { Server } from '../server.js';
-import { type tlsFlags, tlsVariable } from '../tls.js';
+import { readVariable } from '../args/arguments.js';
+import type { Server } from '../connect/server.js';
+import { type tlsFlags, tlsVariable } from '../connect/tls.js';
 import type { Plan } from './plan.js';
 import { formatFlag } from './shell.js';
 

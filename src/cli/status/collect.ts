@@ -2,12 +2,12 @@
 import type { Member } from '../../client/client.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { ClusterState, RuleState } from '../../lab/responses.js';
-import { LOGIN_REMEDY } from '../credentials.js';
-import { parseLabUrl, requestLab } from '../lab-client.js';
-import type { RunningCluster } from '../running-cluster.js';
-import type { Server } from '../server.js';
+import { LOGIN_REMEDY } from '../connect/credentials.js';
+import { parseLabUrl, requestLab } from '../connect/lab-client.js';
+import { isUnanswered, type Probe, probeEndpoint, requiresLogin } from '../connect/probe.js';
+import type { RunningCluster } from '../connect/running-cluster.js';
+import type { Server } from '../connect/server.js';
 import { shortenEndpoint } from '../terminal/members.js';
-import { isUnanswered, type Probe, probeEndpoint, requiresLogin } from './probe.js';
 import { type ProbedMember, reportFromLab, reportFromProbes, reportUnavailable, type StatusReport } from './report.js';
 
 /** The lab responds at once unless its process is blocked, so this timeout can be generous. */

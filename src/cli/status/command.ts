@@ -1,8 +1,8 @@
 /** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
 import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { megabytes, type Printer, readArgs, readVariable } from '../arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../help.js';
+import { readArgs, readVariable } from '../args/arguments.js';
+import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../args/help.js';
 import {
   type ConnectionValues,
   connectionFlags,
@@ -10,12 +10,13 @@ import {
   requireRunningCluster,
   selectDataDir,
   targetFlags,
-} from '../running-cluster.js';
-import { accessFlags, readServer } from '../server.js';
+} from '../connect/running-cluster.js';
+import { accessFlags, readServer } from '../connect/server.js';
+import { withRecordedTls } from '../connect/tls.js';
 import { formatClientFaults } from '../terminal/client-faults.js';
 import { roleCell, shortenEndpoint } from '../terminal/members.js';
+import { megabytes, type Printer } from '../terminal/printer.js';
 import { type Cell, createPaint, formatHealth, formatTable, type Paint } from '../terminal/style.js';
-import { withRecordedTls } from '../tls.js';
 import { collectLocal, collectRemote } from './collect.js';
 import { reportUnavailable, type StatusReport } from './report.js';
 

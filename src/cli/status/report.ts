@@ -3,8 +3,8 @@ import type { MemberStatus } from '../../client/client.js';
 import { assessHealth, type Health, type HealthLink, type HealthMember } from '../../lab/health.js';
 import { formatList } from '../../lab/prose.js';
 import type { ClusterState } from '../../lab/responses.js';
+import type { Probe } from '../connect/probe.js';
 import { listFaults } from '../terminal/members.js';
-import type { Probe } from './probe.js';
 
 /** A member in the output of `--json`. A value that the member did not report is null. */
 export interface MemberReport extends Pick<HealthMember, 'name' | 'state' | 'role'> {

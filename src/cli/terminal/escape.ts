@@ -1,6 +1,6 @@
 /** Makes users' text safe to print: a terminal would interpret its control characters. */
 import { escapeBytes, escapeLine } from '../../base/escape.js';
-import type { Printer } from '../arguments.js';
+import type { Printer } from './printer.js';
 
 export { escapeBytes, escapeLine };
 

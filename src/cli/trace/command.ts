@@ -10,12 +10,13 @@ import { formatYaml } from '../../kubernetes/values/yaml.js';
 import { validateBody } from '../../lab/fields.js';
 import { plural } from '../../lab/prose.js';
 import { TRACE_FIELDS, type TraceParams } from '../../lab/queries.js';
-import { type Printer, readArgs } from '../arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../help.js';
-import { parseFlag, toFlag } from '../lab-fields.js';
-import { targetFlags } from '../running-cluster.js';
-import { accessFlags } from '../server.js';
+import { readArgs } from '../args/arguments.js';
+import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import { parseFlag, toFlag } from '../args/lab-fields.js';
+import { targetFlags } from '../connect/running-cluster.js';
+import { accessFlags } from '../connect/server.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
+import type { Printer } from '../terminal/printer.js';
 import { createPaint, type Paint } from '../terminal/style.js';
 import { openTrace } from './sources.js';
 

@@ -13,19 +13,19 @@ import type { TraceParams } from '../../lab/queries.js';
 import type { TraceEvents } from '../../lab/responses.js';
 import { TRACE } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { readVariable } from '../arguments.js';
-import { type Credentials, LOGIN_REMEDY } from '../credentials.js';
-import { formatQuery, logInToLab, parseLabUrl, streamLab } from '../lab-client.js';
+import { readVariable } from '../args/arguments.js';
+import { type Credentials, LOGIN_REMEDY } from '../connect/credentials.js';
+import { formatQuery, logInToLab, parseLabUrl, streamLab } from '../connect/lab-client.js';
+import { requiresLogin } from '../connect/probe.js';
 import {
   type ConnectionValues,
   findTarget,
   hasEndpoints,
   requireRunningCluster,
   selectDataDir,
-} from '../running-cluster.js';
-import { connectTo, readServer, type Server } from '../server.js';
+} from '../connect/running-cluster.js';
+import { connectTo, readServer, type Server } from '../connect/server.js';
 import { isSame, readLabState } from '../status/collect.js';
-import { requiresLogin } from '../status/probe.js';
 
 type Notify = (text: string) => void;
 

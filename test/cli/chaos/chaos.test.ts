@@ -1,12 +1,12 @@
 /** `kvorum exec --chaos` against a real cluster, with the command replaced by a function. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runWithChaos } from '../../../src/cli/chaos/chaos.js';
-import { injectClusterFault } from '../../../src/cli/chaos/cluster-faults.js';
-import type { ChaosContext } from '../../../src/cli/chaos/context.js';
-import { injectRequestFault } from '../../../src/cli/chaos/request-faults.js';
-import { formatTimeline } from '../../../src/cli/chaos/timeline.js';
-import { execCommand } from '../../../src/cli/exec.js';
+import { runWithChaos } from '../../../src/cli/exec/chaos/chaos.js';
+import { injectClusterFault } from '../../../src/cli/exec/chaos/cluster-faults.js';
+import type { ChaosContext } from '../../../src/cli/exec/chaos/context.js';
+import { injectRequestFault } from '../../../src/cli/exec/chaos/request-faults.js';
+import { formatTimeline } from '../../../src/cli/exec/chaos/timeline.js';
+import { execCommand } from '../../../src/cli/exec/command.js';
 import { connect } from '../../../src/client/connect.js';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
 import { GrpcCode } from '../../../src/wire/errors.js';

@@ -1,7 +1,7 @@
 /** The chaos schedule depends only on its seed, and no seed omits a kind of fault. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createSchedule } from '../../../src/cli/chaos/schedule.js';
+import { createSchedule } from '../../../src/cli/exec/chaos/schedule.js';
 
 function take<Item>(items: Iterator<Item, never>, count: number): Item[] {
   return Array.from({ length: count }, () => items.next().value);

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
-import { dashboardsCommand } from '../../../src/cli/dashboards.js';
+import { dashboardsCommand } from '../../../src/cli/dashboards/command.js';
 import { runCommand } from '../../support/command.js';
 import { packageRoot } from '../../support/package-root.js';
 import { requireFile } from '../../support/peers.js';

@@ -4,8 +4,8 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { memberCommand } from '../../../src/cli/member.js';
-import { restoreCommand } from '../../../src/cli/snapshot-restore.js';
+import { memberCommand } from '../../../src/cli/member/command.js';
+import { restoreCommand } from '../../../src/cli/snapshot/restore.js';
 import { MemberProcesses } from '../../support/member-processes.js';
 import { runSubcommand } from '../../support/subcommand.js';
 

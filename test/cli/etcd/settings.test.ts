@@ -1,9 +1,9 @@
 /** The cluster options that etcd's flags produce: by default one member, with etcd's defaults. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { CURRENT_FLAGS } from '../../../src/cli/args/etcd-flags.js';
 import { argumentsForEtcd } from '../../../src/cli/etcd/command.js';
 import { readArguments } from '../../../src/cli/etcd/command-line.js';
-import { CURRENT_FLAGS } from '../../../src/cli/etcd/flags.js';
 import { parseInitialCluster, resolveSettings } from '../../../src/cli/etcd/settings.js';
 import { resolveWithVariables } from '../../../src/cli/etcd/variables.js';
 

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { readFlags } from '../../../src/cli/args/cluster-options.js';
+import { KUBERNETES_FLAGS } from '../../../src/cli/args/start-flags.js';
 import { readArguments, UsageError } from '../../../src/cli/etcd/command-line.js';
-import { KUBERNETES_FLAGS } from '../../../src/cli/flag-table.js';
-import { readFlags } from '../../../src/cli/flags.js';
 import { removeKubeconfig } from '../../../src/cli/kubernetes/kubeconfig-file.js';
-import { prepareKubernetes } from '../../../src/cli/kubernetes-flags.js';
+import { prepareKubernetes } from '../../../src/cli/start/kubernetes-flags.js';
 import { runKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 

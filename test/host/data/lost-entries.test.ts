@@ -4,7 +4,7 @@ import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { ClusterMember, ClusterOptions } from 'kvorum';
-import { memberCommand } from '../../../src/cli/member.js';
+import { memberCommand } from '../../../src/cli/member/command.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { sharedClockMs } from '../../../src/transport/clock.js';
 import { Scalar } from '../../../src/transport/metric-cells.js';

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { snapshotCommand } from '../../../src/cli/snapshot.js';
+import { snapshotCommand } from '../../../src/cli/snapshot/command.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { treeOf } from '../../support/etcd-restore.js';

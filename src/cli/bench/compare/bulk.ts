@@ -14,7 +14,7 @@ import { fixedRangeTemplate, requestTemplate } from '../../../load/request-templ
 import { createKeyGenerator, openUnaryLoad, runUnaryLoad } from '../../../load/unary-load.js';
 import { findProgramIn, listPathFolders } from '../../../runtime/programs.js';
 import { Method } from '../../../wire/methods.js';
-import { connectTo } from '../../server.js';
+import { connectTo } from '../../connect/server.js';
 import type { Reading } from '../figures.js';
 import type { BenchPlan } from '../flags.js';
 import { countErrors } from '../method.js';

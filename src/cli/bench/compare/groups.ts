@@ -4,7 +4,7 @@
  */
 import { invalidOption } from '../../../host/start-error.js';
 import { platform } from '../../../runtime/platform.js';
-import { oneOf } from '../../arguments.js';
+import { oneOf } from '../../args/arguments.js';
 import { type Figure, toFigures, toThroughput } from '../figures.js';
 import { type BenchPlan, COMPARE_GROUPS, createPlan, parsePairs, startsAllSides, type Values } from '../flags.js';
 import type { Cell, Outcome } from '../measure.js';

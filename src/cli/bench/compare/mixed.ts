@@ -4,7 +4,7 @@
  */
 import type { EtcdClient } from '../../../client/client.js';
 import type { Watch } from '../../../client/watch.js';
-import { connectTo } from '../../server.js';
+import { connectTo } from '../../connect/server.js';
 import type { Reading } from '../figures.js';
 import { median } from '../numbers.js';
 import type { Target } from '../target.js';

@@ -7,7 +7,7 @@ import { accessSync, constants, existsSync, statSync, writeFileSync } from 'node
 import { dirname, resolve } from 'node:path';
 import { checkOutputPath, recognizeText, writeCheckedFile } from '../../../host/output/files.js';
 import { invalidOption, StartError } from '../../../host/start-error.js';
-import type { Printer } from '../../arguments.js';
+import type { Printer } from '../../terminal/printer.js';
 
 interface Format {
   /** Returns `text` with its digest. */

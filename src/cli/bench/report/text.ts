@@ -1,6 +1,6 @@
 /** Formats a summary for a terminal. The tables of comparisons are Markdown, so that they can be pasted. */
 import type { LatencyBucket } from '../../../load/histogram.js';
-import { wrapped } from '../../help.js';
+import { wrapped } from '../../args/help.js';
 import type { Paint } from '../../terminal/style.js';
 import { count } from '../numbers.js';
 import type { Fact, Summary } from './summary.js';

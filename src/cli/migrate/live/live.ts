@@ -1,7 +1,7 @@
 /** `kvorum migrate --live --to URL,…`: runs the mirror until a signal stops it. */
 import { EtcdError } from '../../../client/client.js';
-import type { Printer } from '../../arguments.js';
-import { connectTo, type Server } from '../../server.js';
+import { connectTo, type Server } from '../../connect/server.js';
+import type { Printer } from '../../terminal/printer.js';
 import { migrationError } from './errors.js';
 import { type MirrorOptions, mirror } from './mirror.js';
 

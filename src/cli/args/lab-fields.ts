@@ -1,0 +1,38 @@
+/** The fields of lab requests (lab/fields.ts) as command-line flags. */
+import { invalidOption } from '../../host/start-error.js';
+import { FIELD_KINDS, type Field } from '../../lab/fields.js';
+import type { Flag } from './help.js';
+
+/** Placeholder in the help text for each kind of value. */
+const PLACEHOLDERS = {
+  member: 'MEMBER',
+  groups: 'MEMBER,…',
+  milliseconds: 'TIME',
+  seconds: 'TIME',
+  permille: 'PERCENT',
+  lease: 'LEASE',
+  text: 'TEXT',
+  methods: 'METHOD,…',
+  count: 'N',
+  boolean: '',
+} as const;
+
+/** Returns the word for a field's value in a help text. */
+export function placeholderOf({ kind, placeholder }: Field): string {
+  return placeholder ?? PLACEHOLDERS[kind];
+}
+
+export function toFlag(field: Field): Flag {
+  return {
+    type: field.kind === 'boolean' ? 'boolean' : 'string',
+    placeholder: placeholderOf(field),
+    help: field.description,
+  };
+}
+
+/** Parses the value of a field's flag. Throws StartError. */
+export function parseFlag({ kind, flag }: Field, given: unknown): unknown {
+  const value = FIELD_KINDS[kind].parse([String(given)]);
+  if (value === undefined) throw invalidOption(`--${flag} must be ${FIELD_KINDS[kind].description}, got ${given}`);
+  return value;
+}

@@ -1,0 +1,108 @@
+/**
+ * `kvorum bench`: benchmarks a kvorum or etcd cluster from this machine.
+ *
+ *     arguments --programs.ts--> cells --runner.ts, on the sides of sides.ts--> results --report/--> text, JSON, HTML, SVG
+ *
+ * Flags that etcd's benchmark tool also has keep its names.
+ */
+import { loadavg } from 'node:os';
+import { EtcdError } from '../../client/channel.js';
+import { StartError } from '../../host/start-error.js';
+import { KEY_PREFIX } from '../../load/request-templates.js';
+import { GrpcCode } from '../../wire/errors.js';
+import { readArgs } from '../args/arguments.js';
+import { askedHelp } from '../args/help.js';
+import { escapeLine } from '../terminal/escape.js';
+import type { Printer } from '../terminal/printer.js';
+import { createPaint } from '../terminal/style.js';
+import { sampleOtherLoad } from './busy.js';
+import { runGroups } from './compare/run.js';
+import { benchHelp, benchOptions, startsAllSides, type Values } from './flags.js';
+import { LiveView } from './live.js';
+import { type BenchProgram, createProgram } from './programs.js';
+import { formatSvg } from './report/charts.js';
+import { checkOutputs, isFilePath, writeOutput } from './report/files.js';
+import { formatHtml } from './report/html.js';
+import { createReport, describeMachine, exitCodeOf, type Report } from './report/report.js';
+import { summarize } from './report/summary.js';
+import { formatSummary } from './report/text.js';
+import { type Results, runProgram } from './runner.js';
+import { describeUnusedCluster, findSides, type Side } from './sides.js';
+
+/** Runs the command. The exit code is 1 if the goal was missed or, with an operation, if a request failed. */
+export async function benchCommand(args: readonly string[], print: Printer): Promise<number> {
+  const { values, positionals } = readArgs(args, benchOptions);
+  const helpText = askedHelp(values, benchHelp);
+  if (helpText !== undefined) {
+    print.out(helpText);
+    return 0;
+  }
+  const program = createProgram(values, positionals);
+  const { json, svg, html } = values;
+  await checkOutputs({ json, svg, html });
+  const report = await run(program, values, print).catch((error: Error) => {
+    throw toStartError(error);
+  });
+  const summary = summarize(program, report);
+  if (json !== '-' && html !== '-') print.out(formatSummary(summary, createPaint(process.stdout.isTTY === true)));
+  if (json !== undefined) await writeJson(json, report, print);
+  if (svg !== undefined) await writeOutput('svg', svg, formatSvg(report, summary), print);
+  if (html !== undefined) await writeOutput('html', html, formatHtml(report, summary), print);
+  return exitCodeOf(report);
+}
+
+async function run(program: BenchProgram, values: Values, print: Printer): Promise<Report> {
+  const sides = await findSides(values, process.env, program.mode === 'operation' ? program.plan : undefined);
+  const notes: string[] = [];
+  if (program.mode === 'goal') print.error(announce(sides[0] as Side));
+  const options = {
+    hasTls: values.tls === true,
+    compacts: values.compact === true,
+    // Polling would add a little load to the comparisons, whose reports have no timeline.
+    monitors: 'plan' in program,
+    note: (text: string) => void notes.push(text),
+    warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : '\r\x1b[K'}kvorum: ${text}\n`),
+  };
+  const otherLoad = [await sampleOtherLoad()];
+  const sampleMachine = async (pids: readonly number[]) => void otherLoad.push(await sampleOtherLoad(pids));
+  const view = new LiveView(print, terminalWidth, program.mode === 'compare');
+  const context = { sides, options, view, sampleMachine };
+  const loadBefore = loadavg()[0] as number;
+  const toReport = (results: Results): Report =>
+    createReport(program, results, describeMachine(loadBefore, otherLoad), notes);
+  // An interrupted comparison leaves the results of its completed groups.
+  const save = async (results: Results): Promise<void> => {
+    const path = values.json as string | undefined;
+    if (isFilePath(path)) await writeJson(path, toReport(results), print);
+  };
+  const results = await (program.mode === 'compare'
+    ? runGroups(program.groups, context, save)
+    : runProgram(program, context));
+  // Two sides are sampled between their pairs. A cluster of the user may still be working off the run.
+  if (sides.length === 1 && startsAllSides(values)) await sampleMachine([]);
+  if ('plan' in program && values.target === undefined && startsAllSides(values)) {
+    notes.push(...[await describeUnusedCluster(process.env)].filter(note => note !== undefined));
+  }
+  return toReport(results);
+}
+
+function writeJson(path: string, report: Report, print: Printer): Promise<void> {
+  return writeOutput('json', path, `${JSON.stringify(report, undefined, 2)}\n`, print);
+}
+
+function announce(side: Side): string {
+  if (typeof side !== 'string') return `Benchmarking ${side.server.endpoints.join(', ')}\n\n`;
+  return "Benchmarking a temporary cluster; --running loads this folder's cluster instead.\n\n";
+}
+
+function toStartError(error: Error): StartError {
+  if (error instanceof StartError) return error;
+  const isDenied =
+    error instanceof EtcdError && (error.code === GrpcCode.PermissionDenied || /user name/.test(error.message));
+  const remedy = isDenied ? `; use --user with a user who may read and write the prefix ${KEY_PREFIX}` : '';
+  return new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${escapeLine(error.message)}${remedy}`);
+}
+
+function terminalWidth(): number | undefined {
+  return process.stderr.isTTY ? process.stderr.columns || 80 : undefined;
+}

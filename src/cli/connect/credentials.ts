@@ -1,0 +1,105 @@
+/**
+ * Reads `--user NAME[:PASSWORD]` and `--password` as etcdctl does: from the command line, from ETCDCTL_USER and
+ * ETCDCTL_PASSWORD, or from a prompt. The prompt does not echo on a terminal; otherwise it reads the first line of
+ * stdin.
+ */
+import { invalidOption, type StartError } from '../../host/start-error.js';
+import type { FlagTable } from '../args/help.js';
+
+export const credentialFlags = {
+  user: { type: 'string', placeholder: 'NAME[:PASSWORD]', help: 'user name; prompts for a missing password' },
+  password: { type: 'string', placeholder: 'PASSWORD', help: 'password; --user is then only the name' },
+} as const satisfies FlagTable;
+
+/** Follows the error of a request that had no user. */
+export const LOGIN_REMEDY = '; the cluster requires a login, so add --user NAME';
+
+export interface Credentials {
+  readonly username: string;
+  readonly password: string;
+}
+
+/** Ctrl-C, Ctrl-D, Ctrl-U and backspace, as a terminal sends them. */
+const Key = { interrupt: '\u0003', end: '\u0004', clear: '\u0015', erase: '\u007f' } as const;
+
+/** Prompts for a password. Undefined if prompting is not possible. */
+export type Prompt = ((question: string) => Promise<string>) | undefined;
+
+/**
+ * Returns the credentials, or undefined if no user is given. Rejects with StartError if the password is missing and
+ * there is no prompt.
+ */
+export async function readCredentials(
+  given: { readonly user?: string | undefined; readonly password?: string | undefined },
+  environment: NodeJS.ProcessEnv,
+  prompt: Prompt,
+): Promise<Credentials | undefined> {
+  const user = given.user ?? environment.ETCDCTL_USER ?? '';
+  const password = given.password ?? environment.ETCDCTL_PASSWORD;
+  if (user === '') {
+    if (given.password !== undefined) throw invalidOption('--password requires --user');
+    return undefined;
+  }
+  // With a separate password, a colon is part of the user name.
+  if (password !== undefined && password !== '') return { username: user, password };
+  const colon = user.indexOf(':');
+  if (colon !== -1) return { username: user.slice(0, colon), password: user.slice(colon + 1) };
+  if (prompt === undefined)
+    throw invalidOption(`no password for ${user}: add --password, or use --user ${user}:PASSWORD`);
+  return { username: user, password: await prompt('Password: ') };
+}
+
+/** Returns a hidden prompt if stdin is a terminal; otherwise a function that reads the first line of stdin. */
+export function createPrompt(): Prompt {
+  return process.stdin.isTTY ? promptHidden : readFirstLine;
+}
+
+/** Reads the first line of stdin. Rejects with StartError if it is empty. */
+async function readFirstLine(): Promise<string> {
+  let input = '';
+  process.stdin.setEncoding('utf8');
+  for await (const chunk of process.stdin) {
+    input += chunk;
+    if (input.includes('\n')) break;
+  }
+  const [line = ''] = input.split(/\r?\n/);
+  if (line === '') throw missingPasswordError();
+  return line;
+}
+
+/**
+ * Prompts on stderr and reads one line without echo. Ctrl-D rejects with StartError. Ctrl-C restores the terminal and
+ * raises SIGINT.
+ */
+function promptHidden(question: string): Promise<string> {
+  const { stdin, stderr } = process;
+  stderr.write(question);
+  stdin.setRawMode(true);
+  stdin.setEncoding('utf8');
+  let typed = '';
+  return new Promise((resolve, reject) => {
+    const finish = (settle: () => void): void => {
+      stdin.off('data', onData);
+      stdin.setRawMode(false);
+      stdin.pause();
+      stderr.write('\n');
+      settle();
+    };
+    const onData = (text: string): void => {
+      for (const character of text) {
+        if (character === '\r' || character === '\n') return finish(() => resolve(typed));
+        if (character === Key.interrupt) return finish(() => process.kill(process.pid, 'SIGINT'));
+        if (character === Key.end) return finish(() => reject(missingPasswordError()));
+        if (character === Key.clear) typed = '';
+        else if (character === Key.erase || character === '\b') typed = [...typed].slice(0, -1).join('');
+        else typed += character;
+      }
+    };
+    stdin.on('data', onData);
+    stdin.resume();
+  });
+}
+
+function missingPasswordError(): StartError {
+  return invalidOption('no password was given');
+}

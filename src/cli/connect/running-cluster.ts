@@ -1,0 +1,185 @@
+/**
+ * Decides which cluster a command talks to. A command accepts {@link connectionFlags} and calls {@link findTarget}.
+ *
+ *     1. --endpoints     2. ETCDCTL_ENDPOINTS     3. the cluster in --data-dir
+ *     4. the cluster in ETCD_DATA_DIR or ./kvorum.data, if that directory has one     5. the default endpoints
+ *
+ * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
+ */
+import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { OPTIONS } from '../../host/config/schema.js';
+import { hasRemoteMembers } from '../../host/data/description.js';
+import { readDescriptionFile } from '../../host/data/description-file.js';
+import { describeFileError, shellQuote } from '../../host/data/files.js';
+import { DirectoryLock } from '../../host/data/lock.js';
+import { isSuspended } from '../../host/data/process-identity.js';
+import {
+  RECORD_FILE,
+  type RecordedMember,
+  type RunningRecord,
+  readRunningRecord,
+} from '../../host/data/running-record.js';
+import { isPortFree } from '../../host/endpoint/ports.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { DEFAULT_ENDPOINTS, readVariable } from '../args/arguments.js';
+import type { FlagTable } from '../args/help.js';
+import { accessFlags, endpointsFlag, readServer, type Server } from './server.js';
+import { withRecordedTls } from './tls.js';
+
+export const DEFAULT_DATA_DIR = OPTIONS.dataDir.commandDefault;
+
+/** As long as etcdctl tries to connect, so that `kvorum start & kvorum put …` works. */
+const START_WAIT_MS = 2_000;
+const POLL_INTERVAL_MS = 50;
+
+export const dataDirFlag = {
+  'data-dir': {
+    type: 'string',
+    placeholder: 'DIR',
+    help: `use the cluster that runs in DIR (default ${DEFAULT_DATA_DIR})`,
+  },
+} as const satisfies FlagTable;
+
+/** The flags that choose the cluster. */
+export const targetFlags = { ...dataDirFlag, ...endpointsFlag };
+
+/** {@link targetFlags} with the flags for TLS and authentication. */
+export const connectionFlags = { ...targetFlags, ...accessFlags };
+
+export type ConnectionValues = { readonly [Name in keyof typeof connectionFlags]?: string | boolean | undefined };
+
+export type RunningMember = RecordedMember;
+
+/** A cluster that runs on this machine. Call {@link findRunningCluster} again to see later changes. */
+export interface RunningCluster extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls'> {
+  /** An absolute path. */
+  readonly dataDir: string;
+}
+
+/** The cluster that a command talks to. */
+export interface Target {
+  /** The options for `connectTo`. */
+  readonly server: Server;
+  /** Undefined if the endpoints were given or are the default ones. */
+  readonly cluster: RunningCluster | undefined;
+}
+
+export interface TargetOptions {
+  /** The endpoints for a folder without a cluster. By default, the ports of `kvorum start`. */
+  readonly defaultEndpoints?: string;
+  /** Fails in a folder without a cluster, instead of using the default endpoints. */
+  readonly requiresCluster?: boolean;
+  /** How long to wait for a cluster that is starting. */
+  readonly waitMs?: number;
+}
+
+/** Returns the data directory that `kvorum start` uses without --data-dir. */
+export function defaultDataDir(environment: NodeJS.ProcessEnv = process.env): string {
+  return readVariable(environment, 'ETCD_DATA_DIR') ?? DEFAULT_DATA_DIR;
+}
+
+/** Returns the cluster that runs in `dataDir`, or undefined. Rejects with StartError if its record is not readable. */
+export async function findRunningCluster(dataDir = defaultDataDir()): Promise<RunningCluster | undefined> {
+  const record = readRecord(dataDir);
+  if (record === undefined) return undefined;
+  if (record.reservedPort !== undefined && (await isPortFree(record.reservedPort))) return undefined;
+  const { pid, clusterId, members, labUrl, tls } = record;
+  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls };
+}
+
+/**
+ * Like {@link findRunningCluster}, but waits for a starting cluster. Rejects with StartError if there is none, or if
+ * its process is suspended. The message names `addressFlag` as the way to choose another cluster.
+ */
+export async function requireRunningCluster(
+  dataDir = defaultDataDir(),
+  waitMs = START_WAIT_MS,
+  addressFlag = '--endpoints',
+): Promise<RunningCluster> {
+  if (dataDir === '') throw invalidOption('--data-dir must not be empty');
+  for (const untilMs = performance.now() + waitMs; ; await sleep(POLL_INTERVAL_MS)) {
+    const cluster = await findRunningCluster(dataDir);
+    if (cluster !== undefined && !isSuspended(cluster.pid)) return cluster;
+    if (performance.now() < untilMs) continue;
+    const message =
+      cluster === undefined
+        ? describeMissingCluster(dataDir, addressFlag)
+        : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
+    throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
+  }
+}
+
+/** Returns the data directory that selects a command's cluster; undefined if endpoints do. */
+export function selectDataDir(given: ConnectionValues, environment: NodeJS.ProcessEnv): string | undefined {
+  if (hasEndpoints(given, environment)) return undefined;
+  if (given['data-dir'] !== undefined) return String(given['data-dir']);
+  return hasCluster(defaultDataDir(environment)) ? defaultDataDir(environment) : undefined;
+}
+
+/** Reads the connection flags and etcdctl's variables, and finds the cluster. Rejects with StartError. */
+export async function findTarget(
+  given: ConnectionValues,
+  environment: NodeJS.ProcessEnv,
+  { defaultEndpoints = DEFAULT_ENDPOINTS, requiresCluster = false, waitMs }: TargetOptions = {},
+): Promise<Target> {
+  const server = await readServer(given, environment, defaultEndpoints);
+  const dataDir = String(given['data-dir'] ?? defaultDataDir(environment));
+  if (hasEndpoints(given, environment)) {
+    // The directory's certificates still apply if the endpoints are those of its members.
+    const local = await findRunningCluster(dataDir).catch(() => undefined);
+    const urls = local?.members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls : [])) ?? [];
+    const isLocal = server.endpoints.every(each => urls.includes(each) || urls.includes(`https://${each}`));
+    if (!isLocal && given['data-dir'] !== undefined) {
+      const winner = given.endpoints === undefined ? 'ETCDCTL_ENDPOINTS' : '--endpoints';
+      process.stderr.write(`kvorum: warning: ${winner} overrides --data-dir; using ${server.endpoints.join(',')}\n`);
+    }
+    const isSecure = server.endpoints.every(each => !urls.includes(each) || /^(https|unixs):/.test(each));
+    return { server: isLocal && isSecure ? withRecordedTls(server, local?.tls) : server, cluster: undefined };
+  }
+  if (!requiresCluster && selectDataDir(given, environment) === undefined) return { server, cluster: undefined };
+  const cluster = await requireRunningCluster(dataDir, waitMs);
+  return { server: withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls), cluster };
+}
+
+/** Returns an endpoint of each member that is up. Throws StartError if there is none. */
+export function listEndpoints({ members, dataDir }: RunningCluster): string[] {
+  const endpoints = members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls.slice(0, 1) : []));
+  if (endpoints.length > 0) return endpoints;
+  throw new StartError(
+    'KVORUM_MEMBER_NOT_RUNNING',
+    `all members of the cluster in ${dataDir} are down; start them with kvorum lab start MEMBER, or restart the cluster`,
+  );
+}
+
+function readRecord(dataDir: string): RunningRecord | undefined {
+  try {
+    return readRunningRecord(dataDir);
+  } catch (error) {
+    const cause = `cannot read ${join(dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
+    throw new StartError('KVORUM_FILE_ACCESS', `${cause}; run the command as the cluster's user, or use --endpoints`);
+  }
+}
+
+/** Whether a flag or a variable names the endpoints. */
+export function hasEndpoints(given: ConnectionValues, environment: NodeJS.ProcessEnv): boolean {
+  return (given.endpoints ?? readVariable(environment, 'ETCDCTL_ENDPOINTS')) !== undefined;
+}
+
+/** Whether a directory has, or is about to have, a whole cluster, and not one member of several processes. */
+function hasCluster(dataDir: string): boolean {
+  const file = readDescriptionFile(dataDir);
+  if ('description' in file) return !hasRemoteMembers(file.description);
+  return !('isMissing' in file && file.isMissing) || DirectoryLock.findOwner(dataDir) !== undefined;
+}
+
+function describeMissingCluster(dataDir: string, addressFlag: string): string {
+  const owner = DirectoryLock.findOwner(dataDir);
+  if (owner !== undefined) {
+    return `the directory ${dataDir} is locked by ${owner}, which has recorded no addresses; retry, or use ${addressFlag}`;
+  }
+  const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
+  return hasCluster(dataDir)
+    ? `the cluster in ${dataDir} is not running; start it with ${start}, or use ${addressFlag}`
+    : `no cluster is running in ${dataDir}; start one with ${start}, or use --data-dir or ${addressFlag}`;
+}

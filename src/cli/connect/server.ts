@@ -1,0 +1,66 @@
+/**
+ * Reads the connection settings of a command as etcdctl does: from --endpoints, --cacert, --cert, --key,
+ * --insecure-skip-tls-verify, --user and --password, or from ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and so on.
+ */
+import type { EtcdClient } from '../../client/client.js';
+import { type ConnectOptions, connect } from '../../client/connect.js';
+import { endpointsOf } from '../../client/connect-options.js';
+import { invalidOption } from '../../host/start-error.js';
+import { readVariable } from '../args/arguments.js';
+import type { FlagTable } from '../args/help.js';
+import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
+import { tlsFlags, tlsOptionsOf } from './tls.js';
+
+export const endpointsFlag = {
+  endpoints: { type: 'string', placeholder: 'HOST:PORT,…', help: 'client endpoints (or set ETCDCTL_ENDPOINTS)' },
+} as const satisfies FlagTable;
+
+export const accessFlags = { ...tlsFlags, ...credentialFlags };
+
+export const serverFlags = { ...endpointsFlag, ...accessFlags };
+
+/** The connection settings of a client. */
+export interface Server extends ConnectOptions {
+  readonly endpoints: readonly string[];
+}
+
+type FlagValues = { readonly [Name in keyof typeof serverFlags]?: string | boolean | undefined };
+
+/** Reads the connection settings from the flags and the environment. Rejects with StartError. */
+export async function readServer(
+  given: FlagValues,
+  environment: NodeJS.ProcessEnv,
+  defaultEndpoints: string,
+): Promise<Server> {
+  const tls = tlsOptionsOf(given, environment);
+  const credentials = { user: toOptionalString(given.user), password: toOptionalString(given.password) };
+  return {
+    endpoints: parseEndpoints(toOptionalString(given.endpoints), environment, defaultEndpoints),
+    ...(tls === undefined ? {} : { tls }),
+    ...(await readCredentials(credentials, environment, createPrompt())),
+  };
+}
+
+/** Returns a client of `server`. Throws StartError for an invalid endpoint. */
+export function connectTo(server: ConnectOptions): EtcdClient {
+  try {
+    return connect(server);
+  } catch (error) {
+    if (error instanceof TypeError) throw invalidOption(error.message.replace(/^connect: /, ''));
+    throw error;
+  }
+}
+
+/** Returns the endpoints from the flag, the environment or the default, in that order. An empty variable is unset. */
+export function parseEndpoints(
+  given: string | undefined,
+  environment: NodeJS.ProcessEnv,
+  defaultEndpoints: string,
+): readonly string[] {
+  const endpoints = given ?? readVariable(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints;
+  return endpointsOf({ endpoints }).map(endpoint => endpoint.trim());
+}
+
+function toOptionalString(value: string | boolean | undefined): string | undefined {
+  return value === undefined ? undefined : String(value);
+}

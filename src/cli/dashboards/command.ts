@@ -1,0 +1,168 @@
+/**
+ * `kvorum dashboards`: monitors a cluster with Prometheus and Grafana. `--up` runs both; `--out DIR` writes their
+ * configuration for the user to run or to merge into an existing setup.
+ */
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { shellQuote } from '../../host/data/files.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { DEFAULT_ENDPOINTS, readArgs, readVariable } from '../args/arguments.js';
+import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import { type ConnectionValues, findRunningCluster, findTarget, targetFlags } from '../connect/running-cluster.js';
+import { accessFlags, readServer } from '../connect/server.js';
+import { tlsVariable } from '../connect/tls.js';
+import type { Printer } from '../terminal/printer.js';
+import { GUARD_ARGUMENT, runGuard } from './cleanup.js';
+import {
+  askForMembers,
+  assumeMembers,
+  followMemberList,
+  followRecord,
+  instanceOf,
+  type ScrapedCluster,
+} from './discovery.js';
+import { type TlsFiles, writeDashboardFiles } from './files.js';
+import { COMPOSE, listFiles, readTemplates, type Texts } from './templates.js';
+import { checkTls, chooseRuntime, runServers } from './up.js';
+
+const flags = {
+  up: { type: 'boolean', help: 'run Prometheus and Grafana until Ctrl-C' },
+  runtime: {
+    type: 'string',
+    placeholder: 'NAME',
+    help: 'for --up: docker, or binaries on the PATH (default: the first that is available)',
+  },
+  out: { type: 'string', placeholder: 'DIR', help: 'write the configuration, rules and dashboards to DIR' },
+  overwrite: { type: 'boolean', help: 'also replace edited files and those of other programs' },
+  ...targetFlags,
+  ...helpFlags,
+} as const satisfies FlagTable;
+
+const help = {
+  usage: ['dashboards --up [flags]', 'dashboards --out DIR [flags]'],
+  about: 'Shows the running cluster in Grafana, or writes the files for your own Prometheus and Grafana.',
+  examples: [
+    'kvorum dashboards --up',
+    'kvorum dashboards --up --endpoints 127.0.0.1:2379',
+    'kvorum dashboards --out monitoring',
+  ],
+  groups: { Flags: flags },
+  rest: { 'TLS and authentication': accessFlags },
+};
+
+type Values = ConnectionValues & { readonly out?: string; readonly overwrite?: boolean; readonly runtime?: string };
+
+/** Runs the command and returns its exit code. Rejects with StartError. */
+export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
+  if (args[0] === GUARD_ARGUMENT) return await runGuard();
+  const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
+    return 0;
+  }
+  if (positionals.length > 0) throw invalidOption(`dashboards takes only flags, got ${positionals[0]}`);
+  if (values.out === '') throw invalidOption('--out must not be empty');
+  if (values.overwrite && values.out === undefined) throw invalidOption('--overwrite requires --out');
+  if (values.up) return await runUp(values, print);
+  if (values.runtime !== undefined) throw invalidOption('--runtime requires --up');
+  if (values.out === undefined) {
+    throw invalidOption('dashboards requires --up or --out: kvorum dashboards --up, or kvorum dashboards --out DIR');
+  }
+  await writeFiles(values.out, await findClusterOrAssume(values, print), values, print);
+  print.out(
+    [
+      '',
+      `  docker compose -f ${shellQuote(join(values.out, COMPOSE))} up`,
+      '',
+      'starts Prometheus on http://127.0.0.1:9090 and Grafana on http://127.0.0.1:3000',
+      'if Docker has host networking. kvorum dashboards --up works without it.',
+      '',
+    ].join('\n'),
+  );
+  return 0;
+}
+
+async function runUp(values: Values, print: Printer): Promise<number> {
+  const runtime = await chooseRuntime(values.runtime, print);
+  // The default endpoints may belong to the cluster of another project.
+  const { server, cluster: running } = await findTarget(values, process.env, { requiresCluster: true });
+  const finished = new AbortController();
+  const listed = running === undefined ? await askForMembers(server, print) : undefined;
+  const discover = running
+    ? followRecord(running, values)
+    : listed && followMemberList(listed, server, finished.signal);
+  if (discover === undefined) {
+    const cause = `no server is listening at ${server.endpoints.join(',')}`;
+    throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', `${cause}; start the cluster, or correct the endpoints`);
+  }
+  try {
+    const cluster = await discover();
+    await checkTls(cluster);
+    if (values.out !== undefined) await writeFiles(values.out, cluster, values, print);
+    return await runServers(runtime, readFilesToRun(values.out), discover, print);
+  } finally {
+    finished.abort();
+  }
+}
+
+/** Files can be written before the cluster starts. Its members are then assumed to be at the endpoints. */
+async function findClusterOrAssume(values: Values, print: Printer): Promise<ScrapedCluster> {
+  const target = await findTarget(values, process.env).catch((error: unknown) => {
+    const isStopped = error instanceof StartError && error.code === 'KVORUM_CLUSTER_NOT_RUNNING';
+    if (!isStopped || values['data-dir'] !== undefined) throw error;
+    return undefined;
+  });
+  if (target?.cluster !== undefined) return await followRecord(target.cluster, values)();
+  const listed = target && (await askForMembers(target.server, print));
+  if (listed !== undefined) return listed;
+  // No request is made, so no password is asked for a second time.
+  const assumed = assumeMembers(
+    target?.server ?? (await readServer({ ...values, user: '', password: undefined }, process.env, DEFAULT_ENDPOINTS)),
+  );
+  print.error(`cannot list the members (no server is listening); using ${listInstances(assumed)}\n`);
+  return assumed;
+}
+
+async function writeFiles(directory: string, cluster: ScrapedCluster, values: Values, print: Printer): Promise<void> {
+  await writeDashboardFiles(directory, cluster, await findTlsFiles(cluster, values), values.overwrite === true);
+  const sockets = cluster.targets.filter(({ address }) => address.path !== undefined).map(({ member }) => member);
+  if (sockets.length > 0) {
+    print.error(`the files omit ${sockets.join(', ')}: only kvorum dashboards --up can scrape a unix socket\n`);
+  }
+  print.out(`written to ${directory} for ${listInstances(cluster)}\n`);
+}
+
+/** Returns the paths from which the cluster's TLS settings were read: a flag, a variable or the cluster's record. */
+async function findTlsFiles({ tls }: ScrapedCluster, values: Values): Promise<TlsFiles> {
+  const running = await findRunningCluster(values['data-dir']?.toString()).catch(() => undefined);
+  const files: TlsFiles = {};
+  for (const [name, flag] of [
+    ['ca', 'cacert'],
+    ['cert', 'cert'],
+    ['key', 'key'],
+  ] as const) {
+    const path = values[flag] ?? readVariable(process.env, tlsVariable(flag)) ?? running?.tls?.[name];
+    if (tls?.[name] !== undefined && path !== undefined) files[name] = resolve(String(path));
+  }
+  return files;
+}
+
+/** Returns the package's files, with the dashboards and rules that the user has added to `directory`. */
+function readFilesToRun(directory: string | undefined): Texts {
+  const texts = readTemplates();
+  if (directory === undefined) return texts;
+  try {
+    const names = [...listFiles(directory, 'grafana/dashboards'), ...listFiles(directory, 'prometheus/rules')];
+    for (const name of names.filter(each => /\.(json|yml)$/.test(each))) {
+      texts.set(name, readFileSync(join(directory, name), 'utf8'));
+    }
+  } catch (error) {
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot read ${directory}: ${(error as Error).message}`);
+  }
+  return texts;
+}
+
+function listInstances({ targets }: ScrapedCluster): string {
+  return targets.map(instanceOf).join(', ');
+}

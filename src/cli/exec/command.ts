@@ -1,0 +1,190 @@
+/**
+ * `kvorum exec [flags] -- COMMAND …`: runs a cluster for the lifetime of one command.
+ *
+ *     kvorum exec -- go test ./...
+ *
+ * The command finds the cluster in ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS. This process forwards signals to it and
+ * exits with its exit code. A guard shell that reads from a pipe survives a `kill -9` of this process; it then
+ * terminates the command and removes the temporary data. On Windows, the system terminates the command, and the next
+ * start removes the data.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { Cluster } from '../../host/cluster/cluster.js';
+import { temporaryPathPrefix } from '../../host/data/temporary.js';
+import { MEMBERS_MAX } from '../../host/resolve-options.js';
+import { invalidOption } from '../../host/start-error.js';
+import type { LabServer } from '../../lab/server.js';
+import { platform } from '../../runtime/platform.js';
+import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
+import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from '../args/cluster-options.js';
+import { askedHelp, type FlagTable, type HelpText } from '../args/help.js';
+import { withServer } from '../start/from.js';
+import { startFlags } from '../start/help.js';
+import { prepareKubernetes } from '../start/kubernetes-flags.js';
+import type { Printer } from '../terminal/printer.js';
+import { runUserCommand } from '../user-command.js';
+import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
+
+const execFlags = {
+  tls: { type: 'boolean', help: 'generate certificates, like --auto-tls' },
+  members: { type: 'string', placeholder: 'N', help: 'number of members (default 3)' },
+  'data-dir': { type: 'string', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
+  port: { type: 'string', placeholder: 'N', help: 'port of the first member (default: free ports for all)' },
+  lab: { type: 'boolean', help: 'serve the fault injection API at the URL in KVORUM_LAB' },
+  kubernetes: { type: 'boolean', help: 'also run a Kubernetes API server and the lab, and set KUBECONFIG' },
+  chaos: { type: 'boolean', help: CHAOS_FLAGS[0].help },
+  seed: { type: 'string', placeholder: 'N', help: CHAOS_FLAGS[1].help },
+  'log-level': { type: 'string', placeholder: 'LEVEL', help: 'log level (default warn)' },
+  help: { type: 'boolean', short: 'h', help: 'show this help' },
+  'help-all': { type: 'boolean', help: 'show all flags, including those of start' },
+} as const satisfies FlagTable;
+
+const help: HelpText = {
+  usage: ['exec [flags] -- COMMAND [ARGUMENT…]'],
+  about:
+    'Starts a cluster, runs COMMAND, and exits with its exit code. COMMAND finds the cluster in ' +
+    'ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS, and with --tls its certificates in ETCDCTL_CACERT, ETCDCTL_CERT and ' +
+    'ETCDCTL_KEY.',
+  examples: [
+    'kvorum exec -- go test ./...',
+    'kvorum exec --kubernetes --manifests config/crd -- go test ./...',
+    'kvorum exec --tls --chaos --seed 7 -- npm test',
+  ],
+  groups: { Flags: execFlags },
+  rest: startFlags(execFlags),
+};
+
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGBREAK'] as const;
+
+/** The exit codes of a shell for a command that does not exist, and for one that cannot be executed. */
+const EXIT_NOT_FOUND = 127;
+const EXIT_NOT_EXECUTABLE = 126;
+
+/**
+ * Script of the guard. It reads `target PROCESS` from stdin. If stdin closes without `done`, this process was killed:
+ * the script terminates the target and removes the temporary directories, whose path prefix is its argument.
+ */
+const GUARD_SCRIPT = `
+trap '' INT TERM HUP QUIT
+while read -r word value; do
+  case $word in target) target=$value ;; done) exit ;; esac
+done
+if [ "$target" ]; then
+  kill -TERM "$target"
+  for _ in 1 2 3 4 5; do kill -0 "$target" || break; sleep 1; done
+  kill -KILL "$target"
+fi
+rm -rf -- "\${1:?}"*`;
+
+/** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
+export async function execCommand(args: readonly string[], print: Printer): Promise<number> {
+  const separator = args.indexOf('--');
+  const flags = separator === -1 ? args : args.slice(0, separator);
+  const [command, ...rest] = separator === -1 ? [] : args.slice(separator + 1);
+  const values = readFlags(
+    flags.map(flag => (flag === '--tls' ? '--auto-tls' : flag === '-h' ? '--help' : flag)),
+    process.env,
+    CHAOS_FLAGS,
+  );
+  const helpText = askedHelp(
+    { help: readBooleanFlag(values, 'help'), 'help-all': readBooleanFlag(values, 'help-all') },
+    help,
+  );
+  if (helpText !== undefined) {
+    print.out(helpText);
+    return 0;
+  }
+  if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
+  if (!values.has('data-dir')) values.set('ephemeral', 'true');
+  const seed = readChaosSeed(values);
+  // Under chaos, the members' warnings would only repeat the faults.
+  if (!values.has('log-level')) values.set('log-level', seed === undefined ? 'warn' : 'error');
+  const controlPlane = await prepareKubernetes(values);
+  // The command resets Kubernetes through the lab.
+  const wantsLab = readLabFlags(values) ?? controlPlane !== undefined;
+  const guard = startGuard();
+  try {
+    const options = clusterOptions(values, new Array<number>(MEMBERS_MAX).fill(0));
+    await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
+    await using _closedFirst = controlPlane;
+    // Under chaos, the API server's connections drop like the command's.
+    const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
+    const kubernetes = await controlPlane?.start(cluster, { endpoints: proxy?.endpoints });
+    void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
+    const lab = wantsLab ? await (await import('../start/serve-lab.js')).serveLab(cluster, kubernetes) : undefined;
+    const runCommand = (endpoints: readonly string[]): Promise<number> =>
+      run(command, rest, { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment }, guard, print);
+    if (seed === undefined) return await runCommand(cluster.endpoints);
+    return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);
+  } finally {
+    guard?.stdin?.end('done\n');
+  }
+}
+
+/** Starts the shell that cleans up if this process is killed. Returns undefined on Windows. */
+function startGuard(): ChildProcess | undefined {
+  if (!platform.hasPosixShell) return undefined;
+  const args = ['-c', GUARD_SCRIPT, 'guard', temporaryPathPrefix()];
+  const guard = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
+  for (const part of [guard, guard.stdin]) part.on('error', () => undefined);
+  guard.unref();
+  return guard;
+}
+
+/** Returns this process's environment with the cluster's variables set and those of any other cluster removed. */
+function environmentFor(cluster: Cluster, urls: readonly string[], lab: LabServer | undefined): NodeJS.ProcessEnv {
+  const endpoints = urls.join(',');
+  const { ca, cert, key } = cluster.tls?.files ?? {};
+  return {
+    ...process.env,
+    KVORUM_ENDPOINTS: endpoints,
+    KVORUM_LAB: lab?.variable,
+    ETCDCTL_ENDPOINTS: endpoints,
+    ETCDCTL_API: '3',
+    ETCDCTL_CACERT: ca,
+    ETCDCTL_CERT: cert,
+    ETCDCTL_KEY: key,
+    ETCDCTL_USER: undefined,
+    ETCDCTL_PASSWORD: undefined,
+  };
+}
+
+/** Runs the command and returns its exit code, or 128 plus the signal number, as shells do. */
+async function run(
+  command: string,
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+  guard: ChildProcess | undefined,
+  print: Printer,
+): Promise<number> {
+  // On a terminal, the command must stay in this process group to read input. The terminal signals both processes.
+  const onTerminal = process.stdin.isTTY === true;
+  const ownGroup = !onTerminal && platform.hasSignals;
+  let target: number | undefined;
+  const onSpawn = (pid: number): void => {
+    target = ownGroup ? -pid : pid;
+    guard?.stdin?.write(`target ${target}\n`);
+  };
+  const forward = (signal: NodeJS.Signals): void => {
+    // A Windows console signals all of its processes, and process.kill would terminate the command at once.
+    if (target === undefined || !platform.hasSignals || (onTerminal && signal === 'SIGINT')) return;
+    try {
+      process.kill(target, signal);
+    } catch {
+      // The command has already exited.
+    }
+  };
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
+  const spareDescendants = terminateDescendantsOnExit();
+  try {
+    return (await runUserCommand(command, args, { stdio: 'inherit', env, detached: ownGroup }, onSpawn)).exitCode;
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    print.error(`kvorum: cannot run ${command}: ${code === 'ENOENT' ? 'command not found' : message}\n`);
+    return code === 'ENOENT' ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
+  } finally {
+    // The command may have started a daemon on purpose.
+    spareDescendants?.();
+    for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
+  }
+}

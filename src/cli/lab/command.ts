@@ -1,0 +1,192 @@
+/**
+ * `kvorum lab COMMAND …`: injects faults into and inspects a cluster through its lab.
+ *
+ *     kvorum lab kill m2        POST /lab/kill {"member":"m2"}
+ *     kvorum lab history KEY    GET /lab/history?key=KEY
+ *
+ * The commands and their arguments are defined in lab/actions.ts and lab/queries.ts.
+ */
+import { didYouMean } from '../../base/nearest.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../../lab/actions.js';
+import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
+import { QUERIES, type QueryName } from '../../lab/queries.js';
+import { readArgs, readVariable } from '../args/arguments.js';
+import { askedHelp, type FlagTable, type HelpText, helpFlags, type Row, sections } from '../args/help.js';
+import { parseFlag, placeholderOf, toFlag } from '../args/lab-fields.js';
+import { createPrompt, credentialFlags, readCredentials } from '../connect/credentials.js';
+import { formatQuery, type LabAddress, logInToLab, parseLabUrl, requestLab } from '../connect/lab-client.js';
+import { dataDirFlag, requireRunningCluster } from '../connect/running-cluster.js';
+import { escapeOnTerminal } from '../terminal/escape.js';
+import type { Printer } from '../terminal/printer.js';
+import { createPaint, type Paint } from '../terminal/style.js';
+import { formatActionResult, formatQueryResult } from './output.js';
+
+interface Command {
+  readonly description: string;
+  readonly fields: Fields;
+}
+
+const ACTION_COMMANDS: Readonly<Record<string, Command>> = Object.fromEntries(
+  LISTED_ACTIONS.map(name => [name, ACTIONS[name]]),
+);
+const QUERY_COMMANDS: Readonly<Record<string, Command>> = QUERIES;
+const COMMANDS: Readonly<Record<string, Command>> = { ...ACTIONS, ...QUERIES };
+/** The commands that help and error messages list. */
+const LISTED_COMMANDS = { ...ACTION_COMMANDS, ...QUERY_COMMANDS };
+
+/** The commands that use the permissions of an etcd user. */
+const USER_COMMANDS: ReadonlySet<string> = new Set([
+  'keys',
+  'history',
+  'leases',
+  'log',
+  'load',
+  'inject',
+  'rules',
+  'held',
+]);
+
+/** Collects the flags of all commands. Each flag's help names the commands that accept it, for each of its meanings. */
+function collectFlags(): FlagTable {
+  const meanings = new Map<string, Map<string, string[]>>();
+  const flags: Record<string, FlagTable[string]> = {};
+  for (const [name, { fields }] of Object.entries(LISTED_COMMANDS)) {
+    for (const field of Object.values(fields)) {
+      const { flag, description } = field;
+      if (flag === undefined) continue;
+      const users = meanings.get(flag) ?? new Map<string, string[]>();
+      meanings.set(flag, users.set(description, [...(users.get(description) ?? []), name]));
+      const help = [...users].map(([meaning, names]) => `${names.join(', ')}: ${meaning}`).join('; ');
+      flags[flag] = { ...toFlag(field), help };
+    }
+  }
+  return flags;
+}
+
+const commonFlags: FlagTable = {
+  ...dataDirFlag,
+  lab: { type: 'string', placeholder: 'URL', help: 'use the lab at this URL (or set KVORUM_LAB)' },
+  json: { type: 'boolean', help: 'print JSON on a terminal too' },
+};
+
+const flags: FlagTable = {
+  ...commonFlags,
+  ...credentialFlags,
+  ...collectFlags(),
+  ...helpFlags,
+};
+
+const help: HelpText = {
+  usage: ['lab COMMAND [ARGUMENT…] [flags]'],
+  about: 'Injects faults into and inspects a running cluster that has a lab. MEMBER is a name, an ID or leader.',
+  examples: [
+    'kvorum lab kill leader',
+    'kvorum lab partition m1',
+    'kvorum lab inject --method Put --error timeout --when after',
+  ],
+  groups: { Flags: flags },
+};
+
+/** Runs `kvorum lab` and returns the exit code. Rejects with StartError for invalid arguments or a failed request. */
+export async function labCommand(args: readonly string[], print: Printer): Promise<number> {
+  const { values, positionals } = readArgs(args, flags);
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    const rows = sections([
+      ['Actions', helpRows(ACTION_COMMANDS)],
+      ['Queries', helpRows(QUERY_COMMANDS)],
+    ]);
+    print.out(`${helpText}${rows.join('\n')}\n`);
+    return 0;
+  }
+  const [name = '', ...words] = positionals;
+  const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
+  if (command === undefined) {
+    if (name === 'trace') throw invalidOption('unknown command lab trace; use kvorum trace');
+    const names = Object.keys(LISTED_COMMANDS);
+    const problem = name === '' ? 'missing lab command' : `unknown command lab ${name}`;
+    const hint =
+      (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;
+    throw invalidOption(problem + hint);
+  }
+  const body = parseBody(name, command, words, values);
+  const { user, password } = values as { readonly user?: string; readonly password?: string };
+  const usesLogin = USER_COMMANDS.has(name);
+  const credentials = usesLogin ? await readCredentials({ user, password }, process.env, createPrompt()) : undefined;
+  const lab = await logInToLab(await findLab(values), credentials);
+  const paint = print.isTerminal === true && values.json !== true ? createPaint(true) : undefined;
+  const text = isAction(name) ? runAction(lab, name, body, paint) : runQuery(lab, name as QueryName, body, paint);
+  (paint === undefined ? escapeOnTerminal(print) : print).out(`${await text}\n`);
+  return 0;
+}
+
+function helpRows(table: Readonly<Record<string, Command>>): Row[] {
+  return Object.entries(table).map(([name, command]) => [formatUsage(name, command), command.description]);
+}
+
+/** Formats a command's usage, such as `delay MEMBER MEMBER TIME`. */
+function formatUsage(name: string, { fields }: Command): string {
+  const positional = Object.entries(fields).filter(([, { flag }]) => flag === undefined);
+  const words = positional.map(([fieldName, field]) => {
+    const word = field.kind === 'text' ? fieldName.toUpperCase() : placeholderOf(field);
+    return field.isOptional === true ? `[${word}]` : word;
+  });
+  return [name, ...words].join(' ');
+}
+
+/** Builds the request body from the command line. Throws StartError for invalid arguments. */
+function parseBody(
+  name: string,
+  command: Command,
+  words: readonly string[],
+  values: Readonly<Record<string, unknown>>,
+): AnyBody {
+  const body: Record<string, unknown> = {};
+  const usage = invalidOption(`usage: kvorum lab ${formatUsage(name, command)}`);
+  const shared = { ...commonFlags, ...(USER_COMMANDS.has(name) && credentialFlags) };
+  const known = [...Object.keys(shared), ...Object.values(command.fields).map(({ flag }) => flag)];
+  const unknown = Object.keys(values).find(flag => !known.includes(flag));
+  if (unknown !== undefined) throw invalidOption(`kvorum lab ${name} has no flag --${unknown}; see kvorum lab --help`);
+  const rest = [...words];
+  for (const [fieldName, field] of Object.entries(command.fields)) {
+    const { kind, flag, isOptional } = field;
+    if (flag !== undefined) {
+      if (values[flag] !== undefined) body[fieldName] = parseFlag(field, values[flag]);
+      continue;
+    }
+    const given = rest.splice(0, kind === 'groups' ? rest.length : 1);
+    if (given.length === 0 && isOptional === true) continue;
+    const value = given.length === 0 ? undefined : FIELD_KINDS[kind].parse(given);
+    if (value === undefined) throw usage;
+    body[fieldName] = value;
+  }
+  if (rest.length > 0) throw usage;
+  return body;
+}
+
+/** Returns the lab that --lab, --data-dir, KVORUM_LAB or the folder selects, in that order. Rejects with StartError. */
+async function findLab({ lab, 'data-dir': dataDir }: Readonly<Record<string, unknown>>): Promise<LabAddress> {
+  if (typeof lab === 'string') {
+    if (dataDir !== undefined) throw invalidOption('--lab and --data-dir are mutually exclusive; remove one of them');
+    return parseLabUrl(lab);
+  }
+  const variable = readVariable(process.env, 'KVORUM_LAB');
+  if (dataDir === undefined && variable !== undefined) return parseLabUrl(variable);
+  const cluster = await requireRunningCluster(typeof dataDir === 'string' ? dataDir : undefined, 0, '--lab URL');
+  if (cluster.labUrl !== undefined) return parseLabUrl(cluster.labUrl);
+  throw new StartError('KVORUM_COMMAND_FAILED', `the cluster in ${cluster.dataDir} has no lab; restart it with --lab`);
+}
+
+/** Runs an action. Returns a sentence if there is `paint`, and otherwise the response as one line of JSON. */
+async function runAction(lab: LabAddress, name: ActionName, body: AnyBody, paint: Paint | undefined): Promise<string> {
+  const response = await requestLab(lab, name, { method: 'POST', body: JSON.stringify(body) });
+  return paint === undefined ? JSON.stringify(response) : formatActionResult(name, response, paint);
+}
+
+/** Runs a query. Returns a table if there is `paint`, and otherwise the response as indented JSON. */
+async function runQuery(lab: LabAddress, name: QueryName, query: AnyBody, paint: Paint | undefined): Promise<string> {
+  const response = await requestLab(lab, `${name}?${formatQuery(query)}`, {});
+  if (paint === undefined || name === 'openapi') return JSON.stringify(response, undefined, 2);
+  return formatQueryResult(name, response, paint);
+}

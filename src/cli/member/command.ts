@@ -1,0 +1,156 @@
+/**
+ * `kvorum member add|remove|promote|list|replace|recover`: lists and changes the members of a cluster.
+ *
+ *     kvorum member add --learner        adds a member, which immediately gets a thread and a free port
+ *     kvorum member promote ID           makes a learner that has caught up a voter
+ *     kvorum member remove ID            stops the member and deletes its data
+ *     kvorum member replace NAME         rebuilds the member from the others (member-rebuild.ts, like `recover`)
+ *
+ * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal.
+ */
+import { existsSync } from 'node:fs';
+import { type EtcdClient, EtcdError, type Member } from '../../client/client.js';
+import { freePeerUrl } from '../../host/resolve-options.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { oneOf, readArgs, readVariable } from '../args/arguments.js';
+import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import { prepareServer } from '../connect/prepare-server.js';
+import { DEFAULT_DATA_DIR, defaultDataDir, findTarget } from '../connect/running-cluster.js';
+import { accessFlags, connectTo, endpointsFlag } from '../connect/server.js';
+import { escapeOnTerminal } from '../terminal/escape.js';
+import type { Printer } from '../terminal/printer.js';
+import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
+
+const flags = {
+  learner: { type: 'boolean', default: false, help: 'add: add a non-voting member, to be promoted later' },
+  'peer-urls': { type: 'string', placeholder: 'URL,…', help: 'add: peer URLs; only used to derive the ID' },
+  'data-dir': {
+    type: 'string',
+    multiple: true,
+    placeholder: 'DIR',
+    help: `the cluster's data directory (default ${DEFAULT_DATA_DIR})`,
+  },
+  ...endpointsFlag,
+  ...helpFlags,
+} as const satisfies FlagTable;
+
+const help = {
+  usage: [
+    'member list',
+    'member add [--learner]',
+    'member promote|remove ID',
+    'member replace NAME',
+    'member recover [NAME…]',
+  ],
+  about:
+    'Lists and changes the members of a running cluster. An added member gets a thread and a free port at once. ' +
+    'replace rebuilds a damaged member from the others, in a running or stopped cluster. ' +
+    'recover is for a stopped cluster that has lost its quorum: it keeps the named members, by default the intact ones, and rebuilds the rest from them.',
+  examples: ['kvorum member list', 'kvorum member remove 9e737febb6b99eee', 'kvorum member replace m2'],
+  groups: { Flags: flags },
+  rest: { 'TLS and authentication': accessFlags },
+};
+
+const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'replace', 'recover'] as const;
+
+/** How long to wait for an added member to start. */
+const START_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 100;
+
+/** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
+export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
+  const print = escapeOnTerminal(printer);
+  const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
+  const [name, ...ids] = positionals;
+  const helpText = askedHelp(values, help);
+  if (helpText !== undefined) {
+    print.out(helpText);
+    return 0;
+  }
+  const subcommand = oneOf('member', SUBCOMMANDS, name);
+  const argument = { list: undefined, add: undefined, promote: 'ID', remove: 'ID', replace: 'NAME', recover: 'NAME' }[
+    subcommand
+  ];
+  if (subcommand !== 'recover' && ids.length !== (argument === undefined ? 0 : 1)) {
+    throw invalidOption(
+      `member ${subcommand} takes ${argument ? `one ${argument}; see kvorum member list` : 'only flags'}`,
+    );
+  }
+  const id = argument === 'ID' ? parseMemberId(ids[0] as string) : undefined;
+  const dataDirs = resolveDataDirs(subcommand, values['data-dir'], values.endpoints);
+  if (dataDirs !== undefined) {
+    await (subcommand === 'recover'
+      ? recover(dataDirs, ids, print)
+      : replaceInDirectory(dataDirs, ids[0] as string, print));
+    return 0;
+  }
+  const server = await prepareServer(await findTarget({ ...values, 'data-dir': values['data-dir']?.[0] }, process.env));
+  const client = connectTo(server);
+  try {
+    if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
+    else if (subcommand === 'list')
+      for (const member of await client.memberList()) print.out(`${formatMember(member)}\n`);
+    else if (subcommand === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
+    else if (subcommand !== 'recover') await change(client, subcommand, id as bigint, print);
+    return 0;
+  } catch (error) {
+    if (error instanceof EtcdError || error instanceof TypeError)
+      throw new StartError('KVORUM_COMMAND_FAILED', error.message);
+    throw error;
+  } finally {
+    client.close();
+  }
+}
+
+/** Returns the data directories that the subcommand works on; undefined if it calls a server. Throws StartError. */
+function resolveDataDirs(
+  subcommand: (typeof SUBCOMMANDS)[number],
+  given: readonly string[] | undefined,
+  endpoints: string | undefined,
+): readonly string[] | undefined {
+  if (subcommand !== 'replace' && subcommand !== 'recover') {
+    if ((given?.length ?? 0) > 1) throw invalidOption(`member ${subcommand} takes one --data-dir`);
+    return undefined;
+  }
+  if (endpoints !== undefined && (subcommand === 'recover' || given !== undefined)) {
+    throw invalidOption(`member ${subcommand} cannot use --endpoints for a data directory; keep only --data-dir`);
+  }
+  if (given !== undefined || subcommand === 'recover') return given ?? [defaultDataDir()];
+  const hasEndpoints = (endpoints ?? readVariable(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
+  return !hasEndpoints && existsSync(defaultDataDir()) ? [defaultDataDir()] : undefined;
+}
+
+async function add(
+  client: EtcdClient,
+  peerUrls: readonly string[] | undefined,
+  learner: boolean,
+  print: Printer,
+): Promise<void> {
+  const used = (await client.memberList()).flatMap(member => member.peerUrls);
+  const { id } = await client.memberAdd(peerUrls ?? [freePeerUrl(used)], { learner });
+  for (const untilMs = performance.now() + START_TIMEOUT_MS; performance.now() < untilMs; ) {
+    const added = (await client.memberList()).find(member => member.id === id);
+    if (added !== undefined && added.name !== '') return print.out(`added ${formatMember(added)}\n`);
+    await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
+  }
+  throw new StartError(
+    'KVORUM_MEMBER_NOT_RUNNING',
+    `member ${id.toString(16)} was added but has not started; run the cluster with --start-added-members`,
+  );
+}
+
+async function change(client: EtcdClient, subcommand: 'remove' | 'promote', id: bigint, print: Printer): Promise<void> {
+  if (subcommand === 'remove') await client.memberRemove(id);
+  else await client.memberPromote(id);
+  print.out(`${subcommand}d ${id.toString(16)}\n`);
+}
+
+function parseMemberId(text: string): bigint {
+  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw invalidOption(`invalid member ID ${text}; see kvorum member list`);
+  return BigInt(`0x${text}`);
+}
+
+function formatMember({ id, name, clientUrls, isLearner }: Member): string {
+  const state = name === '' ? 'unstarted' : `${name}  ${clientUrls.join(',')}`;
+  return `${id.toString(16)}  ${state}${isLearner ? '  learner' : ''}`;
+}

@@ -1,0 +1,134 @@
+/** `kvorum member replace` and `kvorum member recover`: rebuild damaged members from the data of the others. */
+import { statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type EtcdClient, EtcdError } from '../../client/client.js';
+import { findMember } from '../../host/cluster/arguments.js';
+import { currentMembers, hasRemoteMembers, memberFolderName, peekDescription } from '../../host/data/description.js';
+import { DataDirectory } from '../../host/data/directory.js';
+import { ReplaceRequest } from '../../host/data/replace-request.js';
+import {
+  type RebuildResult,
+  type RebuiltMember,
+  remoteReplacementError,
+  StoppedCluster,
+} from '../../host/data/stopped-cluster.js';
+import { StartError } from '../../host/start-error.js';
+import { GrpcCode } from '../../wire/errors.js';
+import { MEMBER_REPLACE } from '../../wire/methods.js';
+import { decode, encode } from '../../wire/schema.js';
+import { connectTo, type Server } from '../connect/server.js';
+import type { Printer } from '../terminal/printer.js';
+
+const POLL_MS = 100;
+/** How long a running cluster may take to accept a request. A start that finds no leader takes 30 s. */
+const ACCEPT_TIMEOUT_MS = 40_000;
+/** How long the copy of a member's data may take. */
+const REPLACE_TIMEOUT_MS = 30 * 60_000;
+
+/** Asks the running cluster, which `client` reaches at `server`, to replace a member. Rejects with EtcdError. */
+export async function replaceAtServer(
+  client: EtcdClient,
+  server: Server,
+  member: string,
+  print: Printer,
+): Promise<void> {
+  const request = encode('kvorumpb.MemberReplaceRequest', { member });
+  const options = { timeoutMs: REPLACE_TIMEOUT_MS };
+  // This call has the usual timeout, so an unreachable server is reported soon.
+  const others = (await client.memberList()).filter(({ name, id }) => name !== member && id.toString(16) !== member);
+  const response = await client.channel.unary(MEMBER_REPLACE, request, options).catch(async error => {
+    const endpoints = others.flatMap(({ clientUrls }) => clientUrls);
+    const isOwnEndpoint = error instanceof EtcdError && error.code === GrpcCode.FailedPrecondition;
+    if (!isOwnEndpoint || endpoints.length === 0) throw error;
+    const other = connectTo({ ...server, endpoints });
+    return await other.channel.unary(MEMBER_REPLACE, request, options).finally(() => other.close());
+  });
+  const { previous_files: previousFiles } = decode('kvorumpb.MemberReplaceResponse', response);
+  printRebuilt({ name: member, source: 'the other members', previousFiles: previousFiles || undefined }, print);
+}
+
+/** Replaces a member in a data directory, whether or not a cluster runs in it. Rejects with StartError. */
+export async function replaceInDirectory(dataDirs: readonly string[], member: string, print: Printer): Promise<void> {
+  const replace = (cluster: StoppedCluster) => cluster.replace(findMember(cluster.members, member));
+  const [dataDir = ''] = dataDirs;
+  const description = dataDirs.length === 1 ? peekDescription(dataDir) : undefined;
+  if (description === undefined) return await rebuildStopped(dataDirs, replace, print);
+  const { name } = findMember(currentMembers(description), member);
+  if (hasRemoteMembers(description)) throw remoteReplacementError(description, name);
+  const request = new ReplaceRequest(join(resolve(dataDir), memberFolderName(name)));
+  if (isInUse(dataDir) && (await requestFromCluster(dataDir, name, request, print))) return;
+  await rebuildStopped(dataDirs, replace, print);
+}
+
+/** Rebuilds all members except `kept`, or without any, the damaged ones. Rejects with StartError. */
+export async function recover(dataDirs: readonly string[], kept: readonly string[], print: Printer): Promise<void> {
+  const rebuild = (cluster: StoppedCluster) =>
+    cluster.recover([...new Set(kept.map(name => findMember(cluster.members, name)))]);
+  await rebuildStopped(dataDirs, rebuild, print);
+}
+
+/** Passes the request to the running cluster and prints the result. Returns false if the cluster stops before that. */
+async function requestFromCluster(
+  dataDir: string,
+  name: string,
+  request: ReplaceRequest,
+  print: Printer,
+): Promise<boolean> {
+  const deadlineMs = performance.now() + ACCEPT_TIMEOUT_MS;
+  request.submit();
+  try {
+    for (let isRunning = true; isRunning; ) {
+      await sleep(POLL_MS);
+      isRunning = isInUse(dataDir);
+      const result = request.takeResult();
+      if (result !== undefined) {
+        if ('code' in result) throw new StartError(result.code, result.message);
+        printRebuilt({ name, source: 'the other members', previousFiles: result.previousFiles }, print);
+        return true;
+      }
+      if (request.isPending && performance.now() > deadlineMs) {
+        const message = `the kvorum that uses ${dataDir} does not respond; stop it and run the command again`;
+        throw new StartError('KVORUM_DATA_DIR_IN_USE', message);
+      }
+    }
+    return false;
+  } finally {
+    request.remove();
+  }
+}
+
+function isInUse(dataDir: string): boolean {
+  try {
+    DataDirectory.open(dataDir, { ephemeral: false }).close();
+    return false;
+  } catch (error) {
+    if (error instanceof StartError && error.code === 'KVORUM_DATA_DIR_IN_USE') return true;
+    throw error;
+  }
+}
+
+async function rebuildStopped(
+  dataDirs: readonly string[],
+  rebuild: (cluster: StoppedCluster) => Promise<RebuildResult>,
+  print: Printer,
+): Promise<void> {
+  if (!dataDirs.some(path => statSync(path, { throwIfNoEntry: false }))) {
+    throw new StartError('KVORUM_FILE_ACCESS', `${dataDirs.join(', ')} does not exist; name the cluster's --data-dir`);
+  }
+  const directories: DataDirectory[] = [];
+  try {
+    for (const path of dataDirs) directories.push(DataDirectory.open(resolve(path), { ephemeral: false }));
+    const { rebuilt, warnings } = await rebuild(new StoppedCluster(directories));
+    for (const member of rebuilt) printRebuilt(member, print);
+    for (const warning of warnings) print.error(`warning: ${warning}\n`);
+    print.out(rebuilt.length === 0 ? 'no member needs to be rebuilt\n' : 'start the cluster as before\n');
+  } finally {
+    for (const directory of directories) directory.close();
+  }
+}
+
+function printRebuilt({ name, source, previousFiles }: RebuiltMember, print: Printer): void {
+  const kept = previousFiles === undefined ? '' : `; its previous files are in ${previousFiles}`;
+  print.out(`rebuilt ${name} from ${source}${kept}\n`);
+}

@@ -1,0 +1,95 @@
+/**
+ * `kvorum snapshot save FILE`: atomically saves the snapshot of a running kvorum or etcd server.
+ */
+import { EtcdError } from '../../client/client.js';
+import { type ConnectOptions, connect } from '../../client/connect.js';
+import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { SnapshotError } from '../../snapshot/buckets.js';
+import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
+import { readArgs, requireOneFile } from '../args/arguments.js';
+import { prepareServer } from '../connect/prepare-server.js';
+import { connectionFlags, findTarget } from '../connect/running-cluster.js';
+import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
+
+const DEFAULT_ENDPOINT = '127.0.0.1:2379';
+
+/** Runs `snapshot save` and returns its exit code. */
+export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
+  const { values, positionals } = readArgs(args, connectionFlags);
+  const path = requireOneFile('save', positionals);
+  const server = await prepareServer(await findTarget(values, process.env, { defaultEndpoints: DEFAULT_ENDPOINT }));
+  // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
+  if (values.endpoints !== undefined && server.endpoints.length !== 1) {
+    const named = server.endpoints.join(' ');
+    throw invalidOption(
+      `snapshot must be requested to one selected node, not multiple [${named}]; name one with --endpoints`,
+    );
+  }
+  await checkSnapshotPath(path);
+  const version = await saveSnapshot(path, server, print);
+  print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
+  return 0;
+}
+
+/**
+ * Saves the server's snapshot at `path`, which the caller has checked, and returns its storage version. `check` may
+ * reject the file before it gets its name. Rejects with StartError; then `path` is unchanged.
+ */
+export async function saveSnapshot(
+  path: string,
+  server: ConnectOptions,
+  print: Printer,
+  check?: (partPath: string) => void,
+): Promise<string> {
+  const file = newFile(path);
+  try {
+    const client = connect(server);
+    let version = '';
+    let position = 0;
+    const progress = new ProgressLine(print, `saving ${path}`);
+    try {
+      for await (const chunk of client.snapshot()) {
+        file.write(chunk.bytes, position);
+        position += chunk.bytes.length;
+        version = chunk.version;
+        progress.report(position, position + chunk.remainingBytes);
+      }
+    } finally {
+      client.close();
+    }
+    verifyDownload(file.partPath);
+    check?.(file.partPath);
+    file.commit();
+    return version;
+  } catch (error) {
+    file.abandon();
+    const isExpected = error instanceof EtcdError || error instanceof SnapshotError || error instanceof TypeError;
+    if (isExpected || isSystemError(error))
+      throw new StartError('KVORUM_SNAPSHOT_FAILED', `cannot save ${path}: ${(error as Error).message}`);
+    throw error;
+  }
+}
+
+/** Throws SnapshotError if the download was truncated or corrupted. */
+function verifyDownload(path: string): void {
+  const file = SnapshotFile.open(path);
+  try {
+    if (!file.verifyDigest())
+      throw new SnapshotError(`the received snapshot (${megabytes(file.length)}) has no digest`);
+  } finally {
+    file.close();
+  }
+}
+
+function newFile(path: string): AtomicFile {
+  try {
+    return new AtomicFile(path);
+  } catch (error) {
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
+  }
+}
+
+function isSystemError(error: unknown): boolean {
+  return typeof (error as NodeJS.ErrnoException).syscall === 'string';
+}
