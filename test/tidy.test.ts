@@ -81,6 +81,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/lab/health.ts',
     'src/lab/prose.ts',
     'src/lab/responses.ts',
+    'src/lab/space.ts',
   ],
   'src/kubernetes/values': ['src/kubernetes/values', 'src/wire/proto.ts', 'src/base'],
   'src/guard': ['src/guard', 'src/loader', 'src/transport'],

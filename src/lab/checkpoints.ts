@@ -3,6 +3,7 @@
 import type { Checkpoint } from '../host/cluster/checkpoints.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { LabError } from './error.js';
+import type { CheckpointState } from './responses.js';
 
 /** Compactions free no space while a checkpoint exists, so the oldest one is released beyond this number. */
 const CHECKPOINTS_MAX = 10;
@@ -36,6 +37,11 @@ export class Checkpoints {
   /** Name of the latest checkpoint, or null if there is none. */
   get last(): string | null {
     return [...this.#byName.keys()].at(-1) ?? null;
+  }
+
+  get state(): CheckpointState[] {
+    const retainsHistory = this.#initial === undefined;
+    return [...this.#byName].map(([name, { revision }]) => ({ name, revision, retainsHistory }));
   }
 
   async take(): Promise<NamedCheckpoint> {

@@ -7,6 +7,7 @@
 import { describeClientFaults } from './client-faults.js';
 import { formatList, plural } from './prose.js';
 import type { MemberRole, ProxyState, RuleState } from './responses.js';
+import { describeReclaim, measureQuotaUsage, type SpaceFacts } from './space.js';
 
 /** The facts about one member on which the assessment depends. */
 export interface HealthMember {
@@ -25,6 +26,8 @@ export interface HealthMember {
   readonly isBlocked?: boolean;
   /** Whether damaged files keep the member down. */
   readonly isDamaged?: boolean;
+  /** Size of the store's file, if it is known. */
+  readonly sizeBytes?: number | null;
 }
 
 /** The faults of one direction of a link. */
@@ -36,7 +39,7 @@ export interface HealthLink {
   readonly dropRate: number;
 }
 
-export interface HealthInput {
+export interface HealthInput extends SpaceFacts {
   /** All members, including those that do not respond. */
   readonly members: readonly HealthMember[];
   readonly links?: readonly HealthLink[];
@@ -57,7 +60,9 @@ export interface Health {
   readonly title: string;
   /** The faults that the title does not name, as clauses: `m3 is paused`. */
   readonly problems: readonly string[];
-  /** The title and the problems as one sentence. */
+  /** How to free space, as a clause, if the store is nearly full or NOSPACE is active. */
+  readonly remedy: string | null;
+  /** The title, the problems and the remedy as one sentence. */
   readonly sentence: string;
   /** Number of additional voters that can fail before writes block. */
   readonly toleratedFailures: number;
@@ -70,14 +75,9 @@ const ALARM_EFFECTS: Readonly<Record<string, string>> = {
 
 const STATE_PHRASES = { down: 'down', paused: 'paused', unreachable: 'not responding' } as const;
 
-/** Returns the health of a cluster. Any fault, injected or real, lowers the level. */
-export function assessHealth({
-  members: given,
-  links = [],
-  alarms = [],
-  proxies = [],
-  rules = [],
-}: HealthInput): Health {
+/** Returns the health of a cluster. Any fault, injected or real, lowers the level. So does a nearly full store. */
+export function assessHealth(input: HealthInput): Health {
+  const { members: given, links = [], alarms = [], proxies = [], rules = [] } = input;
   const members = given.map(
     (member): HealthMember => (member.isBlocked === true ? { ...member, state: 'unreachable' } : member),
   );
@@ -90,6 +90,8 @@ export function assessHealth({
   const hasQuorum = voting.length >= quorum;
   const alarmProblems = alarms.toSorted().map(alarm => `the ${alarm} alarm is active`);
   const fullDisks = describeFullDisks(members);
+  const usage = measureQuotaUsage(input);
+  const remedy = usage?.isNearlyFull === true || alarms.includes('NOSPACE') ? describeReclaim(input) : null;
   const faults = [
     ...describeStates(members),
     ...(leader === undefined ? [] : describeStragglers(leader, members, following, links)),
@@ -97,6 +99,7 @@ export function assessHealth({
     ...members.flatMap(describeDiskFaults),
     ...describeLinks(leader, members, links),
     ...describeClientFaults(proxies, rules),
+    ...(usage?.isNearlyFull === true ? [`the store uses ${usage.percent}% of its quota`] : []),
   ];
   // A member with a full disk rejects its clients' writes, and can buffer only a limited amount of other entries.
   const spare = voting.filter(({ disk }) => disk?.full !== true).length - quorum;
@@ -106,7 +109,8 @@ export function assessHealth({
     leader: leader?.name ?? null,
     title,
     problems,
-    sentence: `${[title, ...problems].join('; ')}.`,
+    remedy,
+    sentence: `${[title, ...problems, ...(remedy === null ? [] : [remedy])].join('; ')}.`,
     toleratedFailures: level === 'unavailable' ? 0 : spare,
   });
 

@@ -65,6 +65,8 @@ const member = object({
   isBlocked: flag,
   isDamaged: flag,
   disk: object({ delayMs: count, failNextSync: flag, full: flag }),
+  sizeBytes: orNull(count),
+  sizeInUseBytes: orNull(count),
 });
 const link = object({
   from: text,
@@ -120,6 +122,8 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
     compactRevision: count,
     keys: count,
     checkpoint: orNull(text),
+    checkpoints: list(object({ name: text, revision: count, retainsHistory: flag })),
+    quotaBytes: orNull(count),
     clock: object({ advancedSeconds: number }),
     alarms: list(oneOf('NOSPACE', 'CORRUPT')),
     load: orNull(object({ rate: count, prefix: text, endsAt: count })),

@@ -41,6 +41,10 @@ export interface MemberState {
   readonly isDamaged: boolean;
   /** The injected disk faults. `full` is also true if the real disk is full. */
   readonly disk: { readonly delayMs: number; readonly failNextSync: boolean; readonly full: boolean };
+  /** Size of the store's file, which counts against the quota, as of the member's last tick. Null if it is down. */
+  readonly sizeBytes: number | null;
+  /** The part of `sizeBytes` that a defragmentation keeps. */
+  readonly sizeInUseBytes: number | null;
 }
 
 export interface LinkState {
@@ -115,6 +119,13 @@ export interface RulePage {
   readonly next?: number;
 }
 
+export interface CheckpointState {
+  readonly name: string;
+  readonly revision: number;
+  /** Whether compactions free no space until it is released. False for a checkpoint of Kubernetes objects. */
+  readonly retainsHistory: boolean;
+}
+
 export interface ClusterState {
   readonly leader: string | null;
   readonly quorum: number;
@@ -123,6 +134,10 @@ export interface ClusterState {
   readonly keys: number;
   /** Name of the latest checkpoint. */
   readonly checkpoint: string | null;
+  /** All checkpoints of the lab, oldest first. */
+  readonly checkpoints: readonly CheckpointState[];
+  /** The size at which a member's store raises the NOSPACE alarm. Null if the quota is disabled. */
+  readonly quotaBytes: number | null;
   readonly clock: { readonly advancedSeconds: number };
   /** etcd's names of the active alarms: `NOSPACE`, `CORRUPT`. */
   readonly alarms: readonly string[];

@@ -108,6 +108,8 @@ export function readState(
     compactRevision: read(Scalar.compactRevision),
     keys: read(Scalar.keys),
     checkpoint: checkpoints.last,
+    checkpoints: checkpoints.state,
+    quotaBytes: (source && new MemberView(source.handle).quotaBytes) || null,
     clock: { advancedSeconds },
     alarms: Object.entries(ALARM_TYPES).flatMap(([name, type]) => (alarmBits & alarmBit(type) ? [name] : [])),
     load: load.state,
@@ -139,6 +141,8 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
   const discarded = recent.flatMap(({ firstIndex, lastIndex: last, term }) =>
     Array.from({ length: Math.min(DISCARDED_MAX, last - firstIndex + 1) }, (_, at) => [firstIndex + at, term] as const),
   );
+  // A member publishes its sizes at its first tick.
+  const hasSizes = running && metrics.get(Scalar.dbSizeBytes) > 0;
   return {
     name: member.name,
     id: member.id,
@@ -159,6 +163,8 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
     isDamaged: member.damage !== undefined,
     disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },
+    sizeBytes: hasSizes ? metrics.get(Scalar.dbSizeBytes) : null,
+    sizeInUseBytes: hasSizes ? metrics.get(Scalar.dbSizeInUseBytes) : null,
   };
 }
 

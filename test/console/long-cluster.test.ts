@@ -135,8 +135,13 @@ test('the console counts leases and watches beyond one page, and its headline re
   await leases.locator('tbody tr').nth(149).waitFor();
 
   await show('');
+  const storage = page.getByRole('region', { name: 'Storage' });
+  await storage.getByText(/^Quota: .* of .*%\)$/).waitFor();
+  await page.getByRole('button', { name: 'Take a checkpoint' }).click();
+  await storage.getByText(/^Checkpoint c1 at revision/).waitFor();
   await assert.rejects(async () => {
     for (let count = 0; count < 100; count++) await client.put('large', 'x'.repeat(300_000));
   }, /database space exceeded/);
   await waitForHeadline('unavailable', /^Writes are rejected: the NOSPACE alarm is active/);
+  await page.getByText('Release checkpoint c1, then run kvorum reclaim to free space.').waitFor();
 });

@@ -84,7 +84,32 @@ const CASES: readonly (readonly [condition: string, input: HealthInput, level: s
     'two alarms',
     { ...sampleState(), alarms: ['NOSPACE', 'CORRUPT'] },
     'unavailable',
-    'Reads and writes are rejected: the CORRUPT alarm is active; the NOSPACE alarm is active.',
+    'Reads and writes are rejected: the CORRUPT alarm is active; the NOSPACE alarm is active; ' +
+      'run kvorum reclaim to free space.',
+  ],
+  ['a store just below 80% of its quota', sampleState({ m2: { sizeBytes: 799_999 } }), 'healthy', 'm1 leads term 2.'],
+  [
+    'one store at 80% of its quota',
+    sampleState({ m2: { sizeBytes: 800_000 } }),
+    'degraded',
+    'm1 leads term 2, but the store uses 80% of its quota; run kvorum reclaim to free space.',
+  ],
+  [
+    'a large store and no quota',
+    { ...sampleState({ m2: { sizeBytes: 1e12 } }), quotaBytes: null },
+    'healthy',
+    'm1 leads term 2.',
+  ],
+  [
+    'a full store and checkpoints',
+    {
+      ...sampleState({ m1: { sizeBytes: 1_020_000 } }),
+      alarms: ['NOSPACE'],
+      checkpoints: ['c1', 'c2'].map(name => ({ name, revision: 1, retainsHistory: true })),
+    },
+    'unavailable',
+    'Writes are rejected: the NOSPACE alarm is active; the store uses 102% of its quota; ' +
+      'release checkpoints c1 and c2, then run kvorum reclaim to free space.',
   ],
 ];
 

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
+import { formatSize } from '../../lab/space.js';
 import { ActionButton, AmountPicker } from '../components/action.js';
 import { HealButton } from '../components/heal-button.js';
 import { formatCount, formatMs } from '../format/numbers.js';
@@ -19,7 +20,7 @@ export function Inspector(state: ClusterState) {
 
 function MemberInspector({ state, member }: { state: ClusterState; member: MemberState }) {
   const { leader, links, members } = state;
-  const { name, state: status, role, endpoint, lastIndex, commitIndex, appliedIndex } = member;
+  const { name, state: status, role, endpoint, lastIndex, commitIndex, appliedIndex, sizeBytes } = member;
   const isCut = links.some(({ from, to, cut }) => cut && (from === name || to === name));
   const leaderState = members.find(other => other.name === leader);
   const canLead =
@@ -43,6 +44,8 @@ function MemberInspector({ state, member }: { state: ClusterState; member: Membe
         </dd>
         <dt>applied</dt>
         <dd>{formatCount(appliedIndex)}</dd>
+        <dt>store size</dt>
+        <dd>{sizeBytes === null ? '–' : formatSize(sizeBytes)}</dd>
       </dl>
       {status === 'down' ? (
         <div class="actions">

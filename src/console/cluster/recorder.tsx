@@ -9,6 +9,7 @@ import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
 import { generateTest } from '../format/test-file.js';
 import { errorMessage, recording } from '../lab/store.js';
+import { Storage } from './storage.js';
 
 const MEMBERS_MAX = 7;
 const ADVANCE_OPTIONS = [10, 60, 600, 3600].map(seconds => [seconds, formatDuration(seconds)] as const);
@@ -17,6 +18,7 @@ export function Recorder(state: ClusterState) {
   return (
     <>
       <ClusterActions {...state} />
+      <Storage {...state} />
       <section>
         <div class="head">
           <h2>Recorded test</h2>
@@ -31,10 +33,6 @@ export function Recorder(state: ClusterState) {
 function ClusterActions(state: ClusterState) {
   const { checkpoint, clock, members } = state;
   const seconds = useSignal(60);
-  const facts = [
-    clock.advancedSeconds > 0 && `The clock is ${formatDuration(clock.advancedSeconds)} ahead.`,
-    checkpoint !== null && `The latest checkpoint is ${checkpoint}.`,
-  ].filter(Boolean);
   return (
     <section>
       <h2>Whole cluster</h2>
@@ -61,7 +59,7 @@ function ClusterActions(state: ClusterState) {
           Add a member
         </ActionButton>
       </div>
-      {facts.length > 0 && <p class="facts">{facts.join(' ')}</p>}
+      {clock.advancedSeconds > 0 && <p class="facts">The clock is {formatDuration(clock.advancedSeconds)} ahead.</p>}
     </section>
   );
 }

@@ -11,17 +11,15 @@ export interface Summary extends Pick<Health, 'level' | 'title'> {
   readonly details: readonly string[];
 }
 
-const ALARM_REMEDIES: Readonly<Record<string, string>> = {
-  NOSPACE: 'To recover, compact and defragment the store, then disarm the alarm.',
-  CORRUPT: 'To recover, replace the member whose data differ, then disarm the alarm.',
-};
+const CORRUPT_REMEDY = 'To recover, replace the member whose data differ, then disarm the alarm.';
 
 /** `settledIndex` is an index that every healthy member has by now. */
 export function summarize(state: ClusterState, settledIndex: number): Summary {
   const health = assessHealth(state);
-  const { level, title, problems } = health;
-  const faults = problems.map(
-    problem => `${problem.replace(/^(the|proxy|rule) /, word => word.charAt(0).toUpperCase() + word.slice(1))}.`,
+  const { level, title, problems, remedy } = health;
+  const faults = [...problems, ...(remedy === null ? [] : [remedy])].map(
+    clause =>
+      `${clause.replace(/^(the|proxy|rule|run|release) /, word => word.charAt(0).toUpperCase() + word.slice(1))}.`,
   );
   if (level === 'unavailable') return { level, title, details: [...faults, ...describeRecovery(state, health)] };
   const lagging = findLagging(state, settledIndex);
@@ -78,7 +76,7 @@ function describeTolerance(tolerated: number, members: number): string {
 
 function describeRecovery({ members, links, alarms, quorum }: ClusterState, { hasQuorum }: Health): string[] {
   if (hasQuorum) {
-    if (alarms.length > 0) return alarms.flatMap(alarm => ALARM_REMEDIES[alarm] ?? []);
+    if (alarms.length > 0) return alarms.includes('CORRUPT') ? [CORRUPT_REMEDY] : [];
     return ['To recover, clear the disk faults or free disk space.'];
   }
   const voters = members.filter(({ isLearner }) => !isLearner);

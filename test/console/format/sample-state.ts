@@ -29,6 +29,8 @@ export function sampleState(
       isBlocked: false,
       isDamaged: false,
       disk: { delayMs: 0, failNextSync: false, full: false },
+      sizeBytes: 100_000,
+      sizeInUseBytes: 50_000,
       ...changes[name],
     }),
   );
@@ -53,6 +55,8 @@ export function sampleState(
     compactRevision: 0,
     keys: 0,
     checkpoint: null,
+    checkpoints: [],
+    quotaBytes: 1_000_000,
     clock: { advancedSeconds: 0 },
     alarms: [],
     load: null,

@@ -46,7 +46,8 @@ test('the summary explains how to recover from a lost majority and from an alarm
     /^No quorum: .* To recover, start m1 or resume m2\.$/,
   );
   assert.match(summaryText(sampleState({ m1: down, m2: { leader: null } })), /^No leader yet\. m1 is down\./);
-  assert.match(summaryText({ ...sampleState(), alarms: ['NOSPACE'] }), /NOSPACE.* compact and defragment/);
+  assert.match(summaryText({ ...sampleState(), alarms: ['NOSPACE'] }), /NOSPACE.* Run kvorum reclaim/);
+  assert.match(summaryText(sampleState({ m2: { sizeBytes: 900_000 } })), /90% of its quota\. Run kvorum reclaim/);
 });
 
 test('a follower that lacks recent entries is reported only when they are no longer recent', () => {
