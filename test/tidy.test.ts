@@ -45,6 +45,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/host',
     'src/guard/boot.ts',
     'src/loader',
+    'src/key-file',
     'src/client',
     'src/http2',
     'src/transport',
@@ -63,14 +64,26 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/base',
   ],
   'src/client': ['src/client', 'src/wire', 'src/runtime', 'src/base'],
+  'src/key-file/format': ['src/key-file/format', 'src/base'],
+  'src/key-file': ['src/key-file', 'src/client', 'src/wire', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],
   'src/snapshot': ['src/snapshot', 'src/wire', ...PLATFORM, 'src/base'],
   'src/load': ['src/load', 'src/client', 'src/http2', 'src/wire', 'src/base'],
-  'src/lab': ['src/lab', 'src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
+  'src/lab': [
+    'src/lab',
+    'src/host',
+    'src/key-file',
+    'src/client',
+    'src/transport',
+    'src/wire',
+    'src/runtime',
+    'src/base',
+  ],
   // The console shares the tables and types that define the lab's API.
   'src/console': [
     'src/console',
     'src/base',
+    'src/key-file/format',
     'src/kubernetes/values',
     'src/lab/actions.ts',
     'src/lab/client-actions.ts',
@@ -96,6 +109,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/loader',
     'src/lab',
     'src/host',
+    'src/key-file',
     'src/client',
     'src/snapshot',
     'src/kubernetes/values',
@@ -122,6 +136,7 @@ const PURE_FOLDERS = [
   'src/http2',
   'src/snapshot',
   'src/kubernetes/values',
+  'src/key-file/format',
 ];
 /** The files in pure folders that perform their I/O. */
 const IO_BOUNDARY = new Set([
@@ -129,6 +144,7 @@ const IO_BOUNDARY = new Set([
   'src/http2/throttled-socket.ts',
   'src/snapshot/file.ts',
   'src/kubernetes/values/load.ts',
+  'src/key-file/format/parse.ts',
 ]);
 const IMPURE =
   /\b(Date\.now|Math\.random|performance\.now|setTimeout|setInterval|setImmediate|async |await |new Promise)\b/;
@@ -270,6 +286,7 @@ test('every source file is reachable from an entry', () => {
         'src/index.ts',
         'src/simulator/index.ts',
         'src/kubernetes/index.ts',
+        'src/key-file/index.ts',
         'src/cli/main.ts',
         'src/cli/kvorum-etcd.ts',
         'src/console/main.tsx',

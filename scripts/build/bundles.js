@@ -16,6 +16,7 @@ import {
   externalDecoder,
   externalKubernetesCommands,
   externalLibrary,
+  externalYamlReader,
   hostFromCommand,
   hostFromLibrary,
   lmdbAddon,
@@ -43,6 +44,7 @@ const FIXTURES = [
 ];
 /** src/entry.ts loads it. */
 const LIBRARY_BUNDLE = 'src/kvorum-library.bundle';
+const YAML_READER_BUNDLE = 'src/key-file/yaml-reader.bundle';
 /** For code that runs in the user's thread. */
 const BUNDLE_GLOBALS = ['src/runtime/bundle-globals.ts'];
 
@@ -56,6 +58,7 @@ export async function bundleAll() {
       plugins: [externalDecoder('../kubernetes/decoder.bundle.js'), externalKubernetesCommands],
     }),
     bundleModule('src/kubernetes/values/decoder', { output: 'src/kubernetes/decoder.bundle' }),
+    bundleModule('src/key-file/format/yaml-reader', { output: YAML_READER_BUNDLE }),
     bundleModule('src/cli/kubernetes/index', { output: 'src/cli/kubernetes.bundle', plugins: [hostFromCommand] }),
     bundleModule('src/cli/kvorum-etcd'),
     bundleModule('src/loader/member-entry', { output: 'workers/member' }),
@@ -120,7 +123,14 @@ function bundleModule(entry, { output = entry, banner = '', plugins = [], inject
   return bundle(`${output}.js`, {
     entryPoints: [`${entry}.ts`],
     inject,
-    plugins: [...plugins, moduleUrls, externalLibrary, lmdbAddon, unusedPackages],
+    plugins: [
+      ...plugins,
+      moduleUrls,
+      externalLibrary,
+      externalYamlReader(`${up}/${YAML_READER_BUNDLE}.js`),
+      lmdbAddon,
+      unusedPackages,
+    ],
     banner: { js: `'use strict'; ${banner} ${moduleUrl}` },
   });
 }

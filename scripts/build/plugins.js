@@ -105,6 +105,20 @@ export function externalDecoder(path) {
   };
 }
 
+/**
+ * Keeps the reader of YAML key files, with the YAML library, out of the bundles that load it with `import()`.
+ * @param {string} path - The reader's bundle, relative to the importing bundle.
+ * @returns {Plugin}
+ */
+export function externalYamlReader(path) {
+  return {
+    name: 'external-yaml-reader',
+    setup(builder) {
+      builder.onResolve({ filter: /^\.\/yaml-reader\.js$/ }, () => ({ path, external: true }));
+    },
+  };
+}
+
 /** The simulator takes src/internal.ts from the library. It needs no lmdb, because its disks are in memory. */
 export const simulatorImports = replaceModules('simulator', /^(\.\.\/)+internal\.js$|^lmdb$/, path =>
   path === 'lmdb' ? 'module.exports = {};' : `module.exports = ${LOAD_INTERNAL};`,

@@ -1,0 +1,7 @@
+/** Key files: their format, and their export from and import into a cluster. */
+export { applyImport, type ImportResult } from './apply.js';
+export { exportKeys } from './export.js';
+export { KEY_FILE_BYTES_MAX, type KeyFile, keyFileTooLarge, quoteKey } from './format/entries.js';
+export { parseKeyFile } from './format/parse.js';
+export type { KeyFileFormat } from './format/write.js';
+export { type ImportPlan, type KeyChange, planImport } from './plan.js';
