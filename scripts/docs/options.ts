@@ -1,7 +1,8 @@
 /** Regenerates the tables of docs/options.md from the option schema: `npm run docs:options`. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { formatDefault, variableOf } from '../../src/cli/args/start-flags.js';
+import { variableOf } from '../../src/cli/args/flag.js';
+import { formatDefault } from '../../src/cli/args/start-flags.js';
 import type { OptionSpec } from '../../src/host/config/option-spec.js';
 import { OPTION_GROUPS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
 

@@ -1,5 +1,5 @@
 /** Escapes users' text and bytes for display, in the notation of Go's quoted strings, which etcdctl uses. */
-import { bytesToHex, concatBytes, utf8Decode, utf8Encode } from './bytes.js';
+import { bytesToHex, utf8Decode, utf8Encode } from './bytes.js';
 
 const ESCAPES = new Map([
   ['\x07', '\\a'],
@@ -44,21 +44,24 @@ function escapeCharacter(character: string): string {
 
 /** Decodes a Go quoted string. Returns undefined if `text` is not one. */
 export function unquote(text: string): Uint8Array | undefined {
-  const inner = /^"((?:[^"\\]|\\.)*)"$/su.exec(text)?.[1];
+  const inner = /^"([^"\\]*(?:\\.[^"\\]*)*)"$/su.exec(text)?.[1];
   if (inner === undefined) return undefined;
-  const parts: Uint8Array[] = [];
+  const bytes: number[] = [];
+  const append = (characters: string): void => {
+    for (const byte of utf8Encode(characters)) bytes.push(byte);
+  };
   const hex = (digits: number): string => `([0-9a-fA-F]{${digits}})`;
-  const pattern = `\\\\x${hex(2)}|\\\\([0-7]{3})|\\\\u${hex(4)}|\\\\U${hex(8)}|(\\\\.)|([^\\\\]+)`;
-  for (const [, byte, octal, short, long, written, plain] of inner.matchAll(new RegExp(pattern, 'gu'))) {
-    const code = short ?? long;
+  const pattern = `\\\\x${hex(2)}|\\\\([0-3][0-7]{2})|\\\\u${hex(4)}|\\\\U${hex(8)}|(\\\\.)|([^\\\\]+)`;
+  for (const [, byte, octal, short, long, written, plain] of inner.matchAll(new RegExp(pattern, 'gsu'))) {
+    const code = Number.parseInt(short ?? long ?? '', 16);
     const character = plain ?? (written === undefined ? undefined : UNESCAPES.get(written));
-    if (byte !== undefined) parts.push(Uint8Array.of(Number.parseInt(byte, 16)));
-    else if (octal !== undefined) parts.push(Uint8Array.of(Number.parseInt(octal, 8)));
-    else if (code !== undefined) parts.push(utf8Encode(String.fromCodePoint(Number.parseInt(code, 16))));
-    else if (character !== undefined) parts.push(utf8Encode(character));
+    if (byte !== undefined) bytes.push(Number.parseInt(byte, 16));
+    else if (octal !== undefined) bytes.push(Number.parseInt(octal, 8));
+    else if (code < 0xd800 || (code > 0xdfff && code <= 0x10_ffff)) append(String.fromCodePoint(code));
+    else if (character !== undefined) append(character);
     else return undefined;
   }
-  return concatBytes(...parts);
+  return Uint8Array.from(bytes);
 }
 
 /** Control characters, line separators, and the characters that reverse the direction of text. */

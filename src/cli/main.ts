@@ -14,7 +14,9 @@ import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
 import { explainFileError, invalidOption, StartError } from '../host/start-error.js';
-import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from './args/cluster-options.js';
+import { clusterOptions, readFlags, readLabFlags } from './args/cluster-options.js';
+import { toValues } from './args/parse.js';
+import { START_HELP_FLAGS } from './args/start-flags.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
 import { escapeText } from './terminal/escape.js';
 import type { Printer } from './terminal/printer.js';
@@ -48,11 +50,9 @@ const ALL_COMMANDS: typeof COMMANDS = {
   'move-out': async () => (await import('./migrate/command.js')).moveOutCommand,
 };
 
-async function main(args: string[]): Promise<void> {
+async function main(given: readonly string[]): Promise<void> {
   enableFlagNames();
-  // etcdctl's flags may precede its command: `--endpoints URL snapshot restore FILE`.
-  const snapshotAt = args.findIndex((word, at) => word === 'snapshot' && args[at + 1] === 'restore');
-  if (snapshotAt > 0 && args[0]?.startsWith('-')) return await main(['snapshot', ...args.toSpliced(snapshotAt, 1)]);
+  const args = await withCommandFirst(given);
   const forEtcd = argumentsForEtcd(process.argv[1] ?? '', args);
   if (forEtcd !== undefined) return await etcdCommand(forEtcd);
   const subcommand = args[0] !== undefined && !args[0].startsWith('-') ? args[0] : 'start';
@@ -75,21 +75,27 @@ async function main(args: string[]): Promise<void> {
     const hint = didYouMean(subcommand, names) || `; expected one of ${names.join(', ')}; see kvorum --help`;
     throw invalidOption(`unknown command ${subcommand}${hint}`);
   }
-  const values = readFlags(
-    rest.map(argument => (argument === '-h' ? '--help' : argument)),
-    process.env,
-  );
-  for (const name of ['help', 'help-all']) {
-    if (readBooleanFlag(values, name)) return print((await import('./start/help.js')).startHelp(name === 'help-all'));
-  }
-  if (readBooleanFlag(values, 'version')) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
-  const options = clusterOptions(values, DEFAULT_CLIENT_PORTS);
-  const wantsLab = readLabFlags(values);
+  const texts = readFlags(rest, process.env);
+  const { help, 'help-all': helpAll, version } = toValues(START_HELP_FLAGS, texts);
+  if (help || helpAll) return print((await import('./start/help.js')).startHelp(helpAll));
+  if (version) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
+  const options = clusterOptions(texts, DEFAULT_CLIENT_PORTS);
+  const wantsLab = readLabFlags(texts);
   // Start the member threads before loading the rest of the host, so that both load concurrently.
   const members = Math.min(options.members ?? 1, MEMBERS_MAX);
   const threads = new MemberThreads(options).load(members);
   const { start } = await import('./start/start.js');
-  await start(wantsLab, values, options, threads);
+  await start(wantsLab, texts, options, threads);
+}
+
+/** etcdctl's flags may precede its command, as in `--endpoints URL defrag`. */
+async function withCommandFirst(args: readonly string[]): Promise<readonly string[]> {
+  const isCommand = (word = ''): boolean => Object.hasOwn(COMMANDS, word);
+  if (!args[0]?.startsWith('-') || !args.some(isCommand)) return args;
+  const { ETCDCTL_GLOBAL_FLAGS, moveSubcommandFirst } = await import('./args/etcdctl-flags.js');
+  const { restoreFlags } = await import('./snapshot/restore.js');
+  const moved = moveSubcommandFirst(args, { ...ETCDCTL_GLOBAL_FLAGS, ...restoreFlags });
+  return isCommand(moved[0]) ? moved : args;
 }
 
 function print(text: string | Uint8Array): void {

@@ -5,13 +5,14 @@
  * Every error is a one-line StartError that names the option and the remedy. If etcd rejects the same input, the text
  * is etcd's.
  */
+
+import { parseDurationMs } from '../base/duration.js';
 import type { Http2Limits } from '../http2/limits.js';
 import type { MemberSettings } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
 import { connectionLimits } from './config/connection-limits.js';
 import { type DefaultedOptions, pickMemberOptions, withDefaults } from './config/defaults.js';
-import { parseDurationMs } from './config/duration.js';
 import { type ResolvedMember, resolveInitialMembers } from './config/initial-members.js';
 import {
   checkedPort,
@@ -236,7 +237,7 @@ function memberSettings(options: DefaultedOptions, tokens: TokenOptions): Member
 function parseAutoCompaction(mode: 'periodic' | 'revision', text: string): MemberSettings['autoCompaction'] {
   const number = /^\d+$/.test(text) ? Number(text) : undefined;
   const retention = mode === 'revision' ? number : number === undefined ? parseDurationMs(text) : number * 3_600_000;
-  if (retention === undefined || !Number.isSafeInteger(Math.round(retention))) {
+  if (retention === undefined || retention < 0 || !Number.isSafeInteger(Math.round(retention))) {
     const expected = mode === 'revision' ? 'a number of revisions' : 'a number of hours or a duration like 30m';
     throw invalidOption(`${nameOf('autoCompactionRetention')} must be ${expected} in mode ${mode}, got ${text}`);
   }

@@ -1,7 +1,7 @@
 /** The method of `kvorum bench`, on given times and results: schedule, gaps, steadiness, verdict and space. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readArgs } from '../../src/cli/args/arguments.js';
+import { parseArguments } from '../../src/cli/args/parse.js';
 import { describeBusyMachine } from '../../src/cli/bench/busy.js';
 import { benchCommand } from '../../src/cli/bench/command.js';
 import { createGroups } from '../../src/cli/bench/compare/groups.js';
@@ -158,28 +158,28 @@ test('a template writes the same key as keyOf, also under a prefix that leaves o
 });
 
 function plan(...args: string[]) {
-  const { values, positionals } = readArgs(args, benchOptions);
-  return createPlan(values, positionals);
+  const { values, words } = parseArguments(args, benchOptions);
+  return createPlan(values, words);
 }
 
 test('bench rejects invalid arguments and names the remedy', () => {
   assert.throws(() => plan('fly'), /^StartError: unknown command bench fly; there are put, range,/);
   assert.throws(() => plan('put', 'key'), /^StartError: bench put takes only flags/);
-  assert.throws(() => plan('put', '--clients', '0'), /--clients must be a number of at least 1, got 0/);
-  assert.throws(() => plan('put', '--clients', '1.5'), /--clients must be integers/);
-  assert.throws(() => plan('put', '--key-size', '8'), /--key-size must be a number of at least 16/);
-  assert.throws(() => plan('range', '--consistency', 'x'), /--consistency must be l or s/);
+  assert.throws(() => plan('put', '--clients', '0'), /--clients must be an integer from 1 to 100000, got 0/);
+  assert.throws(() => plan('put', '--clients', '1.5'), /--clients must be an integer/);
+  assert.throws(() => plan('put', '--key-size', '8'), /--key-size must be an integer of at least 16/);
+  assert.throws(() => plan('range', '--consistency', 'x'), /--consistency must be one of l, s/);
   assert.throws(() => plan('txn-put', '--txn-ops', '3', '--key-space-size', '2'), /--txn-ops/);
   assert.throws(() => plan('put', '--val-size', '1572864'), /--val-size: a request must not exceed 1572864 bytes/);
   assert.throws(() => plan('range', '--cold'), /--cold requires one of put, txn-put, txn-mixed/);
   assert.throws(() => plan('put', '--cold', '--target', '127.0.0.1:1'), /--cold requires .* started for the run/);
-  const matrix = (...args: string[]) => createProgram(readArgs(args, benchOptions).values, ['matrix']);
+  const matrix = (...args: string[]) => createProgram(parseArguments(args, benchOptions).values, ['matrix']);
   assert.throws(() => matrix(), /--vs \/usr\/bin\/etcd/);
   assert.throws(() => matrix('--vs', '127.0.0.1:2379'), /must be a binary, not endpoints/);
   assert.throws(() => plan('watch', '--watched-key-total', '7'), /--watched-key-total must divide/);
   const program = (...args: string[]) => {
-    const { values, positionals } = readArgs(args, benchOptions);
-    return createProgram(values, positionals);
+    const { values, words } = parseArguments(args, benchOptions);
+    return createProgram(values, words);
   };
   for (const args of [
     ['--total', '5'],
@@ -215,7 +215,7 @@ test('bench rejects flags that contradict each other or have no cluster to apply
 
 test('bench compare selects calls by default, and with all every group whose rows are not part of another', () => {
   const listGroups = (...names: string[]) =>
-    createGroups(readArgs(['--vs', 'etcd'], benchOptions).values, names)
+    createGroups(parseArguments(['--vs', 'etcd'], benchOptions).values, names)
       .map(({ name }) => name)
       .join(' ');
   assert.equal(listGroups(), 'calls');
@@ -223,7 +223,7 @@ test('bench compare selects calls by default, and with all every group whose row
 });
 
 function createGroup(name: string, ...flags: string[]) {
-  return createGroups(readArgs(['--vs', 'etcd', ...flags], benchOptions).values, [name])[0]!;
+  return createGroups(parseArguments(['--vs', 'etcd', ...flags], benchOptions).values, [name])[0]!;
 }
 
 test('every group of bench compare has 3 pairs and may add more, unless --pairs is given', () => {

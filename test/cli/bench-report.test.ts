@@ -1,7 +1,7 @@
 /** The outputs of `kvorum bench` for given results: text, exit code, chart, HTML and the progress line. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { readArgs } from '../../src/cli/args/arguments.js';
+import { parseArguments } from '../../src/cli/args/parse.js';
 import { toThroughput } from '../../src/cli/bench/figures.js';
 import { benchOptions } from '../../src/cli/bench/flags.js';
 import { LiveView } from '../../src/cli/bench/live.js';
@@ -48,8 +48,8 @@ function render(
   fsyncMs = 0.2,
   otherLoad = [0],
 ) {
-  const { values, positionals } = readArgs(args, benchOptions);
-  const program = createProgram(values, positionals);
+  const { values, words } = parseArguments(args, benchOptions);
+  const program = createProgram(values, words);
   const names = values.vs === undefined ? ['<a>'] : ['<a>', '<b>'];
   const cluster = { endpoints: [], isStartedForRun: true, hasTls: false, members: 3, history: [] };
   const cells = program.cells.map(({ row, clients, plan }, at) => ({

@@ -10,7 +10,6 @@ import { parse, parseAllDocuments } from 'yaml';
 import { quote, unquote } from '../../src/base/escape.js';
 import { ExitCode } from '../../src/cli/control/errors.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
-import { parseComparison, parseOperation } from '../../src/cli/control/txn.js';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
 import { useTestCluster } from '../support/cluster.js';
@@ -198,15 +197,43 @@ test("quote and unquote round-trip Go's quote strings", () => {
     assert.equal(quote(bytes), text);
     assert.deepEqual([...unquote(text)!], [...bytes], text);
   }
-  for (const text of ['foo', '"foo', '"a"b"', '"\\q"']) assert.equal(unquote(text), undefined, text);
+  for (const text of ['foo', '"foo', '"a"b"', '"\\q"', '"\\400"', '"\\ud800"', '"\\U00110000"'])
+    assert.equal(unquote(text), undefined, text);
 });
 
-test('txn parses comparisons and requests, and rejects malformed lines', () => {
-  const text = (value: unknown): string => Buffer.from(value as Uint8Array).toString();
-  const compared = parseComparison('val("a(\\"b") != "c d"') as { key: Uint8Array; value: Uint8Array; is: string };
-  assert.deepEqual([text(compared.key), compared.is, text(compared.value)], ['a("b', '!=', 'c d']);
-  assert.throws(() => parseComparison('size("a") = "1"'), /unknown target size/);
-  assert.throws(() => parseComparison('ver(a) = 1'), /malformed comparison/);
-  assert.deepEqual(parseOperation("del --prefix 'a b'"), { delete: { prefix: 'a b' }, previous: false });
-  assert.throws(() => parseOperation('post a b'), /invalid txn request/);
+test('txn stores the bytes that etcdctl stores, and a quote inside a word does not end it', async () => {
+  const txn = (input: string) => withStandardInput(input, () => run('txn'));
+  const cases: readonly (readonly [word: string, value: string | number[]])[] = [
+    ['{"n":1}', '{"n":1}'],
+    ["it's", "it's"],
+    ["'a \\n b'", 'a \\n b'],
+    ['"\\xff\\200"', [0xff, 0x80]],
+    ['x\u3000y\u3000', 'x\u3000y'],
+    [`"${'\\x41'.repeat(300_000)}"`, 'A'.repeat(300_000)],
+  ];
+  for (const [word, value] of cases) {
+    assert.equal((await txn(`\r\nput txn/a ${word}\r\n\r\n\r\n`)).code, 0);
+    assert.ok(Buffer.from(value).equals((await etcd.client.get('txn/a'))!.valueBytes), word.slice(0, 20));
+  }
+  await etcd.client.put('txn/p', '1');
+  assert.equal((await txn("\ndel txn/o'zed\n\n\n")).out, 'SUCCESS\n\n0\n');
+  for (const input of [
+    'size("a") = "1"\n',
+    'ver(a) = 1\n',
+    '\npost a b\n',
+    '\nput a "\\q"\n',
+    '\nput a b --prev-kv=yes\n',
+  ]) {
+    assert.equal((await txn(`${input}\n\n\n`)).code, ExitCode.InvalidInput, input);
+  }
+});
+
+test('a value may follow the password on standard input', async () => {
+  const { user, auth } = etcd.client;
+  await user.add('root', 'secret');
+  await user.grantRole('root', 'root');
+  await auth.enable();
+  const { code, stderr } = await runKvorum(['put', 'k', '--user=root', ...target()], { input: 'secret\nvalue' });
+  assert.equal(code, 0, stderr);
+  assert.equal((await get('k', '--user=root:secret')).out, 'k\nvalue\n');
 });

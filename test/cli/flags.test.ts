@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOptions, evenSizeWarning, readFlags, unknownVariables } from '../../src/cli/args/cluster-options.js';
+import { parseArguments } from '../../src/cli/args/parse.js';
 import { KUBERNETES_FLAGS, START_FLAGS } from '../../src/cli/args/start-flags.js';
-import { tlsOptionsOf } from '../../src/cli/connect/tls.js';
+import { readTlsOptions, tlsFlags } from '../../src/cli/connect/tls.js';
 import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
 
 test("readFlags accepts all of etcd's flag syntaxes", () => {
@@ -34,7 +35,8 @@ test('an empty environment variable counts as unset, as in etcd', () => {
   const environment = { ETCD_LOG_LEVEL: '', ETCD_MAX_TXN_OPS: '', ETCD_AUTO_TLS: '', ETCD_LISTEN_CLIENT_URLS: '' };
   assert.deepEqual([...readFlags(['--log-level=warn'], environment)], [['log-level', 'warn']]);
   assert.deepEqual(unknownVariables(environment), []);
-  assert.equal(tlsOptionsOf({}, { ETCDCTL_CACERT: '', ETCDCTL_INSECURE_SKIP_TLS_VERIFY: '' }), undefined);
+  const empty = { ETCDCTL_CACERT: '', ETCDCTL_INSECURE_SKIP_TLS_VERIFY: '' };
+  assert.equal(readTlsOptions(parseArguments([], tlsFlags, { environment: empty }).values), undefined);
 });
 
 test('an invalid flag is rejected with a remedy', () => {
@@ -80,10 +82,10 @@ test("durations use Go's syntax, and feature gates use etcd's names", () => {
 
 test('every flag except those of the command itself sets an option', () => {
   const known = new Set(Object.values({ ...OPTIONS, ...TLS_OPTIONS } as OptionSpecs).map(({ flag }) => flag));
-  const others = START_FLAGS.map(({ flag }) => flag).filter(name => !known.has(name));
-  const ofKubernetes = KUBERNETES_FLAGS.map(({ flag }) => flag);
+  const others = Object.keys(START_FLAGS).filter(name => !known.has(name));
+  const ofKubernetes = Object.keys(KUBERNETES_FLAGS);
   assert.deepEqual(others, ['feature-gates', 'lab', 'no-lab', ...ofKubernetes, 'help', 'help-all', 'version']);
-  const names = START_FLAGS.map(({ flag }) => flag);
+  const names = Object.keys(START_FLAGS);
   assert.deepEqual(
     [...known].filter(name => name !== undefined && !names.includes(name)),
     [],

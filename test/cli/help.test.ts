@@ -63,7 +63,7 @@ test('every help text fits 80 columns, with a usage line and three examples', as
 test('--help-all lists every flag, and --help stays under 45 lines', () => {
   const whole = startHelp(true);
   assert.deepEqual(
-    START_FLAGS.filter(({ flag }) => !whole.includes(`--${flag}`)),
+    Object.keys(START_FLAGS).filter(flag => !whole.includes(`--${flag}`)),
     [],
   );
   assert.ok(startHelp(false).split('\n').length < 45);
@@ -92,7 +92,6 @@ test('a mistyped subcommand or flag is rejected with a suggestion', async () => 
   for (const [name, args, message] of cases) {
     await assert.rejects(runSubcommand(commands[name]!, ...args), { message });
   }
-  // Without endpoints, the command would look for a cluster in the working directory. It does not connect.
-  const { code, error } = await runSubcommand(commands.lease!, 'grnat', '5', '--endpoints=127.0.0.1:2379');
+  const { code, error } = await runSubcommand(commands.lease!, 'grnat', '5', '--data-dir=no-cluster');
   assert.deepEqual([code, error], [1, 'Error: unknown command lease grnat; did you mean grant?\n']);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type ClusterOptions, connect, type EtcdClient } from 'kvorum';
-import { readArgs } from '../../src/cli/args/arguments.js';
+import { parseArguments } from '../../src/cli/args/parse.js';
 import { benchCommand } from '../../src/cli/bench/command.js';
 import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
 import { measure, type Outcome } from '../../src/cli/bench/measure.js';
@@ -71,12 +71,12 @@ for (const [operation, ...flags] of [
   test(`bench ${operation} survives a killed leader, reports the election and cleans up`, async t => {
     const cluster = await startTestCluster(t, FAST_ELECTIONS);
     const client = cluster.client();
-    const { values, positionals } = readArgs(
+    const { values, words } = parseArguments(
       [operation, ...flags, '--rate', '100', '--seconds', '600', '--warmup', '0'],
       benchOptions,
     );
     let isDone = false;
-    const cell = { row: '', clients: 6, plan: createPlan(values, positionals), isDone: () => isDone };
+    const cell = { row: '', clients: 6, plan: createPlan(values, words), isDone: () => isDone };
     const side = { name: 'running', server: { endpoints: cluster.endpoints }, keepsKeys: false };
     const killDuringRun = async (target: Target): Promise<Outcome> => {
       let recorder: Recorder | undefined;

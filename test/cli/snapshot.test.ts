@@ -133,5 +133,6 @@ test('get --snapshot decodes objects, and reports an unusable file or flag in on
     assert.ok(error.includes(join(directory, name)), error);
   }
   assert.equal((await get('pod', '--snapshot', path, '--data-dir', directory)).code, ExitCode.BadArguments);
-  assert.equal((await get('pod', '--snapshot')).code, ExitCode.BadArguments);
+  assert.equal((await get('pod', '--snapshot=')).code, ExitCode.BadArguments);
+  assert.equal((await get('pod', '--snapshot')).code, ExitCode.Error);
 });

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { OPTIONS_PAGE, updateOptionsPage } from '../../scripts/docs/options.js';
 import { clusterOptions, readFlags } from '../../src/cli/args/cluster-options.js';
-import { formatDefault, KUBERNETES_FLAGS, START_FLAGS, variableOf } from '../../src/cli/args/start-flags.js';
+import { variableOf } from '../../src/cli/args/flag.js';
+import { formatDefault, KUBERNETES_FLAGS, START_FLAGS } from '../../src/cli/args/start-flags.js';
 import { startHelp } from '../../src/cli/start/help.js';
 import { MEMBER_DEFAULTS } from '../../src/host/config/defaults.js';
 import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
@@ -61,11 +62,16 @@ test('resolveOptions accepts the bounds of each range and rejects the values bey
 });
 
 test('--help names exactly the flags whose environment variable is ignored', () => {
-  const environment = Object.fromEntries(START_FLAGS.map(({ flag }) => [variableOf(flag), 'value']));
+  const environment = Object.fromEntries(Object.keys(START_FLAGS).map(flag => [variableOf(flag), '0']));
   const values = readFlags([], environment);
-  const ignored = START_FLAGS.filter(({ flag }) => !values.has(flag)).map(({ flag }) => `--${flag}`);
+  const ignored = Object.keys(START_FLAGS)
+    .filter(flag => !values.has(flag))
+    .map(flag => `--${flag}`);
   const named = ['--port', '--lab', '--no-lab', '--help', '--help-all', '--version'];
-  assert.deepEqual(ignored.toSorted(), [...named, ...KUBERNETES_FLAGS.map(({ flag }) => `--${flag}`)].toSorted());
+  assert.deepEqual(
+    ignored.toSorted(),
+    [...named, ...Object.keys(KUBERNETES_FLAGS).map(flag => `--${flag}`)].toSorted(),
+  );
   const exceptions = startHelp(false).split('except')[1] ?? '';
   assert.deepEqual(exceptions.match(/--[a-z-]+/g), named);
   assert.match(exceptions, /those\s+of\s+Kubernetes/);

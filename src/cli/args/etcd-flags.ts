@@ -7,22 +7,24 @@
  *     warn      it is accepted with a warning, because kvorum lacks the feature
  *     reject    it is an error, whose message names the alternative
  */
-import { findStartFlag, formatDefault, type StartFlag } from './start-flags.js';
+import type { Flag, FlagKind } from './flag.js';
+import { findOption, formatDefault, START_FLAGS } from './start-flags.js';
 
-/** `list`: comma-separated items; `urls`: comma-separated URLs; `choice`: one of `choices`. */
-export type Kind = 'text' | 'number' | 'duration' | 'boolean' | 'list' | 'urls' | 'choice';
-
-export interface EtcdFlag {
+export interface EtcdFlag extends Flag {
   readonly name: string;
-  readonly kind: Kind;
   /** The default as etcd's help shows it; empty if there is none. */
-  readonly defaultValue: string;
+  readonly defaultText: string;
   readonly handling: 'honor' | 'ignore' | 'warn' | { readonly reject: string };
-  readonly help: string;
-  readonly choices?: readonly string[];
+  /** The items of the list are URLs. */
+  readonly hasUrls?: true;
 }
 
-type Row = readonly [name: string, kind: Kind | readonly string[], defaultValue: string, help: string];
+type Row = readonly [
+  name: string,
+  kindOrChoices: FlagKind | 'urls' | readonly string[],
+  defaultText: string,
+  help: string,
+];
 
 const honor = (...rows: readonly Row[]) => rows.map(row => toFlag(row, 'honor'));
 const ignore = (...rows: readonly Row[]) => rows.map(row => toFlag(row, 'ignore'));
@@ -32,20 +34,15 @@ const reject = (text: string, ...rows: readonly Row[]) =>
 
 /** Declares a flag of `kvorum start` as a flag of etcd. */
 function shared(name: string, differences: Partial<EtcdFlag> = {}): EtcdFlag {
-  const spec = findStartFlag(name) as StartFlag;
-  return {
-    name,
-    kind: spec.kind,
-    defaultValue: formatDefault(spec),
-    handling: 'honor',
-    help: spec.help,
-    ...differences,
-  };
+  const { kind, help = '' } = START_FLAGS[name] as Flag;
+  const option = findOption(name);
+  return { name, kind, defaultText: option ? formatDefault(option) : '', handling: 'honor', help, ...differences };
 }
 
-function toFlag([name, kind, defaultValue, help]: Row, handling: EtcdFlag['handling']): EtcdFlag {
-  if (typeof kind === 'string') return { name, kind, defaultValue, handling, help };
-  return { name, kind: 'choice', choices: kind, defaultValue, handling, help };
+function toFlag([name, kind, defaultText, help]: Row, handling: EtcdFlag['handling']): EtcdFlag {
+  const common = { name, defaultText, handling, help };
+  if (kind === 'urls') return { ...common, kind: 'list', hasUrls: true };
+  return typeof kind === 'string' ? { ...common, kind } : { ...common, kind: 'text', choices: kind };
 }
 
 const DISCOVERY_REMEDY =
@@ -62,14 +59,15 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
       ['config-file', 'text', '', 'YAML file with the flags; replaces all other flags and variables'],
       ['version', 'boolean', 'false', 'print the etcd version that kvorum implements'],
     ),
-    shared('data-dir', { defaultValue: `\${name}.etcd` }),
+    shared('data-dir', { defaultText: `\${name}.etcd` }),
     shared('snapshot-count'),
     shared('snapshot-catchup-entries'),
     shared('heartbeat-interval'),
     shared('election-timeout'),
     shared('listen-client-urls', {
-      kind: 'urls',
-      defaultValue: 'http://localhost:2379',
+      kind: 'list',
+      hasUrls: true,
+      defaultText: 'http://localhost:2379',
       help: 'URLs to listen on for clients: http, https, unix or unixs',
     }),
     shared('quota-backend-bytes'),
@@ -80,7 +78,7 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
     shared('grpc-keepalive-interval'),
     shared('grpc-keepalive-timeout'),
     shared('watch-progress-notify-interval', {
-      defaultValue: '0s',
+      defaultText: '0s',
       help: 'interval of progress notifications to idle watchers; 0: 10m',
     }),
     shared('feature-gates'),
@@ -92,12 +90,12 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ),
     ...ignore(
       ['initial-election-tick-advance', 'boolean', 'true', 'the first election starts immediately'],
-      ['max-snapshots', 'number', '5', 'there are no such files'],
-      ['max-wals', 'number', '5', 'there are no such files'],
+      ['max-snapshots', 'integer', '5', 'there are no such files'],
+      ['max-wals', 'integer', '5', 'there are no such files'],
       ['backend-bbolt-freelist-type', 'text', '', 'the store is LMDB'],
       ['backend-batch-interval', 'duration', '0s', 'the store batches adaptively'],
-      ['backend-batch-limit', 'number', '0', 'the store batches adaptively'],
-      ['bootstrap-defrag-threshold-megabytes', 'number', '0', 'kvorum does not defragment at startup'],
+      ['backend-batch-limit', 'integer', '0', 'the store batches adaptively'],
+      ['bootstrap-defrag-threshold-megabytes', 'integer', '0', 'kvorum does not defragment at startup'],
       ['raft-read-timeout', 'duration', '5s', 'peer connections time out after 5s'],
       ['raft-write-timeout', 'duration', '5s', 'peer connections time out after 5s'],
     ),
@@ -115,8 +113,9 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ),
     shared('initial-cluster-token'),
     shared('advertise-client-urls', {
-      kind: 'urls',
-      defaultValue: 'http://localhost:2379',
+      kind: 'list',
+      hasUrls: true,
+      defaultText: 'http://localhost:2379',
       help: 'client URLs that this member publishes',
     }),
     shared('strict-reconfig-check'),
@@ -159,7 +158,7 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
     shared('cipher-suites'),
     shared('tls-min-version'),
     shared('tls-max-version'),
-    shared('cors', { defaultValue: '*', help: 'web origins that may use the HTTP API' }),
+    shared('cors', { defaultText: '*', help: 'web origins that may use the HTTP API' }),
     shared('host-whitelist'),
     ...ignore(
       ['client-cert-file', 'text', '', 'the server opens no client connections'],
@@ -182,22 +181,26 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
   Auth: [shared('auth-token'), shared('bcrypt-cost'), shared('auth-token-ttl')],
   'Profiling and Monitoring': [
     shared('metrics'),
-    shared('listen-metrics-urls', { kind: 'urls', help: 'additional URLs for /metrics and health checks' }),
+    shared('listen-metrics-urls', {
+      kind: 'list',
+      hasUrls: true,
+      help: 'additional URLs for /metrics and health checks',
+    }),
     shared('enable-grpc-gateway'),
     shared('corrupt-check-time'),
-    shared('compact-hash-check-time', { defaultValue: '1m0s' }),
+    shared('compact-hash-check-time', { defaultText: '1m0s' }),
     ...warn(
       ['enable-pprof', 'boolean', 'false', 'there is no Go profiler'],
       ['enable-distributed-tracing', 'boolean', 'false', 'nothing is traced'],
       ['distributed-tracing-address', 'text', 'localhost:4317', 'nothing is traced'],
       ['distributed-tracing-service-name', 'text', 'etcd', 'nothing is traced'],
       ['distributed-tracing-instance-id', 'text', '', 'nothing is traced'],
-      ['distributed-tracing-sampling-rate', 'number', '0', 'nothing is traced'],
+      ['distributed-tracing-sampling-rate', 'integer', '0', 'nothing is traced'],
     ),
     ...ignore(
       ['warning-apply-duration', 'duration', '100ms', 'slow entries are in the metrics'],
       ['warning-unary-request-duration', 'duration', '300ms', 'slow calls are in the metrics'],
-      ['compaction-batch-limit', 'number', '0', 'compaction is throttled automatically'],
+      ['compaction-batch-limit', 'integer', '0', 'compaction is throttled automatically'],
       ['compaction-sleep-interval', 'duration', '0s', 'compaction is throttled automatically'],
       ['downgrade-check-time', 'duration', '5s', 'all members have the same version'],
     ),
@@ -205,7 +208,7 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
   Logging: [
     ...honor(['logger', 'text', 'zap', 'only zap is supported']),
     shared('log-level'),
-    shared('log-format', { defaultValue: 'json' }),
+    shared('log-format', { defaultText: 'json' }),
     shared('log-outputs'),
     ...warn(
       ['enable-log-rotation', 'boolean', 'false', 'log files are not rotated'],
@@ -289,6 +292,11 @@ export function isFlagOfEtcd(name: string): boolean {
 /** Returns the flag with this name, which may be the name of an earlier release. */
 export function findFlag(name: string): EtcdFlag | undefined {
   if (Object.hasOwn(GATE_FLAGS, name))
-    return { name, kind: 'boolean', defaultValue: 'false', handling: 'honor', help: '' };
+    return { name, kind: 'boolean', defaultText: 'false', handling: 'honor', help: '' };
   return FLAGS_BY_NAME.get(name) ?? FLAGS_BY_NAME.get(name.replace(/^experimental-/, ''));
+}
+
+/** Returns every name that {@link findFlag} knows. */
+export function listFlagNames(): string[] {
+  return [...Object.keys(GATE_FLAGS), ...[...FLAGS_BY_NAME.keys()].flatMap(name => [name, `experimental-${name}`])];
 }

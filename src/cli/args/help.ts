@@ -10,21 +10,7 @@
  *
  * The help is generated from the table that the command parses, so it cannot miss a flag.
  */
-
-/** The `parseArgs` definition of a flag, with its help text. */
-export interface Flag {
-  readonly type: 'string' | 'boolean';
-  readonly short?: string;
-  /** The flag may be repeated. */
-  readonly multiple?: boolean;
-  readonly default?: string | boolean;
-  /** The name of the value in the help, such as `FILE`. */
-  readonly placeholder?: string;
-  /** The description. A flag without one is hidden: it is accepted for compatibility and ignored. */
-  readonly help?: string;
-}
-
-export type FlagTable = Readonly<Record<string, Flag>>;
+import { describeFlag, type FlagTable, placeholderOf } from './flag.js';
 
 export interface HelpText {
   /** The usage lines, without the leading `kvorum`. */
@@ -47,8 +33,8 @@ const MAX_RIGHT_COLUMN = 30;
 
 /** The help flags that every command accepts. */
 export const helpFlags = {
-  help: { type: 'boolean', short: 'h', help: 'show this help' },
-  'help-all': { type: 'boolean', help: 'show all flags' },
+  help: { kind: 'boolean', short: 'h', help: 'show this help' },
+  'help-all': { kind: 'boolean', help: 'show all flags' },
 } as const satisfies FlagTable;
 
 /** Returns the text for --help or --help-all, or undefined if neither flag is set. */
@@ -84,10 +70,11 @@ function formatRow([left, right]: Row, at: number): string[] {
   return [`${start.padEnd(at)}${lines[0]?.trimStart() ?? ''}`.trimEnd(), ...lines.slice(1)];
 }
 
-function toRows(table: FlagTable): Row[] {
-  return Object.entries(table).flatMap(([name, { short, placeholder = '', help }]) => {
-    const left = `${short === undefined ? '' : `-${short}, `}--${name} ${placeholder}`.trimEnd();
-    return help === undefined ? [] : [[left, help] as const];
+/** Returns a row for each flag that is not hidden. */
+export function toRows(table: FlagTable): Row[] {
+  return Object.entries(table).flatMap(([name, flag]) => {
+    const left = `${flag.short === undefined ? '' : `-${flag.short}, `}--${name} ${placeholderOf(flag)}`.trimEnd();
+    return flag.help === undefined ? [] : [[left, describeFlag(flag)] as const];
   });
 }
 

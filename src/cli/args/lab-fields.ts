@@ -1,7 +1,7 @@
 /** The fields of lab requests (lab/fields.ts) as command-line flags. */
 import { invalidOption } from '../../host/start-error.js';
 import { FIELD_KINDS, type Field } from '../../lab/fields.js';
-import type { Flag } from './help.js';
+import type { Flag } from './flag.js';
 
 /** Placeholder in the help text for each kind of value. */
 const PLACEHOLDERS = {
@@ -24,14 +24,15 @@ export function placeholderOf({ kind, placeholder }: Field): string {
 
 export function toFlag(field: Field): Flag {
   return {
-    type: field.kind === 'boolean' ? 'boolean' : 'string',
+    kind: field.kind === 'boolean' ? 'boolean' : 'text',
     placeholder: placeholderOf(field),
     help: field.description,
   };
 }
 
-/** Parses the value of a field's flag. Throws StartError. */
+/** Parses the value of a field's flag. Returns undefined if it is absent or false. Throws StartError. */
 export function parseFlag({ kind, flag }: Field, given: unknown): unknown {
+  if (given === undefined || given === false) return undefined;
   const value = FIELD_KINDS[kind].parse([String(given)]);
   if (value === undefined) throw invalidOption(`--${flag} must be ${FIELD_KINDS[kind].description}, got ${given}`);
   return value;

@@ -1,116 +1,86 @@
 /** The flags of `kvorum start`: those of the option schema, and the few that are not a cluster option. */
-import { formatDuration } from '../../host/config/duration.js';
-import type { OptionSpec, ValueKind } from '../../host/config/option-spec.js';
+import { formatDuration } from '../../base/duration.js';
+import type { OptionSpec } from '../../host/config/option-spec.js';
 import { OPTION_GROUPS } from '../../host/config/schema.js';
+import { type Flag, type FlagTable, variableOf } from './flag.js';
 
-export type StartFlag = OptionSpec & { readonly flag: string; readonly isRepeatable?: boolean };
+const SPECS: readonly OptionSpec[] = Object.values(OPTION_GROUPS).flatMap(group => Object.values(group));
 
 /** The feature gates that set an option. All of them are alpha gates in etcd. */
-export const FEATURE_GATES: readonly string[] = Object.values(OPTION_GROUPS)
-  .flatMap(group => Object.values(group))
-  .flatMap(({ gate }) => gate ?? []);
+export const FEATURE_GATES: readonly string[] = SPECS.flatMap(({ gate }) => gate ?? []);
 
 /** They have no variables, because etcd has none of these flags. */
-export const KUBERNETES_FLAGS: readonly StartFlag[] = (
-  [
-    { kind: 'boolean', flag: 'kubernetes', common: true, help: 'run a Kubernetes API server on the cluster' },
-    {
-      kind: 'list',
-      flag: 'manifests',
-      placeholder: 'PATH,…',
-      isRepeatable: true,
-      help: 'create the objects of these files or directories',
-    },
-    { kind: 'boolean', flag: 'controllers', help: 'run kube-controller-manager and kube-scheduler' },
-    { kind: 'boolean', flag: 'garbage-collection', default: true, help: 'delete objects whose owners are gone' },
-    { kind: 'boolean', flag: 'namespace-deletion', default: true, help: 'empty and remove deleted namespaces' },
-    { kind: 'boolean', flag: 'simulated-node', default: true, help: 'schedule pods and report them as running' },
-    {
-      kind: 'boolean',
-      flag: 'service-accounts',
-      default: true,
-      help: 'create the default service account of each namespace',
-    },
-    { kind: 'boolean', flag: 'watch-cache', help: "enable the API server's watch cache" },
-    {
-      kind: 'text',
-      flag: 'kubernetes-version',
-      placeholder: 'VERSION',
-      help: 'installed release to run, such as 1.34',
-    },
-    { kind: 'number', flag: 'kubernetes-port', defaultText: 'a free port', help: 'port of the API server' },
-    {
-      kind: 'text',
-      flag: 'apiserver-flag',
-      placeholder: 'NAME=VALUE',
-      isRepeatable: true,
-      help: 'flag of kube-apiserver; may be repeated',
-    },
-  ] satisfies StartFlag[]
-).map(spec => ({ ...spec, noVariable: true }));
+export const KUBERNETES_FLAGS = {
+  kubernetes: { kind: 'boolean', help: 'run a Kubernetes API server on the cluster' },
+  manifests: {
+    kind: 'text',
+    placeholder: 'PATH,…',
+    isRepeatable: true,
+    help: 'create the objects of these files or directories',
+  },
+  controllers: { kind: 'boolean', help: 'run kube-controller-manager and kube-scheduler' },
+  'garbage-collection': { kind: 'boolean', default: true, help: 'delete objects whose owners are gone' },
+  'namespace-deletion': { kind: 'boolean', default: true, help: 'empty and remove deleted namespaces' },
+  'simulated-node': { kind: 'boolean', default: true, help: 'schedule pods and report them as running' },
+  'service-accounts': { kind: 'boolean', default: true, help: 'create the default service account of each namespace' },
+  'watch-cache': { kind: 'boolean', help: "enable the API server's watch cache" },
+  'kubernetes-version': { kind: 'text', placeholder: 'VERSION', help: 'installed release to run, such as 1.34' },
+  'kubernetes-port': {
+    kind: 'integer',
+    min: 0,
+    max: 65_535,
+    defaultText: 'a free port',
+    help: 'port of the API server',
+  },
+  'apiserver-flag': {
+    kind: 'text',
+    placeholder: 'NAME=VALUE',
+    isRepeatable: true,
+    help: 'flag of kube-apiserver; may be repeated',
+  },
+} as const satisfies FlagTable;
 
-const COMMAND_FLAGS: Readonly<Record<string, readonly StartFlag[]>> = {
-  'Feature gates': [
+/** The lab can break the cluster, so an inherited environment must not enable it. */
+export const LAB_FLAGS = {
+  lab: { kind: 'boolean', help: 'serve the fault injection API and web console' },
+  'no-lab': { kind: 'boolean', help: 'keep the lab closed; on a terminal, start opens it' },
+} as const satisfies FlagTable;
+
+export const START_HELP_FLAGS = {
+  help: { kind: 'boolean', short: 'h', help: 'show the common flags' },
+  'help-all': { kind: 'boolean', help: 'show all flags' },
+  version: { kind: 'boolean', help: 'print the version' },
+} as const satisfies FlagTable;
+
+/** The flags by section of `--help-all`. */
+export const START_FLAG_GROUPS: Readonly<Record<string, FlagTable>> = {
+  ...Object.fromEntries(Object.entries(OPTION_GROUPS).map(([title, group]) => [title, toFlags(Object.values(group))])),
+  'Feature gates': toFlags([
     {
       kind: 'text',
       flag: 'feature-gates',
       placeholder: 'GATES',
       help: `NAME=true,…: ${FEATURE_GATES.join(', ')}, AllAlpha`,
     },
-  ],
-  Lab: [
-    // The lab can break the cluster, so an inherited environment must not enable it.
-    {
-      kind: 'boolean',
-      flag: 'lab',
-      common: true,
-      noVariable: true,
-      help: 'serve the fault injection API and web console',
-    },
-    {
-      kind: 'boolean',
-      flag: 'no-lab',
-      noVariable: true,
-      help: 'keep the lab closed; on a terminal, start opens it',
-    },
-  ],
+  ]),
+  Lab: LAB_FLAGS,
   Kubernetes: KUBERNETES_FLAGS,
-  Help: [
-    { kind: 'boolean', flag: 'help', common: true, noVariable: true, help: 'show the common flags' },
-    { kind: 'boolean', flag: 'help-all', common: true, noVariable: true, help: 'show all flags' },
-    { kind: 'boolean', flag: 'version', common: true, noVariable: true, help: 'print the version' },
-  ],
+  Help: START_HELP_FLAGS,
 };
 
-/** The flags by section of `--help-all`. */
-export const START_FLAG_GROUPS: Readonly<Record<string, readonly StartFlag[]>> = {
-  ...Object.fromEntries(
-    Object.entries(OPTION_GROUPS).map(([title, group]) => [title, Object.values(group).filter(hasFlag)]),
-  ),
-  ...COMMAND_FLAGS,
-};
+export const START_FLAGS: FlagTable = Object.assign({}, ...Object.values(START_FLAG_GROUPS));
 
-export const START_FLAGS: readonly StartFlag[] = Object.values(START_FLAG_GROUPS).flat();
+/** The names of the flags that `--help` shows. */
+export const COMMON_START_FLAGS: readonly string[] = [
+  ...SPECS.flatMap(({ flag, common }) => (common && flag) || []),
+  'lab',
+  'kubernetes',
+  ...Object.keys(START_HELP_FLAGS),
+];
 
-const PLACEHOLDERS: Readonly<Record<ValueKind, string>> = {
-  text: 'FILE',
-  number: 'N',
-  duration: 'TIME',
-  boolean: '',
-  list: 'LIST',
-};
-
-export function findStartFlag(name: string): StartFlag | undefined {
-  return START_FLAGS.find(({ flag }) => flag === name);
-}
-
-/** Returns the environment variable of a flag: `data-dir` has ETCD_DATA_DIR. */
-export function variableOf(flagName: string): string {
-  return `ETCD_${flagName.toUpperCase().replaceAll('-', '_')}`;
-}
-
-export function placeholderOf({ kind, placeholder }: OptionSpec): string {
-  return placeholder ?? PLACEHOLDERS[kind];
+/** Returns the option that a flag sets. */
+export function findOption(name: string): OptionSpec | undefined {
+  return SPECS.find(({ flag }) => flag === name);
 }
 
 /** Formats the commands' default as it would be written on a command line. Empty if there is no constant default. */
@@ -120,12 +90,19 @@ export function formatDefault({ kind, commandDefault, default: libraryDefault }:
   return kind === 'duration' ? formatDuration(value as number) : String(value);
 }
 
-/** Returns the help text of a flag, followed by its default unless that is empty or false. */
-export function describeFlag(spec: OptionSpec): string {
-  const text = spec.defaultText ?? formatDefault(spec);
-  return text === '' || text === 'false' ? spec.help : `${spec.help} (default ${text})`;
-}
-
-function hasFlag(spec: OptionSpec): spec is StartFlag {
-  return spec.flag !== undefined;
+/** The flags have no defaults and no ranges, because the cluster applies those of its options. */
+function toFlags(specs: readonly OptionSpec[]): FlagTable {
+  const flags: Record<string, Flag> = {};
+  for (const spec of specs) {
+    const { flag: name, kind, help, placeholder, noVariable, defaultText = formatDefault(spec) } = spec;
+    if (name === undefined) continue;
+    flags[name] = {
+      kind: kind === 'number' ? 'integer' : kind,
+      help,
+      defaultText,
+      ...(placeholder !== undefined && { placeholder }),
+      ...(!noVariable && { variable: variableOf(name), conflictsWithVariable: true }),
+    };
+  }
+  return flags;
 }

@@ -10,8 +10,8 @@ import { EtcdError } from '../../client/channel.js';
 import { StartError } from '../../host/start-error.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { readArgs } from '../args/arguments.js';
 import { askedHelp } from '../args/help.js';
+import { parseArguments } from '../args/parse.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { createPaint } from '../terminal/style.js';
@@ -31,13 +31,13 @@ import { describeUnusedCluster, findSides, type Side } from './sides.js';
 
 /** Runs the command. The exit code is 1 if the goal was missed or, with an operation, if a request failed. */
 export async function benchCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, benchOptions);
+  const { values, words } = parseArguments(args, benchOptions);
   const helpText = askedHelp(values, benchHelp);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  const program = createProgram(values, positionals);
+  const program = createProgram(values, words);
   const { json, svg, html } = values;
   await checkOutputs({ json, svg, html });
   const report = await run(program, values, print).catch((error: Error) => {
@@ -72,7 +72,7 @@ async function run(program: BenchProgram, values: Values, print: Printer): Promi
     createReport(program, results, describeMachine(loadBefore, otherLoad), notes);
   // An interrupted comparison leaves the results of its completed groups.
   const save = async (results: Results): Promise<void> => {
-    const path = values.json as string | undefined;
+    const path = values.json;
     if (isFilePath(path)) await writeJson(path, toReport(results), print);
   };
   const results = await (program.mode === 'compare'

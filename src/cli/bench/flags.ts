@@ -3,8 +3,9 @@
  */
 import { invalidOption } from '../../host/start-error.js';
 import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
-import { oneOf } from '../args/arguments.js';
-import { type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
+import { type HelpText, helpFlags } from '../args/help.js';
+import { oneOf, requireValue } from '../args/parse.js';
 import { targetFlags as clusterFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 
@@ -32,90 +33,97 @@ export const COMPARE_GROUPS = [
 ] as const;
 
 const targetFlags = {
-  running: { type: 'boolean', help: 'load the cluster that runs in this folder, instead of starting one' },
+  running: { kind: 'boolean', help: 'load the cluster that runs in this folder, instead of starting one' },
   'data-dir': { ...clusterFlags['data-dir'], help: 'load the cluster that runs in DIR' },
   endpoints: { ...clusterFlags.endpoints, help: 'load the cluster at these endpoints' },
-  compact: { type: 'boolean', help: "discard that cluster's whole history and defragment it, before and after" },
+  compact: { kind: 'boolean', help: "discard that cluster's whole history and defragment it, before and after" },
   vs: {
-    type: 'string',
+    kind: 'text',
     placeholder: 'URL,…|ETCD',
     help: 'second target to compare with: endpoints, or an etcd binary to start three members from',
   },
   pairs: {
-    type: 'string',
-    placeholder: 'N',
+    kind: 'count',
+    min: 1,
     help: 'measurements per side (default 3 with --vs; compare: more if undecided; matrix: 5)',
   },
 } as const satisfies FlagTable;
 
 const otherTargetFlags = {
   target: {
-    type: 'string',
+    kind: 'text',
     placeholder: 'URL,…',
     help: 'first target: embedded (default), in-process, processes, an etcd binary, or endpoints (OPERATION keeps keys)',
   },
-  tls: { type: 'boolean', help: 'use TLS with the clusters that are started for the run' },
-  cold: { type: 'boolean', default: false, help: 'puts: use a new cluster for each run, without warm-up' },
-  conns: { type: 'string', placeholder: 'N', help: 'number of connections (default one per endpoint)' },
+  tls: { kind: 'boolean', help: 'use TLS with the clusters that are started for the run' },
+  cold: { kind: 'boolean', help: 'puts: use a new cluster for each run, without warm-up' },
+  conns: { kind: 'count', min: 1, help: 'number of connections (default one per endpoint)' },
   ...accessFlags,
 } as const satisfies FlagTable;
 
 const loadFlags = {
-  rate: { type: 'string', placeholder: 'N', help: 'requests per second, open loop (without OPERATION: 10000)' },
-  'max-p99': { type: 'string', placeholder: 'MS', help: 'without OPERATION: highest p99 that passes (default 100)' },
+  rate: { kind: 'number', min: 1, help: 'requests per second, open loop (without OPERATION: 10000)' },
+  'max-p99': {
+    kind: 'number',
+    min: 0,
+    placeholder: 'MS',
+    help: 'without OPERATION: highest p99 that passes (default 100)',
+  },
   clients: {
-    type: 'string',
+    kind: 'text',
     placeholder: 'N,N,…',
     help: 'requests in flight, one run per number (default 100; with --svg 1,10,100,1000)',
   },
-  seconds: { type: 'string', placeholder: 'S', help: 'duration of each run (default 5; without OPERATION: 10)' },
-  warmup: { type: 'string', placeholder: 'S', help: 'warm-up time (default 1; without OPERATION: until steady)' },
-  total: { type: 'string', placeholder: 'N', help: 'run N requests instead of a fixed time' },
+  seconds: {
+    kind: 'number',
+    min: 0.1,
+    placeholder: 'S',
+    help: 'duration of each run (default 5; without OPERATION: 10)',
+  },
+  warmup: {
+    kind: 'number',
+    min: 0,
+    placeholder: 'S',
+    help: 'warm-up time (default 1; without OPERATION: until steady)',
+  },
+  total: { kind: 'count', min: 1, help: 'run N requests instead of a fixed time' },
 } as const satisfies FlagTable;
 
 const requestFlags = {
   'key-size': {
-    type: 'string',
+    kind: 'count',
     placeholder: 'BYTES',
-    default: String(DEFAULT_KEY_BYTES),
-    help: `size of a key (default and minimum ${DEFAULT_KEY_BYTES})`,
+    min: DEFAULT_KEY_BYTES,
+    default: DEFAULT_KEY_BYTES,
+    help: `size of a key, at least ${DEFAULT_KEY_BYTES}`,
   },
-  'val-size': { type: 'string', placeholder: 'BYTES', default: '256', help: 'size of a value (default 256)' },
-  'key-space-size': { type: 'string', placeholder: 'N', default: '100000', help: 'number of keys (default 100000)' },
-  'sequential-keys': { type: 'boolean', default: false, help: 'use keys in sequential instead of random order' },
+  'val-size': { kind: 'count', placeholder: 'BYTES', min: 1, default: 256, help: 'size of a value' },
+  'key-space-size': { kind: 'count', min: 1, default: 100_000, help: 'number of keys' },
+  'sequential-keys': { kind: 'boolean', help: 'use keys in sequential instead of random order' },
   consistency: {
-    type: 'string',
+    kind: 'text',
     placeholder: 'l|s',
+    choices: ['l', 's'],
     default: 'l',
-    help: 'linearizable (default) or serializable reads',
+    help: 'linearizable or serializable reads',
   },
-  limit: { type: 'string', placeholder: 'N', default: '0', help: 'range: maximum number of keys' },
-  'count-only': { type: 'boolean', default: false, help: 'range: return only the count' },
-  'txn-ops': { type: 'string', placeholder: 'N', default: '1', help: 'operations per transaction (default 1)' },
-  'rw-ratio': { type: 'string', placeholder: 'R', default: '1', help: 'txn-mixed: reads per write (default 1)' },
+  limit: { kind: 'count', min: 0, default: 0, help: 'range: maximum number of keys; 0: all' },
+  'count-only': { kind: 'boolean', help: 'range: return only the count' },
+  'txn-ops': { kind: 'count', min: 1, default: 1, help: 'operations per transaction' },
+  'rw-ratio': { kind: 'number', placeholder: 'R', min: 0, default: 1, help: 'txn-mixed: reads per write' },
 } as const satisfies FlagTable;
 
 const streamFlags = {
-  streams: { type: 'string', placeholder: 'N', default: '10', help: 'number of streams (default 10)' },
-  'watch-per-stream': {
-    type: 'string',
-    placeholder: 'N',
-    default: '100',
-    help: 'watches per stream (default 100)',
-  },
-  'watched-key-total': {
-    type: 'string',
-    placeholder: 'N',
-    default: '1',
-    help: 'watch: number of keys, written round-robin (default 1)',
-  },
-  leases: { type: 'string', placeholder: 'N', default: '10000', help: 'lease-keepalive: leases (default 10000)' },
+  streams: { kind: 'count', min: 1, default: 10, help: 'number of streams' },
+  'watch-per-stream': { kind: 'count', min: 1, default: 100, help: 'watches per stream' },
+  'watched-key-total': { kind: 'count', min: 1, default: 1, help: 'watch: number of keys, written round-robin' },
+  leases: { kind: 'count', min: 1, default: 10_000, help: 'lease-keepalive: leases' },
 } as const satisfies FlagTable;
 
 const outputFlags = {
-  json: { type: 'string', placeholder: 'FILE', help: 'write all results as JSON; - is standard output' },
-  html: { type: 'string', placeholder: 'FILE', help: 'write a self-contained report with charts' },
-  svg: { type: 'string', placeholder: 'FILE', help: 'write the main chart: by number of clients, or over time' },
+  json: { kind: 'text', placeholder: 'FILE', help: 'write all results as JSON; - is standard output' },
+  html: { kind: 'text', placeholder: 'FILE', help: 'write a self-contained report with charts' },
+  svg: { kind: 'text', placeholder: 'FILE', help: 'write the main chart: by number of clients, or over time' },
   ...helpFlags,
 } as const satisfies FlagTable;
 
@@ -151,7 +159,7 @@ export const benchHelp: HelpText = {
   rest: { 'Other targets and access': otherTargetFlags, Requests: requestFlags, 'Watches and leases': streamFlags },
 };
 
-export type Values = { readonly [name in keyof typeof benchOptions]?: string | boolean | undefined };
+export type Values = FlagValues<typeof benchOptions>;
 
 export interface BenchPlan {
   readonly operation: BenchOperation;
@@ -192,50 +200,44 @@ const MAX_REQUEST_BYTES = 1.5 * 2 ** 20;
 const OPERATION_OVERHEAD_BYTES = 64;
 
 /** Builds the plan from the parsed arguments. Throws StartError if they are invalid. */
-export function createPlan(values: Values, positionals: readonly string[]): BenchPlan {
-  const [name, key, rangeEnd, ...rest] = positionals;
+export function createPlan(values: Values, words: readonly string[]): BenchPlan {
+  const [name, key, rangeEnd, ...rest] = words;
   const operation = oneOf('bench', [...BENCH_OPERATIONS, 'compare', 'matrix'], name);
   if (operation === 'compare' || operation === 'matrix') throw invalidOption(`bench ${operation} is not an operation`);
   if (rest.length > 0 || (key !== undefined && operation !== 'range')) {
     const wanted = operation === 'range' ? 'at most KEY and RANGE_END' : 'only flags';
     throw invalidOption(`bench ${operation} takes ${wanted}; see kvorum bench --help`);
   }
-  if (values.consistency !== 'l' && values.consistency !== 's') throw invalidOption('--consistency must be l or s');
-  const integer = (flag: keyof Values, min: number): number => parseIntegerFlag(flag, values[flag], min);
-  const optional = (flag: keyof Values, min = 1, parse = parseNumberFlag): number | undefined =>
-    values[flag] === undefined ? undefined : parse(flag, values[flag], min);
   const isLatency = operation === 'watch-latency';
-  const isCold = values.cold === true;
+  const isCold = values.cold;
   const plan: BenchPlan = {
     operation,
-    target: String(
-      values.target ?? values.endpoints ?? ((values.running ?? values['data-dir']) ? 'running' : 'embedded'),
-    ),
-    vs: values.vs as string | undefined,
+    target: values.target ?? values.endpoints ?? (values.running || values['data-dir'] ? 'running' : 'embedded'),
+    vs: values.vs,
     clients: parseClients(values, operation),
-    connections: optional('conns', 1, parseIntegerFlag),
-    seconds: optional('seconds', 0.1) ?? 5,
-    warmup: isCold ? 0 : (optional('warmup', 0) ?? 1),
+    connections: values.conns,
+    seconds: values.seconds ?? 5,
+    warmup: isCold ? 0 : (values.warmup ?? 1),
     isCold,
-    total: optional('total', 1, parseIntegerFlag),
+    total: values.total,
     // Latency is measured on a lightly loaded cluster: etcd's tool sends 100 puts per second.
-    ratePerSecond: optional('rate') ?? (isLatency ? 100 : undefined),
-    keyBytes: integer('key-size', DEFAULT_KEY_BYTES),
-    valueBytes: integer('val-size', 1),
-    keySpace: integer('key-space-size', 1),
-    keys: values['sequential-keys'] === true ? 'sequential' : 'random',
+    ratePerSecond: values.rate ?? (isLatency ? 100 : undefined),
+    keyBytes: values['key-size'],
+    valueBytes: values['val-size'],
+    keySpace: values['key-space-size'],
+    keys: values['sequential-keys'] ? 'sequential' : 'random',
     isSerializable: values.consistency === 's',
     range: key === undefined ? undefined : { key, rangeEnd },
-    limit: integer('limit', 0),
-    countOnly: values['count-only'] === true,
-    txnOps: integer('txn-ops', 1),
-    readsPerWrite: parseNumberFlag('rw-ratio', values['rw-ratio'], 0),
-    streams: integer('streams', 1),
-    watchersPerStream: integer('watch-per-stream', 1),
-    watchedKeys: integer('watched-key-total', 1),
-    leases: integer('leases', 1),
-    json: values.json as string | undefined,
-    svg: values.svg as string | undefined,
+    limit: values.limit,
+    countOnly: values['count-only'],
+    txnOps: values['txn-ops'],
+    readsPerWrite: values['rw-ratio'],
+    streams: values.streams,
+    watchersPerStream: values['watch-per-stream'],
+    watchedKeys: values['watched-key-total'],
+    leases: values.leases,
+    json: values.json,
+    svg: values.svg,
   };
   if (plan.txnOps > plan.keySpace)
     throw invalidOption('--txn-ops must not exceed --key-space-size, because a transaction can put each key only once');
@@ -261,13 +263,9 @@ export function createPlan(values: Values, positionals: readonly string[]): Benc
 function parseClients(values: Values, operation: BenchOperation): number[] {
   const isStream = operation === 'watch' || operation === 'watch-latency';
   const text = values.clients ?? (values.svg !== undefined && !isStream ? '1,10,100,1000' : isStream ? '1' : '100');
-  const clients = String(text)
+  return text
     .split(',')
-    .map(part => parseNumberFlag('clients', part, 1));
-  if (clients.some(count => !Number.isInteger(count) || count > MAX_CLIENTS)) {
-    throw invalidOption(`--clients must be integers up to ${MAX_CLIENTS}`);
-  }
-  return clients;
+    .map(part => requireValue('--clients', { kind: 'count', min: 1, max: MAX_CLIENTS }, part.trim()));
 }
 
 /** Returns true if the value of --target or --vs is a list of endpoints. A path on Windows also has a colon. */
@@ -283,30 +281,21 @@ export function startsAllSides(values: Values): boolean {
 
 /** Returns the flag that names a running cluster as the first target, if one is set. */
 export function findSelector(values: Values): string | undefined {
-  return (['running', 'data-dir', 'endpoints'] as const).find(flag => values[flag] !== undefined);
+  return (['running', 'data-dir', 'endpoints'] as const).find(flag => isSet(values, flag));
 }
 
-/** Returns the value of --pairs. Throws StartError. */
-export function parsePairs(values: Values, defaultPairs = values.vs === undefined ? 1 : 3): number {
-  return values.pairs === undefined ? defaultPairs : parseIntegerFlag('pairs', values.pairs, 1);
+/** Returns the value of --pairs, or its default. */
+export function countPairs(values: Values, defaultPairs = values.vs === undefined ? 1 : 3): number {
+  return values.pairs ?? defaultPairs;
 }
 
 /** Throws StartError if one of `flags` is set. */
 export function rejectFlags(values: Values, flags: readonly (keyof Values)[], command: string): void {
-  const flag = flags.find(name => values[name] !== undefined && values[name] !== false);
+  const flag = flags.find(name => isSet(values, name));
   if (flag !== undefined) throw invalidOption(`--${flag} does not apply to ${command}; see kvorum bench --help`);
 }
 
-function parseIntegerFlag(flag: string, text: unknown, min: number): number {
-  const value = parseNumberFlag(flag, text, min);
-  if (!Number.isInteger(value)) throw invalidOption(`--${flag} must be an integer, got ${text}`);
-  return value;
-}
-
-export function parseNumberFlag(flag: string, text: unknown, min: number): number {
-  const value = Number(text);
-  if (text === '' || !Number.isFinite(value) || value < min) {
-    throw invalidOption(`--${flag} must be a number of at least ${min}, got ${text}`);
-  }
-  return value;
+/** Whether a flag without a default has a value other than false. */
+export function isSet(values: Values, flag: keyof Values): boolean {
+  return values[flag] !== undefined && values[flag] !== false;
 }

@@ -1,15 +1,7 @@
 /** Turns the arguments into the measurements of one of the four modes. */
 import { invalidOption } from '../../host/start-error.js';
 import { createGroups, createSizeFlags, type Group } from './compare/groups.js';
-import {
-  type BenchPlan,
-  createPlan,
-  parseNumberFlag,
-  parsePairs,
-  rejectFlags,
-  startsAllSides,
-  type Values,
-} from './flags.js';
+import { type BenchPlan, countPairs, createPlan, rejectFlags, startsAllSides, type Values } from './flags.js';
 import type { Cell } from './measure.js';
 import { type Goal, isSteady } from './method.js';
 import { count, plural } from './numbers.js';
@@ -25,18 +17,18 @@ export type BenchProgram = Program &
   );
 
 /** Throws StartError if the arguments are invalid. */
-export function createProgram(values: Values, positionals: readonly string[]): BenchProgram {
-  const [name, ...rest] = positionals;
+export function createProgram(values: Values, words: readonly string[]): BenchProgram {
+  const [name, ...rest] = words;
   if (name === undefined) return createGoalProgram(values);
   const isOperation = name !== 'compare' && name !== 'matrix';
-  const plan = isOperation ? createPlan(values, positionals) : undefined;
+  const plan = isOperation ? createPlan(values, words) : undefined;
   rejectFlags(values, ['max-p99'], `bench ${name}`);
   if (plan === undefined) return name === 'compare' ? createComparison(values, rest) : createMatrix(values, rest);
   const cells = plan.clients.map(clients => ({ row: `${name}, ${plural(clients, 'client')}`, clients, plan }));
-  return { mode: 'operation', plan, cells, pairs: parsePairs(values) };
+  return { mode: 'operation', plan, cells, pairs: countPairs(values) };
 }
 
-const GOAL = { rate: '10000', maxP99Ms: '100', seconds: '10', maxWarmUpSeconds: '10' } as const;
+const GOAL = { rate: 10_000, maxP99Ms: 100, seconds: 10, maxWarmUpSeconds: 10 } as const;
 /** The numbers of writes in flight at which the maximum is sought. */
 const MAXIMUM_CLIENTS = [100, 1_000, 4_000];
 /** The duration of each of those measurements, relative to that at the fixed rate. */
@@ -58,20 +50,20 @@ function createGoalProgram(values: Values): BenchProgram {
     row: 'warm-up',
     clients: Math.min(...plan.clients),
     ...(values.warmup === undefined
-      ? { plan: closed(Number(GOAL.maxWarmUpSeconds)), isDone: isSteady }
+      ? { plan: closed(GOAL.maxWarmUpSeconds), isDone: isSteady }
       : { plan: closed(given.warmup) }),
   };
   const maximum = closed(plan.seconds * MAXIMUM_TIME_FRACTION);
   return {
     mode: 'goal',
     plan,
-    goal: { rate, maxP99Ms: parseNumberFlag('max-p99', values['max-p99'] ?? GOAL.maxP99Ms, 0) },
+    goal: { rate, maxP99Ms: values['max-p99'] ?? GOAL.maxP99Ms },
     warmUps: given.warmup > 0 ? [warmUp] : [],
     cells: [
       { row: `${count(rate)}/s offered`, clients: Math.max(...plan.clients), plan },
       ...plan.clients.map(clients => ({ row: `${count(clients)} in flight`, clients, plan: maximum })),
     ],
-    pairs: parsePairs(values),
+    pairs: countPairs(values),
     // The warm-up may use half of the space.
     requiredBytes: 2 * Math.ceil(rate * plan.seconds) * estimateRequestBytes(plan),
   };
@@ -81,7 +73,7 @@ function createComparison(values: Values, names: readonly string[]): BenchProgra
   requireSecondSide(values, 'compare');
   rejectFlags(values, ['clients', 'total', 'cold'], 'bench compare');
   const groups = createGroups(values, names);
-  return { mode: 'compare', groups, cells: groups.flatMap(({ cells }) => cells), pairs: parsePairs(values) };
+  return { mode: 'compare', groups, cells: groups.flatMap(({ cells }) => cells), pairs: countPairs(values) };
 }
 
 const MATRIX_ROWS: readonly { name: string; valueBytes: number; clients: readonly number[]; isCold?: true }[] = [
@@ -101,13 +93,13 @@ function createMatrix(values: Values, rest: readonly string[]): BenchProgram {
   const cells = MATRIX_ROWS.flatMap(({ name, valueBytes, clients, isCold = false }) =>
     clients.map(calls => {
       const shape = { ...createSizeFlags(valueBytes), clients: String(calls) };
-      const times = { seconds: values.seconds ?? (isCold ? '5' : '2'), warmup: values.warmup ?? '0.5', cold: isCold };
+      const times = { seconds: values.seconds ?? (isCold ? 5 : 2), warmup: values.warmup ?? 0.5, cold: isCold };
       const row = isCold ? `${name}, first ${times.seconds} seconds` : name;
       return { row, clients: calls, plan: createPlan({ ...values, ...shape, ...times }, ['put']) };
     }),
   );
   const warmUps = cells.filter(({ row }) => row === MATRIX_ROWS[0]?.name);
-  return { mode: 'matrix', cells, warmUps, pairs: parsePairs(values, 5), restarts: true };
+  return { mode: 'matrix', cells, warmUps, pairs: countPairs(values, 5), restarts: true };
 }
 
 function requireSecondSide({ vs }: Values, mode: string): void {

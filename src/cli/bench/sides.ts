@@ -3,10 +3,11 @@
  * the current folder nor ETCDCTL_ENDPOINTS is enough.
  */
 import { invalidOption } from '../../host/start-error.js';
-import { readVariable } from '../args/arguments.js';
+import { variableOf } from '../args/flag.js';
+import { readVariable } from '../args/parse.js';
 import { findRunningCluster, findTarget } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, readServer, type Server } from '../connect/server.js';
-import { type BenchPlan, findSelector, isEndpointList, startsAllSides, type Values } from './flags.js';
+import { type BenchPlan, findSelector, isEndpointList, isSet, startsAllSides, type Values } from './flags.js';
 
 /** A cluster that is already running. */
 export interface UserSide {
@@ -27,7 +28,7 @@ export async function findSides(
   environment: NodeJS.ProcessEnv,
   operation: BenchPlan | undefined,
 ): Promise<Side[]> {
-  checkSideFlags(values);
+  checkSideFlags(values, environment);
   const names = [values.target ?? 'embedded', values.vs].filter(name => typeof name === 'string');
   if (startsAllSides(values)) return names;
   const found = findSelector(values) ? await findTarget(values, environment, { requiresCluster: true }) : undefined;
@@ -35,7 +36,7 @@ export async function findSides(
   const access = found?.server ?? (await readServer(values, environment, ''));
   // A run that only reads a given range needs no prefix, and no permission for one.
   const usesNoPrefix = operation?.range !== undefined || (operation !== undefined && values.target !== undefined);
-  const keepsKeys = usesNoPrefix && values.compact === undefined;
+  const keepsKeys = usesNoPrefix && !values.compact;
   const sides = names.map((name, at): Side => {
     if (found !== undefined && at === 0) {
       const { server, cluster } = found;
@@ -56,20 +57,21 @@ function toServer(list: string, { tls: _, ...credentials }: Server, tls: Server[
   return { ...credentials, endpoints, ...(isSecure && { tls: tls ?? { insecureSkipVerify: true } }) };
 }
 
-function checkSideFlags(values: Values): void {
+function checkSideFlags(values: Values, environment: NodeJS.ProcessEnv): void {
   const selector = findSelector(values);
   if (selector !== undefined && values.target !== undefined) {
     throw invalidOption(`--target and --${selector} both name the cluster; use one of them`);
   }
-  if (values.running !== undefined && values.endpoints !== undefined) {
+  if (values.running && values.endpoints !== undefined) {
     throw invalidOption('--running and --endpoints both name the cluster; use one of them');
   }
   const userFlags = [...Object.keys(accessFlags), 'compact'] as (keyof Values)[];
-  const unused = userFlags.find(flag => values[flag] !== undefined);
+  // etcdctl's variables may be set for other commands.
+  const unused = userFlags.find(flag => isSet(values, flag) && !readVariable(environment, variableOf(flag, 'ETCDCTL')));
   if (unused !== undefined && startsAllSides(values)) {
     throw invalidOption(`--${unused} applies to a cluster that is already running; add --running or --endpoints`);
   }
-  if (values.tls !== undefined && !startsAllSides(values)) {
+  if (values.tls && !startsAllSides(values)) {
     throw invalidOption('--tls applies to clusters that are started for the run; for others, use https:// endpoints');
   }
 }

@@ -3,12 +3,14 @@
  * ETCDCTL_PASSWORD, or from a prompt. The prompt does not echo on a terminal; otherwise it reads the first line of
  * stdin.
  */
+import { StringDecoder } from 'node:string_decoder';
 import { invalidOption, type StartError } from '../../host/start-error.js';
-import type { FlagTable } from '../args/help.js';
+import type { FlagTable } from '../args/flag.js';
+import { readInputLine } from '../terminal/input.js';
 
 export const credentialFlags = {
-  user: { type: 'string', placeholder: 'NAME[:PASSWORD]', help: 'user name; prompts for a missing password' },
-  password: { type: 'string', placeholder: 'PASSWORD', help: 'password; --user is then only the name' },
+  user: { kind: 'text', placeholder: 'NAME[:PASSWORD]', help: 'user name; prompts for a missing password' },
+  password: { kind: 'text', placeholder: 'PASSWORD', help: 'password; --user is then only the name' },
 } as const satisfies FlagTable;
 
 /** Follows the error of a request that had no user. */
@@ -56,13 +58,7 @@ export function createPrompt(): Prompt {
 
 /** Reads the first line of stdin. Rejects with StartError if it is empty. */
 async function readFirstLine(): Promise<string> {
-  let input = '';
-  process.stdin.setEncoding('utf8');
-  for await (const chunk of process.stdin) {
-    input += chunk;
-    if (input.includes('\n')) break;
-  }
-  const [line = ''] = input.split(/\r?\n/);
+  const line = (await readInputLine()).toString().replace(/\r?\n$/, '');
   if (line === '') throw missingPasswordError();
   return line;
 }
@@ -75,7 +71,8 @@ function promptHidden(question: string): Promise<string> {
   const { stdin, stderr } = process;
   stderr.write(question);
   stdin.setRawMode(true);
-  stdin.setEncoding('utf8');
+  // The stream's own encoding stays unset, because a value may follow.
+  const decoder = new StringDecoder();
   let typed = '';
   return new Promise((resolve, reject) => {
     const finish = (settle: () => void): void => {
@@ -85,8 +82,8 @@ function promptHidden(question: string): Promise<string> {
       stderr.write('\n');
       settle();
     };
-    const onData = (text: string): void => {
-      for (const character of text) {
+    const onData = (bytes: Buffer): void => {
+      for (const character of decoder.write(bytes)) {
         if (character === '\r' || character === '\n') return finish(() => resolve(typed));
         if (character === Key.interrupt) return finish(() => process.kill(process.pid, 'SIGINT'));
         if (character === Key.end) return finish(() => reject(missingPasswordError()));

@@ -22,12 +22,15 @@ import {
 } from '../../host/data/running-record.js';
 import { isPortFree } from '../../host/endpoint/ports.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { DEFAULT_ENDPOINTS, readVariable } from '../args/arguments.js';
-import type { FlagTable } from '../args/help.js';
+import type { FlagTable, SomeFlagValues } from '../args/flag.js';
+import { readVariable } from '../args/parse.js';
 import { accessFlags, endpointsFlag, readServer, type Server } from './server.js';
 import { withRecordedTls } from './tls.js';
 
 export const DEFAULT_DATA_DIR = OPTIONS.dataDir.commandDefault;
+
+/** The endpoints to use if none are given: the ports of etcd's Procfile. */
+export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
 
 /** As long as etcdctl tries to connect, so that `kvorum start & kvorum put …` works. */
 const START_WAIT_MS = 2_000;
@@ -35,7 +38,7 @@ const POLL_INTERVAL_MS = 50;
 
 export const dataDirFlag = {
   'data-dir': {
-    type: 'string',
+    kind: 'text',
     placeholder: 'DIR',
     help: `use the cluster that runs in DIR (default ${DEFAULT_DATA_DIR})`,
   },
@@ -47,7 +50,7 @@ export const targetFlags = { ...dataDirFlag, ...endpointsFlag };
 /** {@link targetFlags} with the flags for TLS and authentication. */
 export const connectionFlags = { ...targetFlags, ...accessFlags };
 
-export type ConnectionValues = { readonly [Name in keyof typeof connectionFlags]?: string | boolean | undefined };
+export type ConnectionValues = SomeFlagValues<typeof connectionFlags>;
 
 export type RunningMember = RecordedMember;
 
@@ -113,7 +116,7 @@ export async function requireRunningCluster(
 /** Returns the data directory that selects a command's cluster; undefined if endpoints do. */
 export function selectDataDir(given: ConnectionValues, environment: NodeJS.ProcessEnv): string | undefined {
   if (hasEndpoints(given, environment)) return undefined;
-  if (given['data-dir'] !== undefined) return String(given['data-dir']);
+  if (given['data-dir'] !== undefined) return given['data-dir'];
   return hasCluster(defaultDataDir(environment)) ? defaultDataDir(environment) : undefined;
 }
 
@@ -124,7 +127,7 @@ export async function findTarget(
   { defaultEndpoints = DEFAULT_ENDPOINTS, requiresCluster = false, waitMs }: TargetOptions = {},
 ): Promise<Target> {
   const server = await readServer(given, environment, defaultEndpoints);
-  const dataDir = String(given['data-dir'] ?? defaultDataDir(environment));
+  const dataDir = given['data-dir'] ?? defaultDataDir(environment);
   if (hasEndpoints(given, environment)) {
     // The directory's certificates still apply if the endpoints are those of its members.
     const local = await findRunningCluster(dataDir).catch(() => undefined);

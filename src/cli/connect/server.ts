@@ -6,13 +6,13 @@ import type { EtcdClient } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
 import { endpointsOf } from '../../client/connect-options.js';
 import { invalidOption } from '../../host/start-error.js';
-import { readVariable } from '../args/arguments.js';
-import type { FlagTable } from '../args/help.js';
+import type { FlagTable, SomeFlagValues } from '../args/flag.js';
+import { readVariable } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
-import { tlsFlags, tlsOptionsOf } from './tls.js';
+import { readTlsOptions, tlsFlags } from './tls.js';
 
 export const endpointsFlag = {
-  endpoints: { type: 'string', placeholder: 'HOST:PORT,…', help: 'client endpoints (or set ETCDCTL_ENDPOINTS)' },
+  endpoints: { kind: 'text', placeholder: 'HOST:PORT,…', help: 'client endpoints (or set ETCDCTL_ENDPOINTS)' },
 } as const satisfies FlagTable;
 
 export const accessFlags = { ...tlsFlags, ...credentialFlags };
@@ -24,20 +24,17 @@ export interface Server extends ConnectOptions {
   readonly endpoints: readonly string[];
 }
 
-type FlagValues = { readonly [Name in keyof typeof serverFlags]?: string | boolean | undefined };
-
 /** Reads the connection settings from the flags and the environment. Rejects with StartError. */
 export async function readServer(
-  given: FlagValues,
+  given: SomeFlagValues<typeof serverFlags>,
   environment: NodeJS.ProcessEnv,
   defaultEndpoints: string,
 ): Promise<Server> {
-  const tls = tlsOptionsOf(given, environment);
-  const credentials = { user: toOptionalString(given.user), password: toOptionalString(given.password) };
+  const tls = readTlsOptions(given);
   return {
-    endpoints: parseEndpoints(toOptionalString(given.endpoints), environment, defaultEndpoints),
+    endpoints: parseEndpoints(given.endpoints, environment, defaultEndpoints),
     ...(tls === undefined ? {} : { tls }),
-    ...(await readCredentials(credentials, environment, createPrompt())),
+    ...(await readCredentials(given, environment, createPrompt())),
   };
 }
 
@@ -59,8 +56,4 @@ export function parseEndpoints(
 ): readonly string[] {
   const endpoints = given ?? readVariable(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints;
   return endpointsOf({ endpoints }).map(endpoint => endpoint.trim());
-}
-
-function toOptionalString(value: string | boolean | undefined): string | undefined {
-  return value === undefined ? undefined : String(value);
 }

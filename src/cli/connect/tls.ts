@@ -1,33 +1,50 @@
-/**
- * Reads `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify` as etcdctl does: from the command line or from
- * ETCDCTL_CACERT and so on, but not from both.
- */
+/** The flags `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify`, with etcdctl's variables. */
 import { readFileSync } from 'node:fs';
 import type { ConnectOptions, TlsOptions } from '../../client/connect.js';
 import type { RecordedTls } from '../../host/data/running-record.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { readVariable } from '../args/arguments.js';
-import type { FlagTable } from '../args/help.js';
+import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 
 export const tlsFlags = {
-  cacert: { type: 'string', placeholder: 'FILE', help: 'CA certificates that verify the servers, PEM' },
-  cert: { type: 'string', placeholder: 'FILE', help: 'client certificate, PEM' },
-  key: { type: 'string', placeholder: 'FILE', help: 'key of the client certificate, PEM' },
-  'insecure-skip-tls-verify': { type: 'boolean', help: 'skip certificate verification; for tests only' },
+  cacert: {
+    kind: 'text',
+    placeholder: 'FILE',
+    help: 'CA certificates that verify the servers, PEM',
+    variable: 'ETCDCTL_CACERT',
+    conflictsWithVariable: true,
+  },
+  cert: {
+    kind: 'text',
+    placeholder: 'FILE',
+    help: 'client certificate, PEM',
+    variable: 'ETCDCTL_CERT',
+    conflictsWithVariable: true,
+  },
+  key: {
+    kind: 'text',
+    placeholder: 'FILE',
+    help: 'key of the client certificate, PEM',
+    variable: 'ETCDCTL_KEY',
+    conflictsWithVariable: true,
+  },
+  'insecure-skip-tls-verify': {
+    kind: 'boolean',
+    help: 'skip certificate verification; for tests only',
+    variable: 'ETCDCTL_INSECURE_SKIP_TLS_VERIFY',
+    conflictsWithVariable: true,
+  },
 } as const satisfies FlagTable;
 
-type FlagValues = { readonly [Name in keyof typeof tlsFlags]?: string | boolean | undefined };
-
-/** Reads the TLS options from the flags and the environment. Returns undefined if none is set. Throws StartError. */
-export function tlsOptionsOf(given: FlagValues, environment: NodeJS.ProcessEnv): TlsOptions | undefined {
+/** Reads the files that the flags name. Returns undefined if no flag is set. Throws StartError. */
+export function readTlsOptions(given: SomeFlagValues<typeof tlsFlags>): TlsOptions | undefined {
   const [ca, cert, key] = (['cacert', 'cert', 'key'] as const).map(name => {
-    const path = readSetting(name, given, environment);
-    return path === undefined ? undefined : readPem(name, String(path));
+    const path = given[name];
+    return path === undefined ? undefined : readPem(name, path);
   });
   if ((cert === undefined) !== (key === undefined)) {
     throw invalidOption(`--cert and --key must be used together; add --${cert === undefined ? 'cert' : 'key'}`);
   }
-  const skips = String(readSetting('insecure-skip-tls-verify', given, environment) ?? false) === 'true';
+  const skips = given['insecure-skip-tls-verify'] === true;
   if (ca === undefined && cert === undefined && !skips) return undefined;
   return {
     ...(ca === undefined ? {} : { ca }),
@@ -45,25 +62,6 @@ export function withRecordedTls<Options extends ConnectOptions>(options: Options
       ? {}
       : { cert: readPem('cert', files.cert), key: readPem('key', files.key) };
   return { ...options, tls: { ...given, ...client, ca } };
-}
-
-/** Returns the name of etcdctl's environment variable for a TLS flag. */
-export function tlsVariable(name: keyof FlagValues): string {
-  return `ETCDCTL_${name.toUpperCase().replaceAll('-', '_')}`;
-}
-
-function readSetting(
-  name: keyof FlagValues,
-  given: FlagValues,
-  environment: NodeJS.ProcessEnv,
-): string | boolean | undefined {
-  const variable = tlsVariable(name);
-  const value = readVariable(environment, variable);
-  if (value === undefined) return given[name];
-  if (given[name] === undefined) return value;
-  throw invalidOption(
-    `conflicting environment variable is shadowed by corresponding command-line flag: unset ${variable} or drop --${name}`,
-  );
 }
 
 function readPem(name: string, path: string): string {

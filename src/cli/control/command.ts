@@ -1,94 +1,104 @@
 /**
- * The shared runner of `kvorum get`, `put`, `del`, `txn`, `watch`, `lease` and `lock`. These subcommands have etcdctl's
- * flags, environment variables, output and exit codes, for use where etcdctl is not installed.
+ * The shared runner of the subcommands that have etcdctl's flags, environment variables, output and exit codes, for use
+ * where etcdctl is not installed.
  *
- *     arguments --flags--> Invocation { client, output, timeouts } --run--> exit code; on failure `Error: …` on stderr
+ *     arguments --flags--> Invocation { values, output, connect } --run--> exit code; on failure `Error: …` on stderr
  */
-import { parseArgs } from 'node:util';
-import { didYouMean } from '../../base/nearest.js';
 import { type CallOptions, type EtcdClient, EtcdError } from '../../client/client.js';
-import { parseDurationMs } from '../../host/config/duration.js';
 import { StartError } from '../../host/start-error.js';
-import { readVariable } from '../args/arguments.js';
-import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
+import { askedHelp, helpFlags } from '../args/help.js';
+import { parseArguments, suggestFlag } from '../args/parse.js';
+import type { Dialect } from '../args/tokens.js';
+import { describeValues } from '../args/values.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { findTarget, targetFlags } from '../connect/running-cluster.js';
-import { accessFlags, connectTo } from '../connect/server.js';
+import { accessFlags, connectTo, type Server } from '../connect/server.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
 import { OUTPUT_FORMATS, Output, type OutputFormat, type OutputStyle } from './output.js';
 
-export type Values = Readonly<Record<string, string | boolean | undefined>>;
-
-export interface Arguments {
-  readonly values: Values;
+/** A running subcommand. */
+export interface Invocation<Table extends FlagTable = Record<never, never>> {
+  readonly values: FlagValues<Table> & SharedValues;
+  /** The names of the flags that are set. */
+  readonly given: Pick<ReadonlySet<string>, 'has'>;
   readonly words: readonly string[];
-}
-
-/** The arguments of a running subcommand, and its output. */
-export interface Context extends Arguments {
-  readonly output: Output;
-  readonly print: Printer;
-}
-
-/** The context of a subcommand that uses a cluster. */
-export interface Invocation extends Context {
-  readonly client: EtcdClient;
   /** The arguments after `--`, if the subcommand runs a command. Otherwise they are part of `words`. */
   readonly command: readonly string[];
+  readonly output: Output;
+  readonly print: Printer;
   /** Options for the requests to which etcdctl applies --command-timeout. */
   readonly callOptions: CallOptions;
+  /** Finds the cluster. A subcommand checks its words first, so that their errors do not depend on a cluster. */
+  findServer(): Promise<Server>;
+  /** Returns a client of `server`, by default of the cluster. It is closed when the subcommand ends. */
+  connect(server?: Server): Promise<EtcdClient>;
 }
 
-export interface Subcommand {
+export interface Subcommand<Table extends FlagTable = FlagTable> {
   /** The usage line, without the leading `kvorum`. */
   readonly usage: string;
   readonly about: string;
   readonly examples: readonly string[];
-  readonly flags: FlagTable;
+  readonly flags: Table;
   /** Whether the arguments after `--` are a command to run. */
   readonly runsCommand?: boolean;
   /** Whether the subcommand decodes Kubernetes objects, and so has the format `yaml`. */
   readonly printsYaml?: boolean;
-  /** Runs the subcommand on the file of --snapshot, instead of {@link Subcommand.run}. */
-  runOnSnapshot?(context: Context, path: string): Promise<void>;
-  /** Runs the subcommand and returns its exit code. Undefined means 0. */
-  run(invocation: Invocation): Promise<number | undefined>;
+  /** Runs the subcommand and returns its exit code. */
+  run(invocation: Invocation<Table>): Promise<number>;
 }
+
+/** The syntax and the errors of etcdctl's flags. */
+export const ETCDCTL_DIALECT: Dialect = {
+  unknownFlag: (written, flags) => flagError(`unknown flag: ${written}${suggestFlag(written, flags)}`),
+  missingValue: name => flagError(`flag needs an argument: --${name}`),
+  invalidValue: (source, flag, text) =>
+    flagError(`invalid argument "${text}" for "${source}": expected ${describeValues(flag)}`),
+};
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
-const commonFlags = {
+const formatFlags = {
   'write-out': {
-    type: 'string',
+    kind: 'text',
     short: 'w',
     placeholder: 'FORMAT',
+    variable: 'ETCDCTL_WRITE_OUT',
     help: 'simple (default), fields, json or protobuf',
   },
-  ...targetFlags,
-  ...helpFlags,
 } as const satisfies FlagTable;
 
 const yamlFlags = {
-  'write-out': { ...commonFlags['write-out'], help: 'simple (default), fields, json, protobuf or yaml' },
-  'show-managed-fields': { type: 'boolean', help: 'keep the managedFields of decoded Kubernetes objects' },
-} as const satisfies FlagTable;
-
-const snapshotFlag = {
-  snapshot: { type: 'string', placeholder: 'FILE', help: 'read a snapshot file instead of a running cluster' },
+  'write-out': { ...formatFlags['write-out'], help: 'simple (default), fields, json, protobuf or yaml' },
+  'show-managed-fields': { kind: 'boolean', help: 'keep the managedFields of decoded Kubernetes objects' },
 } as const satisfies FlagTable;
 
 const extraFlags = {
-  hex: { type: 'boolean', help: 'print bytes as \\x66\\x6f' },
-  'command-timeout': { type: 'string', placeholder: 'TIME', help: 'request timeout (default 5s)' },
-  'dial-timeout': { type: 'string', placeholder: 'TIME', help: 'connection timeout (default 2s)' },
+  hex: { kind: 'boolean', variable: 'ETCDCTL_HEX', help: 'print bytes as \\x66\\x6f' },
+  'command-timeout': { kind: 'duration', default: 5_000, variable: 'ETCDCTL_COMMAND_TIMEOUT', help: 'request timeout' },
+  'dial-timeout': {
+    kind: 'duration',
+    min: 0,
+    default: 2_000,
+    variable: 'ETCDCTL_DIAL_TIMEOUT',
+    help: 'connection timeout',
+  },
   // Accepted and ignored, for scripts that were written for etcdctl.
-  debug: { type: 'boolean' },
-  'insecure-transport': { type: 'boolean' },
-  'keepalive-time': { type: 'string' },
-  'keepalive-timeout': { type: 'string' },
+  debug: { kind: 'boolean' },
+  'insecure-transport': { kind: 'boolean' },
+  'keepalive-time': { kind: 'duration' },
+  'keepalive-timeout': { kind: 'duration' },
 } as const satisfies FlagTable;
+
+const sharedFlags = { ...formatFlags, ...targetFlags, ...helpFlags, ...extraFlags, ...accessFlags };
+
+/** The values of the flags that all subcommands have, and of those that affect the output of the ones that have them. */
+type SharedValues = FlagValues<typeof sharedFlags> & {
+  readonly [Name in 'show-managed-fields' | 'print-value-only' | 'keys-only']?: boolean;
+};
 
 /** Runs a subcommand and returns its exit code. */
 export async function runSubcommand(
@@ -97,125 +107,74 @@ export async function runSubcommand(
   printer: Printer,
 ): Promise<number> {
   const print = escapeOnTerminal(printer);
+  const clients: EtcdClient[] = [];
   try {
-    const dashes = subcommand.runsCommand === true ? args.indexOf('--') : -1;
-    const own = dashes === -1 ? args : args.slice(0, dashes);
-    const command = dashes === -1 ? [] : args.slice(dashes + 1);
-    const flags = listFlags(subcommand);
-    const { values, words } = parseArguments(own, { ...flags, ...extraFlags, ...accessFlags });
+    const { printsYaml = false, runsCommand = false } = subcommand;
+    const flags: object = {
+      ...subcommand.flags,
+      ...(printsYaml ? yamlFlags : formatFlags),
+      ...targetFlags,
+      ...helpFlags,
+    };
+    const options = { dialect: ETCDCTL_DIALECT, runsCommand };
+    const { values, texts, words, command } = parseArguments(args, { ...sharedFlags, ...flags }, options);
     const helpText = askedHelp(values, {
       ...subcommand,
       usage: [subcommand.usage],
-      groups: { Flags: flags },
+      groups: { Flags: flags as FlagTable },
       rest: { 'Output and timeouts': extraFlags, 'TLS and authentication': accessFlags },
     });
     if (helpText !== undefined) {
       print.out(helpText);
       return 0;
     }
-    const output = new Output(print, readStyle(subcommand, values, print));
-    if (values.snapshot !== undefined) {
-      await subcommand.runOnSnapshot?.({ values, words, output, print }, readSnapshotPath(values));
-      return 0;
-    }
-    const connectTimeoutMs = parseTimeout(values, 'dial-timeout', '2s');
-    const target = await findTarget(values, process.env, {
-      defaultEndpoints: DEFAULT_ENDPOINT,
-      waitMs: connectTimeoutMs,
+    const output = new Output(print, readStyle(values, printsYaml, print));
+    const callOptions = { timeoutMs: values['command-timeout'] };
+    const findServer = () => findServerFor(values);
+    const connect = async (server?: Server): Promise<EtcdClient> => {
+      const client = connectTo(server ?? (await findServer()));
+      clients.push(client);
+      return client;
+    };
+    return await subcommand.run({
+      values,
+      given: texts,
+      words,
+      command,
+      output,
+      print,
+      callOptions,
+      findServer,
+      connect,
     });
-    const client = connectTo({ ...(await prepareServer(target, connectTimeoutMs)), connectTimeoutMs });
-    const callOptions = { timeoutMs: parseTimeout(values, 'command-timeout', '5s') };
-    try {
-      return (await subcommand.run({ values, words, command, client, output, print, callOptions })) ?? 0;
-    } finally {
-      client.close();
-    }
   } catch (error) {
     const isExpected = error instanceof EtcdError || error instanceof StartError || error instanceof ControlError;
     if (!isExpected) throw error;
     print.error(`Error: ${error.message}\n`);
     return error instanceof ControlError ? error.exitCode : ExitCode.Error;
+  } finally {
+    for (const client of clients) client.close();
   }
 }
 
-function listFlags({ flags, printsYaml, runOnSnapshot }: Subcommand): FlagTable {
-  const { 'write-out': writeOut, ...others } = commonFlags;
-  return {
-    ...flags,
-    ...(printsYaml === true ? yamlFlags : { 'write-out': writeOut }),
-    ...(runOnSnapshot === undefined ? {} : snapshotFlag),
-    ...others,
-  };
+async function findServerFor(values: SharedValues): Promise<Server> {
+  const connectTimeoutMs = values['dial-timeout'];
+  const target = await findTarget(values, process.env, {
+    defaultEndpoints: DEFAULT_ENDPOINT,
+    waitMs: connectTimeoutMs,
+  });
+  return { ...(await prepareServer(target, connectTimeoutMs)), connectTimeoutMs };
 }
 
-function readStyle({ printsYaml = false }: Subcommand, values: Values, { isTerminal }: Printer): OutputStyle {
-  const given = readSetting(values, 'write-out');
+function readStyle(values: SharedValues, printsYaml: boolean, { isTerminal }: Printer): OutputStyle {
+  const { 'write-out': given, hex: isHex } = values;
   const format = given === 'yaml' && printsYaml ? given : parseFormat(given ?? 'simple');
-  const isHex = readSetting(values, 'hex') === 'true';
   const decodesObjects = isTerminal === true && given === undefined && !isHex;
   if (isHex && format === 'yaml') throw new ControlError(ExitCode.BadArguments, '--hex is not for `--write-out=yaml`');
-  if (values['show-managed-fields'] === true && format !== 'yaml' && !decodesObjects) {
+  if (values['show-managed-fields'] && format !== 'yaml' && !decodesObjects) {
     throw new ControlError(ExitCode.BadArguments, '--show-managed-fields is only for `--write-out=yaml`');
   }
   return { format, isHex, isValueOnly: values['print-value-only'] === true, decodesObjects };
-}
-
-function readSnapshotPath(values: Values): string {
-  const other = Object.keys(targetFlags).find(flag => values[flag] !== undefined);
-  if (other !== undefined) {
-    throw new ControlError(
-      ExitCode.BadArguments,
-      `--snapshot and --${other} are mutually exclusive; remove one of them`,
-    );
-  }
-  if (values.snapshot === '') throw new ControlError(ExitCode.BadArguments, '--snapshot needs the path of a file');
-  return String(values.snapshot);
-}
-
-/** Parses flags as Go does: `--rev 5`, `--rev=-5`, `--prefix`, `--prefix=false`. Throws ControlError. */
-export function parseArguments(args: readonly string[], flags: FlagTable): Arguments {
-  try {
-    const { values, positionals } = parseArgs({
-      args: normalizeGoFlags(args, flags),
-      options: flags,
-      allowPositionals: true,
-    });
-    return { values: values as Values, words: positionals };
-  } catch (error) {
-    throw new ControlError(ExitCode.Error, (error as Error).message.split(/\.\s/)[0] as string);
-  }
-}
-
-function normalizeGoFlags(args: readonly string[], flags: FlagTable): string[] {
-  const read: string[] = [];
-  for (let at = 0; at < args.length; at++) {
-    const argument = args[at] as string;
-    if (argument === '--') return [...read, ...args.slice(at)];
-    const [, name, value] = /^--([^=]+)(?:=(.*))?$/s.exec(argument) ?? [];
-    if (name === undefined) {
-      read.push(argument.replace(/^(-[a-z])=/, '$1'));
-      continue;
-    }
-    const flag = flags[name];
-    if (flag === undefined) {
-      throw new ControlError(
-        ExitCode.Error,
-        `unknown flag: --${name}${didYouMean(
-          `--${name}`,
-          Object.keys(flags).map(flag => `--${flag}`),
-        )}`,
-      );
-    }
-    if (flag.type === 'string') read.push(value === undefined ? `--${name}=${args[++at] ?? ''}` : argument);
-    else if (value === undefined || value === 'true') read.push(`--${name}`);
-  }
-  return read;
-}
-
-/** Returns the value of a flag, or of its ETCDCTL_* variable. */
-function readSetting(values: Values, flag: string): string | undefined {
-  const value = values[flag] ?? readVariable(process.env, `ETCDCTL_${flag.toUpperCase().replaceAll('-', '_')}`);
-  return value === undefined ? undefined : String(value);
 }
 
 function parseFormat(text: string): OutputFormat {
@@ -224,27 +183,6 @@ function parseFormat(text: string): OutputFormat {
   return format;
 }
 
-function parseTimeout(values: Values, flag: string, defaultValue: string): number {
-  const text = readSetting(values, flag) ?? defaultValue;
-  const timeoutMs = parseDurationMs(text);
-  if (timeoutMs === undefined)
-    throw new ControlError(ExitCode.Error, `--${flag}: invalid duration ${text}; use a value like 5s`);
-  return timeoutMs;
-}
-
-/** Parses an integer flag, which defaults to 0. Throws ControlError. */
-export function parseIntegerFlag(values: Values, flag: string): number {
-  const text = values[flag] ?? '0';
-  if (!/^-?\d+$/.test(String(text))) {
-    throw new ControlError(ExitCode.Error, `invalid argument "${text}" for "--${flag}" flag: expected an integer`);
-  }
-  return Number(text);
-}
-
-/** Parses a hexadecimal lease ID. Throws ControlError. */
-export function parseLeaseId(text: string): bigint {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) {
-    throw new ControlError(ExitCode.BadArguments, `bad lease ID (${text}), expecting ID in Hex`);
-  }
-  return BigInt.asIntN(64, BigInt(`0x${text}`));
+function flagError(message: string): ControlError {
+  return new ControlError(ExitCode.Error, message);
 }

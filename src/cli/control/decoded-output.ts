@@ -8,34 +8,37 @@ import type { Data } from '../../kubernetes/values/data.js';
 import { decodeValue, toTextOrBytes } from '../../kubernetes/values/load.js';
 import { formatYaml } from '../../kubernetes/values/yaml.js';
 import type { Message } from '../../wire/schema.js';
-import type { Context } from './command.js';
+import type { Invocation } from './command.js';
 import type { WatchResponse } from './output.js';
 
 type KeyValue = Message<'mvccpb.KeyValue'>;
 
 /** In YAML, each value is a document, and its key is a comment. With --keys-only, the one document lists the keys. */
-export async function printRange(context: Context, response: Message<'etcdserverpb.RangeResponse'>): Promise<void> {
-  const { output, print, values } = context;
+export async function printRange(
+  invocation: Invocation,
+  response: Message<'etcdserverpb.RangeResponse'>,
+): Promise<void> {
+  const { output, print, values } = invocation;
   if (output.style.format !== 'yaml') {
     if (!output.style.decodesObjects) return output.range(response);
-    return output.range({ ...response, kvs: await Promise.all(response.kvs.map(kv => replaceObject(context, kv))) });
+    return output.range({ ...response, kvs: await Promise.all(response.kvs.map(kv => replaceObject(invocation, kv))) });
   }
   if (values['keys-only'] === true) return print.out(formatYaml(response.kvs.map(({ key }) => toTextOrBytes(key))));
   for (const [at, kv] of response.kvs.entries()) {
-    print.out(`${at === 0 ? '' : '---\n'}# ${escapeBytes(kv.key)}\n${formatYaml(await decodeKv(context, kv))}`);
+    print.out(`${at === 0 ? '' : '---\n'}# ${escapeBytes(kv.key)}\n${formatYaml(await decodeKv(invocation, kv))}`);
   }
 }
 
 /** In YAML, each event is a document with `type`, `key`, `revision`, `value` and `previous`. */
-export async function printEvents(context: Context, response: WatchResponse): Promise<void> {
-  const { output, print } = context;
+export async function printEvents(invocation: Invocation, response: WatchResponse): Promise<void> {
+  const { output, print } = invocation;
   const { header, events } = response;
   if (output.style.format !== 'yaml') {
     if (!output.style.decodesObjects) return output.watch(response);
     const replaced = events.map(async ({ isDelete, kv, previous }) => ({
       isDelete,
-      kv: await replaceObject(context, kv),
-      ...(previous === undefined ? {} : { previous: await replaceObject(context, previous) }),
+      kv: await replaceObject(invocation, kv),
+      ...(previous === undefined ? {} : { previous: await replaceObject(invocation, previous) }),
     }));
     return output.watch({ header, events: await Promise.all(replaced) });
   }
@@ -45,8 +48,8 @@ export async function printEvents(context: Context, response: WatchResponse): Pr
       type: isDelete ? 'DELETE' : 'PUT',
       key: toTextOrBytes(kv.key),
       revision: kv.mod_revision,
-      ...(isDelete ? {} : { value: await decodeKv(context, kv) }),
-      ...(previous === undefined ? {} : { previous: await decodeKv(context, previous) }),
+      ...(isDelete ? {} : { value: await decodeKv(invocation, kv) }),
+      ...(previous === undefined ? {} : { previous: await decodeKv(invocation, previous) }),
     };
     print.out(formatEvent(event));
   }
@@ -58,12 +61,12 @@ function formatEvent(fields: Readonly<Record<string, Data>>): string {
   return `---\n${entries.join('')}`;
 }
 
-function decodeKv({ values }: Context, { value, mod_revision }: KeyValue): Promise<Data> {
+function decodeKv({ values }: Invocation, { value, mod_revision }: KeyValue): Promise<Data> {
   return decodeValue(value, { revision: mod_revision, showsManagedFields: values['show-managed-fields'] === true });
 }
 
 /** Replaces a value that is a Kubernetes object by its YAML. */
-async function replaceObject(context: Context, kv: KeyValue): Promise<KeyValue> {
-  const data = await decodeKv(context, kv);
+async function replaceObject(invocation: Invocation, kv: KeyValue): Promise<KeyValue> {
+  const data = await decodeKv(invocation, kv);
   return data instanceof Map ? { ...kv, value: utf8Encode(formatYaml(data).slice(0, -1)) } : kv;
 }

@@ -1,34 +1,48 @@
 /** `kvorum get KEY [RANGE_END]`: reads a key or a range of keys. */
-import type { Operation, Range, RangeOptions } from '../../client/client.js';
-import { encodeRange } from '../../client/kv-requests.js';
 import { readStream } from '../../client/server-stream.js';
 import { Method } from '../../wire/methods.js';
-import { decode, type Message } from '../../wire/schema.js';
+import { decode, encode, enums, type Message } from '../../wire/schema.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
+import { targetFlags } from '../connect/running-cluster.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
-import {
-  type Arguments,
-  type Context,
-  type Invocation,
-  parseIntegerFlag,
-  type Subcommand,
-  type Values,
-} from './command.js';
+import type { Invocation, Subcommand } from './command.js';
 import { printRange } from './decoded-output.js';
 import { ControlError, ExitCode } from './errors.js';
+import { conflictError, encodeWords, toRange } from './requests.js';
 
 type RangeResponse = Message<'etcdserverpb.RangeResponse'>;
 
-const SORT_ORDERS: Readonly<Record<string, boolean | undefined>> = { '': undefined, ASCEND: false, DESCEND: true };
-const SORT_TARGETS: Readonly<Record<string, RangeOptions['sortBy']>> = {
-  '': undefined,
-  CREATE: 'createRevision',
-  KEY: 'key',
-  MODIFY: 'modRevision',
-  VALUE: 'value',
-  VERSION: 'version',
-};
+const { NONE, ...ORDERS } = enums['etcdserverpb.RangeRequest.SortOrder'];
+const { MOD, ...TARGETS } = enums['etcdserverpb.RangeRequest.SortTarget'];
+const SORT_ORDERS = { '': NONE, ...ORDERS };
+const SORT_TARGETS = { '': TARGETS.KEY, MODIFY: MOD, ...TARGETS };
 
-export const getSubcommand: Subcommand = {
+export const getFlags = {
+  prefix: { kind: 'boolean', help: 'read all keys with the prefix KEY' },
+  'from-key': { kind: 'boolean', help: 'read all keys greater than or equal to KEY' },
+  limit: { kind: 'int64', help: 'maximum number of keys' },
+  rev: { kind: 'int64', help: 'read at this revision' },
+  'keys-only': { kind: 'boolean', help: 'return only the keys' },
+  'count-only': { kind: 'boolean', help: 'return only the count; requires -w fields' },
+  'print-value-only': { kind: 'boolean', help: 'print only the values' },
+  'sort-by': { kind: 'text', placeholder: 'FIELD', help: 'CREATE, KEY, MODIFY, VALUE or VERSION' },
+  order: { kind: 'text', placeholder: 'ORDER', help: 'ASCEND or DESCEND' },
+  stream: { kind: 'boolean', help: 'stream the result in chunks, for large ranges' },
+  consistency: { kind: 'text', placeholder: 'l|s', help: 'linearizable (default) or serializable' },
+  'min-create-rev': { kind: 'int64', help: 'minimum create revision' },
+  'max-create-rev': { kind: 'int64', help: 'maximum create revision' },
+  'min-mod-rev': { kind: 'int64', help: 'minimum mod revision' },
+  'max-mod-rev': { kind: 'int64', help: 'maximum mod revision' },
+} as const satisfies FlagTable;
+
+const flags = {
+  ...getFlags,
+  snapshot: { kind: 'text', help: 'read a snapshot file instead of a running cluster' },
+} as const satisfies FlagTable;
+
+type GetInvocation = Invocation<typeof flags>;
+
+export const getSubcommand: Subcommand<typeof flags> = {
   usage: 'get KEY [RANGE_END] [flags]',
   about:
     'Reads a key, or the keys from KEY up to RANGE_END. Kubernetes objects are decoded with -w yaml, and on a terminal.',
@@ -38,54 +52,36 @@ export const getSubcommand: Subcommand = {
     'kvorum get /registry/pods/default/web -w yaml --snapshot backup.db',
   ],
   printsYaml: true,
-  flags: {
-    prefix: { type: 'boolean', help: 'read all keys with the prefix KEY' },
-    'from-key': { type: 'boolean', help: 'read all keys greater than or equal to KEY' },
-    limit: { type: 'string', placeholder: 'N', help: 'maximum number of keys' },
-    rev: { type: 'string', placeholder: 'N', help: 'read at this revision' },
-    'keys-only': { type: 'boolean', help: 'return only the keys' },
-    'count-only': { type: 'boolean', help: 'return only the count; requires -w fields' },
-    'print-value-only': { type: 'boolean', help: 'print only the values' },
-    'sort-by': { type: 'string', placeholder: 'FIELD', help: 'CREATE, KEY, MODIFY, VALUE or VERSION' },
-    order: { type: 'string', placeholder: 'ORDER', help: 'ASCEND or DESCEND' },
-    stream: { type: 'boolean', help: 'stream the result in chunks, for large ranges' },
-    consistency: { type: 'string', placeholder: 'l|s', help: 'linearizable (default) or serializable' },
-    'min-create-rev': { type: 'string', placeholder: 'N', help: 'minimum create revision' },
-    'max-create-rev': { type: 'string', placeholder: 'N', help: 'maximum create revision' },
-    'min-mod-rev': { type: 'string', placeholder: 'N', help: 'minimum mod revision' },
-    'max-mod-rev': { type: 'string', placeholder: 'N', help: 'maximum mod revision' },
-  },
+  flags,
   async run(invocation) {
-    await show(invocation, await read(invocation, encodeRequest(invocation)));
+    const { values, words } = invocation;
+    const request = encode('etcdserverpb.RangeRequest', toRangeRequest(values, encodeWords(words)));
+    const path = values.snapshot;
+    await show(
+      invocation,
+      await (path === undefined ? read(invocation, request) : readFile(invocation, path, request)),
+    );
     return 0;
-  },
-  async runOnSnapshot(context, path) {
-    const { readSnapshotRange } = await import('./snapshot-range.js');
-    await show(context, readSnapshotRange(path, encodeRequest(context)));
   },
 };
 
-function encodeRequest(args: Arguments): Uint8Array {
-  const { get, ...settings } = getOperation(args);
-  return encodeRange(get, settings);
-}
-
 /** As in etcdctl, the errors of the output flags follow the request. */
-async function show(context: Context, response: RangeResponse): Promise<void> {
-  const { format, isValueOnly } = context.output.style;
-  if (context.values['count-only'] === true && format !== 'fields') {
+async function show(invocation: GetInvocation, response: RangeResponse): Promise<void> {
+  const { format, isValueOnly } = invocation.output.style;
+  if (invocation.values['count-only'] && format !== 'fields') {
     throw new ControlError(ExitCode.BadArguments, '--count-only is only for `--write-out=fields`');
   }
   if (isValueOnly && format !== 'simple') {
     throw new ControlError(ExitCode.BadArguments, 'print-value-only is only for `--write-out=simple`');
   }
   exitWhenOutputCloses();
-  await printRange(context, response);
+  await printRange(invocation, response);
 }
 
 /** Returns the response. With --stream, merges the chunks; the last one has the fields other than the keys. */
-async function read({ client, callOptions, values }: Invocation, request: Uint8Array): Promise<RangeResponse> {
-  if (values.stream !== true) {
+async function read({ connect, callOptions, values }: GetInvocation, request: Uint8Array): Promise<RangeResponse> {
+  const client = await connect();
+  if (!values.stream) {
     return decode('etcdserverpb.RangeResponse', await client.channel.unary(Method.KvRange, request, callOptions));
   }
   const parts: RangeResponse[] = [];
@@ -97,74 +93,44 @@ async function read({ client, callOptions, values }: Invocation, request: Uint8A
   return { ...last, kvs: parts.flatMap(({ kvs }) => kvs) };
 }
 
-/** Converts the arguments to a get operation. Throws ControlError. */
-export function getOperation({ values, words }: Arguments): Extract<Operation, { get: Range }> {
-  const consistency = values.consistency ?? 'l';
+async function readFile({ given }: GetInvocation, path: string, request: Uint8Array): Promise<RangeResponse> {
+  const other = Object.keys(targetFlags).find(flag => given.has(flag));
+  if (other !== undefined) {
+    throw new ControlError(
+      ExitCode.BadArguments,
+      `--snapshot and --${other} are mutually exclusive; remove one of them`,
+    );
+  }
+  if (path === '') throw new ControlError(ExitCode.BadArguments, '--snapshot needs the path of a file');
+  return (await import('./snapshot-range.js')).readSnapshotRange(path, request);
+}
+
+/** Converts the arguments to a request. Throws ControlError. */
+export function toRangeRequest(values: FlagValues<typeof getFlags>, words: readonly Uint8Array[]) {
+  const range = toRange('get', values, words);
+  if (values['keys-only'] && values['count-only']) throw conflictError('--keys-only', '--count-only');
+  const { consistency = 'l', rev = 0n } = values;
   if (consistency !== 'l' && consistency !== 's') {
     throw new ControlError(ExitCode.BadFeature, `unknown consistency flag "${consistency}"`);
   }
-  if (values['keys-only'] === true && values['count-only'] === true) {
-    throw conflictError('--keys-only', '--count-only');
-  }
-  const descending = parseChoice(SORT_ORDERS, values.order, 'order');
-  const sortBy = parseChoice(SORT_TARGETS, values['sort-by'], 'target');
-  const revision = parseIntegerFlag(values, 'rev');
-  // etcdctl accepts negative numbers, which the client rejects. No key has revision 1, so that bound excludes all, too.
-  const atLeastZero = (flag: string): number => Math.max(parseIntegerFlag(values, flag), 0);
-  const upperBound = (flag: string): number =>
-    parseIntegerFlag(values, flag) < 0 ? 1 : parseIntegerFlag(values, flag);
   return {
-    get: parseRange('get', values, words),
+    ...range,
+    limit: values.limit ?? 0n,
+    revision: rev > 0n ? rev : 0n,
+    sort_order: parseChoice(SORT_ORDERS, values.order, 'order'),
+    sort_target: parseChoice(SORT_TARGETS, values['sort-by'], 'target'),
     serializable: consistency === 's',
-    limit: atLeastZero('limit'),
-    ...(revision > 0 ? { revision } : {}),
-    ...(sortBy === undefined ? {} : { sortBy }),
-    ...(descending === undefined ? {} : { descending }),
-    keysOnly: values['keys-only'] === true,
-    countOnly: values['count-only'] === true,
-    minCreateRevision: atLeastZero('min-create-rev'),
-    maxCreateRevision: upperBound('max-create-rev'),
-    minModRevision: atLeastZero('min-mod-rev'),
-    maxModRevision: upperBound('max-mod-rev'),
+    keys_only: values['keys-only'],
+    count_only: values['count-only'],
+    min_create_revision: values['min-create-rev'] ?? 0n,
+    max_create_revision: values['max-create-rev'] ?? 0n,
+    min_mod_revision: values['min-mod-rev'] ?? 0n,
+    max_mod_revision: values['max-mod-rev'] ?? 0n,
   };
 }
 
-/** Parses KEY [RANGE_END], --prefix and --from-key. Throws ControlError. */
-export function parseRange(subcommand: string, values: Values, words: readonly string[]): Range {
-  const [key, end, ...others] = words;
-  if (key === undefined || others.length > 0) {
-    throw new ControlError(
-      ExitCode.BadArguments,
-      `${subcommand} command needs one argument as key and an optional argument as range_end`,
-    );
-  }
-  const isPrefix = values.prefix === true;
-  const isFrom = values['from-key'] === true;
-  if (isPrefix && isFrom) throw conflictError('--prefix', '--from-key');
-  if (end !== undefined && (isPrefix || isFrom)) {
-    throw new ControlError(
-      ExitCode.BadArguments,
-      'too many arguments, only accept one argument when `--prefix` or `--from-key` is set',
-    );
-  }
-  if (isPrefix) return { prefix: key };
-  if (isFrom) return { from: key };
-  return end === undefined ? key : { from: key, to: end };
-}
-
-function conflictError(one: string, other: string): ControlError {
-  return new ControlError(
-    ExitCode.BadArguments,
-    `\`${one}\` and \`${other}\` cannot be set at the same time, choose one`,
-  );
-}
-
-function parseChoice<Choice>(
-  choices: Readonly<Record<string, Choice>>,
-  given: unknown,
-  what: string,
-): Choice | undefined {
-  const name = String(given ?? '').toUpperCase();
-  if (!Object.hasOwn(choices, name)) throw new ControlError(ExitCode.BadFeature, `bad sort ${what} ${given}`);
-  return choices[name];
+function parseChoice(choices: Readonly<Record<string, number>>, given: string | undefined, what: string): number {
+  const choice = choices[given?.toUpperCase() ?? ''];
+  if (typeof choice !== 'number') throw new ControlError(ExitCode.BadFeature, `bad sort ${what} ${given}`);
+  return choice;
 }

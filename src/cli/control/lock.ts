@@ -6,19 +6,24 @@ import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv-requests.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
+import type { FlagTable } from '../args/flag.js';
 import { runUserCommand } from '../user-command.js';
-import { parseIntegerFlag, type Subcommand } from './command.js';
+import type { Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 
 const DEFAULT_TTL_SECONDS = 10;
 
-export const lockSubcommand: Subcommand = {
+const flags = {
+  ttl: { kind: 'integer', placeholder: 'SECONDS', default: DEFAULT_TTL_SECONDS, help: "TTL of the lock's lease" },
+} as const satisfies FlagTable;
+
+export const lockSubcommand: Subcommand<typeof flags> = {
   usage: 'lock NAME [flags] [-- COMMAND ARGS…]',
   about: 'Holds a lock until Ctrl-C, or while COMMAND runs. COMMAND gets ETCD_LOCK_KEY and ETCD_LOCK_REV.',
   examples: ['kvorum lock backup', 'kvorum lock backup -- ./backup.sh', 'kvorum lock backup --ttl 60 -- ./backup.sh'],
   runsCommand: true,
-  flags: { ttl: { type: 'string', placeholder: 'SECONDS', help: "TTL of the lock's lease (default 10)" } },
-  async run({ client, output, values, words, command }) {
+  flags,
+  async run({ connect, output, values, words, command }) {
     const [name, ...others] = words;
     const [program, ...args] = [...others, ...command];
     if (name === undefined) {
@@ -27,10 +32,11 @@ export const lockSubcommand: Subcommand = {
         'lock takes a lock name argument and an optional command to execute',
       );
     }
+    const client = await connect();
     const interrupted = new AbortController();
     const interrupt = (): void => interrupted.abort(new ControlError(ExitCode.Error, 'context canceled'));
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, interrupt);
-    const ttlSeconds = Math.max(parseIntegerFlag(values, 'ttl'), 0) || DEFAULT_TTL_SECONDS;
+    const ttlSeconds = Math.max(values.ttl, 0) || DEFAULT_TTL_SECONDS;
     const lock = await client.lock(name, { ttlSeconds, signal: interrupted.signal });
     if (program !== undefined) {
       try {

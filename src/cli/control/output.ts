@@ -8,7 +8,7 @@ import { quote } from '../../base/escape.js';
 import { encode, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
 import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
-import { toGoFields, toGoJson } from './go-text.js';
+import { toGoFields, toGoJson } from './go-json.js';
 
 export const OUTPUT_FORMATS = ['simple', 'fields', 'json', 'protobuf', 'table'] as const;
 /** `yaml` is kvorum's own; decoded-output.ts prints it. */

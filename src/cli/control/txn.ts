@@ -9,22 +9,31 @@
  *     put key1 "created"
  *     get --prefix key
  */
-import { createInterface } from 'node:readline';
-import { unquote } from '../../base/escape.js';
-import type { Comparison, Operation } from '../../client/client.js';
-import { encodeTxn } from '../../client/transaction.js';
 import { Method } from '../../wire/methods.js';
-import { decode } from '../../wire/schema.js';
-import { parseArguments, parseLeaseId, type Subcommand } from './command.js';
-import { deleteOperation, delSubcommand } from './del.js';
+import { decode, encode, enums, type MessageInput } from '../../wire/schema.js';
+import type { FlagTable } from '../args/flag.js';
+import { parseArguments } from '../args/parse.js';
+import { parseDecimalInt64 } from '../args/values.js';
+import { ETCDCTL_DIALECT, type Subcommand } from './command.js';
+import { delFlags, toDeleteRequest } from './del.js';
 import { ControlError, ExitCode } from './errors.js';
-import { getOperation, getSubcommand } from './get.js';
-import { splitWords } from './go-text.js';
-import { putOperation, putSubcommand } from './put.js';
+import { getFlags, toRangeRequest } from './get.js';
+import { DOUBLE_QUOTED, readLine, SPACE, splitWords, toBytes, toText, unquoteWord } from './lines.js';
+import { putFlags, toPutRequest, withValue } from './put.js';
+import { parseLeaseId } from './requests.js';
 
-const OPERATORS = ['=', '!=', '<', '>'] as const;
+const { EQUAL, NOT_EQUAL, LESS, GREATER } = enums['etcdserverpb.Compare.CompareResult'];
+const { VERSION, CREATE, MOD, VALUE, LEASE } = enums['etcdserverpb.Compare.CompareTarget'];
+const RESULTS: Readonly<Record<string, number>> = { '=': EQUAL, '!=': NOT_EQUAL, '<': LESS, '>': GREATER };
 
-export const txnSubcommand: Subcommand = {
+const QUOTED = `(${DOUBLE_QUOTED}|\`[^\`]*\`)`;
+const COMPARISON = new RegExp(`^(\\w+)\\(${SPACE}*${QUOTED}\\)${SPACE}+(!?=|<|>)${SPACE}+${QUOTED}$`);
+
+const flags = {
+  interactive: { kind: 'boolean', short: 'i', help: 'prompt for each section' },
+} as const satisfies FlagTable;
+
+export const txnSubcommand: Subcommand<typeof flags> = {
   usage: 'txn [flags] < FILE',
   about:
     'Reads a transaction from standard input: comparisons, success requests and failure requests. ' +
@@ -34,66 +43,66 @@ export const txnSubcommand: Subcommand = {
     'kvorum txn -i',
     'kvorum txn -w json < FILE',
   ],
-  flags: { interactive: { type: 'boolean', short: 'i', help: 'prompt for each section' } },
-  async run({ client, output, print, values, words }) {
+  flags,
+  async run({ connect, output, print, values, words }) {
     if (words.length > 0) throw new ControlError(ExitCode.BadArguments, 'txn command does not accept argument');
-    const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
-    const block = async (title: string): Promise<string[]> => {
-      if (values.interactive === true) print.out(`${title}:\n`);
-      return await readSection(lines);
+    const client = await connect();
+    const readSection = async <Item>(title: string, parse: (line: string) => Item | Promise<Item>): Promise<Item[]> => {
+      if (values.interactive) print.out(`${title}:\n`);
+      const items: Item[] = [];
+      for (let line = await readLine(); line !== ''; line = await readLine()) {
+        if (line === undefined) throw invalidInput('EOF');
+        items.push(await parse(line));
+      }
+      return items;
     };
-    const compare = (await block('compares')).map(parseComparison);
-    const success = (await block('success requests (get, put, del)')).map(parseOperation);
-    const failure = (await block('failure requests (get, put, del)')).map(parseOperation);
-    const response = await client.channel.unary(Method.KvTxn, encodeTxn({ compare, success, failure }));
-    output.txn(decode('etcdserverpb.TxnResponse', response));
+    const request = encode('etcdserverpb.TxnRequest', {
+      compare: await readSection('compares', parseComparison),
+      success: await readSection('success requests (get, put, del)', parseOperation),
+      failure: await readSection('failure requests (get, put, del)', parseOperation),
+    });
+    output.txn(decode('etcdserverpb.TxnResponse', await client.channel.unary(Method.KvTxn, request)));
     return 0;
   },
 };
 
-async function readSection(lines: AsyncIterator<string>): Promise<string[]> {
-  const block: string[] = [];
-  for (;;) {
-    const { value, done } = await lines.next();
-    if (done === true) throw new ControlError(ExitCode.InvalidInput, 'EOF');
-    const line = (value as string).trim();
-    if (line === '') return block;
-    block.push(line);
-  }
-}
-
 /** Parses a comparison such as `mod("key1") > "0"`. Throws ControlError. */
-export function parseComparison(line: string): Comparison {
-  const quotedText = '("(?:[^"\\\\]|\\\\.)*")';
-  const [, target, quotedKey = '', sign, quotedOperand = ''] =
-    new RegExp(`^(\\w+)\\(${quotedText}\\)\\s+(\\S+)\\s+${quotedText}$`).exec(line) ?? [];
-  const key = unquote(quotedKey);
-  const value = unquote(quotedOperand);
-  const is = OPERATORS.find(other => other === sign);
-  if (key === undefined || value === undefined || is === undefined) throw malformed(line);
-  const operand = Buffer.from(value).toString();
-  const number = (): number => {
-    if (!/^-?\d+$/.test(operand)) throw new ControlError(ExitCode.InvalidInput, `invalid txn compare request: ${line}`);
-    return Number(operand);
+function parseComparison(line: string): MessageInput<'etcdserverpb.Compare'> {
+  const [, target, quotedKey = '', sign = '', quotedOperand = ''] = COMPARISON.exec(line) ?? [];
+  if (target === undefined) throw invalidInput(`malformed comparison: ${toText(line)}`);
+  const common = { key: toBytes(unquoteWord(quotedKey)), result: RESULTS[sign] as number };
+  const operand = unquoteWord(quotedOperand);
+  const number = (): bigint => {
+    const value = parseDecimalInt64(operand);
+    if (value === undefined) throw invalidInput(`invalid txn compare request: ${toText(line)}`);
+    return value;
   };
-  if (target === 'ver' || target === 'version') return { key, is, version: number() };
-  if (target === 'c' || target === 'create') return { key, is, createRevision: number() };
-  if (target === 'm' || target === 'mod') return { key, is, modRevision: number() };
-  if (target === 'val' || target === 'value') return { key, is, value };
-  if (target === 'lease') return { key, is, lease: parseLeaseId(operand) };
-  throw malformed(`${line} (unknown target ${target})`);
+  if (target === 'ver' || target === 'version') return { ...common, target: VERSION, version: number() };
+  if (target === 'c' || target === 'create') return { ...common, target: CREATE, create_revision: number() };
+  if (target === 'm' || target === 'mod') return { ...common, target: MOD, mod_revision: number() };
+  if (target === 'val' || target === 'value') return { ...common, target: VALUE, value: toBytes(operand) };
+  if (target === 'lease') return { ...common, target: LEASE, lease: parseLeaseId(operand, ExitCode.InvalidInput) };
+  throw invalidInput(`malformed comparison: ${toText(line)} (unknown target ${target})`);
 }
 
-function malformed(line: string): ControlError {
-  return new ControlError(ExitCode.InvalidInput, `malformed comparison: ${line}`);
-}
-
-/** Parses a request such as `put key1 "a value"`, with the flags of that subcommand. Throws ControlError. */
-export function parseOperation(line: string): Operation {
+/** Parses a request such as `put key1 "a value"`, with the flags of that subcommand. Rejects with ControlError. */
+async function parseOperation(line: string): Promise<MessageInput<'etcdserverpb.RequestOp'>> {
   const [subcommand, ...args] = splitWords(line);
-  if (args.length === 0) throw new ControlError(ExitCode.InvalidInput, `invalid txn compare request: ${line}`);
-  if (subcommand === 'get') return getOperation(parseArguments(args, getSubcommand.flags));
-  if (subcommand === 'put') return putOperation(parseArguments(args, putSubcommand.flags));
-  if (subcommand === 'del') return deleteOperation(parseArguments(args, delSubcommand.flags));
-  throw new ControlError(ExitCode.InvalidInput, `invalid txn request: ${line}`);
+  if (args.length === 0) throw invalidInput(`invalid txn compare request: ${toText(line)}`);
+  const parse = <Table extends FlagTable>(table: Table) => {
+    try {
+      const { values, words } = parseArguments(args, table, { dialect: ETCDCTL_DIALECT });
+      return [values, words.map(toBytes)] as const;
+    } catch (error) {
+      throw invalidInput(toText(`invalid txn request: ${line} (${(error as Error).message})`));
+    }
+  };
+  if (subcommand === 'get') return { request_range: toRangeRequest(...parse(getFlags)) };
+  if (subcommand === 'put') return { request_put: await withValue(toPutRequest(...parse(putFlags))) };
+  if (subcommand === 'del') return { request_delete_range: toDeleteRequest(...parse(delFlags)) };
+  throw invalidInput(`invalid txn request: ${toText(line)}`);
+}
+
+function invalidInput(message: string): ControlError {
+  return new ControlError(ExitCode.InvalidInput, message);
 }

@@ -2,19 +2,28 @@
  * `kvorum watch KEY [RANGE_END] [-- COMMAND ARGS…]`: prints events as they arrive, and optionally runs a command for
  * each. The command finds the event in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
  */
-import { createInterface } from 'node:readline';
 import { quote } from '../../base/escape.js';
-import { EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
-import { readVariable } from '../args/arguments.js';
+import { type EtcdClient, EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
+import { parseArguments, readVariable } from '../args/parse.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { runUserCommand } from '../user-command.js';
-import { type Arguments, type Invocation, parseArguments, parseIntegerFlag, type Subcommand } from './command.js';
+import { ETCDCTL_DIALECT, type Invocation, type Subcommand } from './command.js';
 import { printEvents } from './decoded-output.js';
 import { ControlError, ExitCode } from './errors.js';
-import { parseRange } from './get.js';
-import { splitWords } from './go-text.js';
+import { readLine, splitWords, toBytes, toText } from './lines.js';
+import { encodeWords, toRange } from './requests.js';
 
-export const watchSubcommand: Subcommand = {
+const flags = {
+  prefix: { kind: 'boolean', help: 'watch all keys with the prefix KEY' },
+  'from-key': { kind: 'boolean', help: 'watch all keys greater than or equal to KEY' },
+  rev: { kind: 'integer', min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER, help: 'revision to start at' },
+  'prev-kv': { kind: 'boolean', help: 'also print the previous key and value' },
+  'progress-notify': { kind: 'boolean', help: 'request periodic progress notifications' },
+  interactive: { kind: 'boolean', short: 'i', help: 'read watch and progress commands from stdin' },
+} as const satisfies FlagTable;
+
+export const watchSubcommand: Subcommand<typeof flags> = {
   usage: 'watch KEY [RANGE_END] [flags] [-- COMMAND ARGS…]',
   about:
     'Prints events as they arrive. COMMAND runs for each event and gets ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY, ' +
@@ -22,19 +31,13 @@ export const watchSubcommand: Subcommand = {
   examples: ['kvorum watch greeting', 'kvorum watch --prefix config/ --rev 1', 'kvorum watch greeting -- ./reload.sh'],
   runsCommand: true,
   printsYaml: true,
-  flags: {
-    prefix: { type: 'boolean', help: 'watch all keys with the prefix KEY' },
-    'from-key': { type: 'boolean', help: 'watch all keys greater than or equal to KEY' },
-    rev: { type: 'string', placeholder: 'N', help: 'revision to start at' },
-    'prev-kv': { type: 'boolean', help: 'also print the previous key and value' },
-    'progress-notify': { type: 'boolean', help: 'request periodic progress notifications' },
-    interactive: { type: 'boolean', short: 'i', help: 'read watch and progress commands from stdin' },
-  },
+  flags,
   async run(invocation) {
-    const { print, values, command } = invocation;
+    const { connect, print, values, words, command } = invocation;
     exitWhenOutputCloses();
-    if (values.interactive === true) return await watchLines(invocation);
-    const reason = await show(open(invocation, invocation), invocation, command);
+    if (values.interactive) return await watchLines(await connect(), invocation);
+    const open = prepareWatch(values, encodeWords(words));
+    const reason = await show(open(await connect()), invocation, command);
     if (reason === undefined) return 0;
     print.error(reason);
     throw new ControlError(ExitCode.Interrupted, 'watch is canceled by the server');
@@ -45,33 +48,31 @@ export const watchSubcommand: Subcommand = {
  * Runs `watch -i`. Each line `watch KEY [RANGE_END] [flags] [-- COMMAND ARGS…]` starts another watch, and `progress`
  * requests a progress notification from all of them. As in etcdctl, the end of the input is an error.
  */
-async function watchLines(invocation: Invocation): Promise<never> {
+async function watchLines(client: EtcdClient, invocation: Invocation): Promise<never> {
   return await new Promise((_, reject) => {
-    readLines(invocation, reject).catch(reject);
+    readLines(client, invocation, reject).catch(reject);
   });
 }
 
-async function readLines(invocation: Invocation, fail: (error: Error) => void): Promise<never> {
+async function readLines(client: EtcdClient, invocation: Invocation, fail: (error: Error) => void): Promise<never> {
   const { print } = invocation;
   const watches: Watch[] = [];
   try {
-    for await (const line of createInterface({ input: process.stdin })) {
-      const [subcommand, ...words] = splitWords(line);
-      const reportInvalid = (reason: string): void => print.error(`Invalid command ${line} (${reason})\n`);
+    for (let line = await readLine(); line !== undefined; line = await readLine()) {
+      const [subcommand, ...args] = splitWords(line);
+      const reportInvalid = (reason: string): void => print.error(`Invalid command ${toText(line)} (${reason})\n`);
       if (subcommand === 'progress') {
         for (const watch of watches) watch.requestProgress();
       } else if (subcommand !== 'watch') {
         reportInvalid('only watch and progress are supported');
-      } else if (words.length === 0 && keysFromEnvironment().length === 0) {
+      } else if (args.length === 0 && keysFromEnvironment().length === 0) {
         reportInvalid('command type or key is not provided');
       } else {
-        const dashes = words.indexOf('--');
-        const own = readLine(dashes === -1 ? words : words.slice(0, dashes));
-        const command = dashes === -1 ? [] : words.slice(dashes + 1);
+        const { values, words, command } = parseLine(args);
         try {
-          const watch = open(invocation, own);
+          const watch = prepareWatch(values, words.map(toBytes))(client);
           watches.push(watch);
-          show(watch, invocation, command).then((reason = '') => print.error(reason), fail);
+          show(watch, invocation, command.map(toText)).then((reason = '') => print.error(reason), fail);
         } catch (error) {
           if (!(error instanceof ControlError)) throw error;
           reportInvalid(error.message);
@@ -85,11 +86,11 @@ async function readLines(invocation: Invocation, fail: (error: Error) => void): 
 }
 
 /** Parses one interactive line. As in etcdctl, an unknown flag ends all watches. */
-function readLine(words: readonly string[]): Arguments {
+function parseLine(args: readonly string[]) {
   try {
-    return parseArguments(words, watchSubcommand.flags);
+    return parseArguments(args, flags, { dialect: ETCDCTL_DIALECT, runsCommand: true });
   } catch (error) {
-    throw new ControlError(ExitCode.BadArguments, (error as Error).message);
+    throw new ControlError(ExitCode.BadArguments, toText((error as Error).message));
   }
 }
 
@@ -98,14 +99,16 @@ function keysFromEnvironment(): string[] {
   return names.map(name => readVariable(process.env, name)).filter(word => word !== undefined);
 }
 
-/** Starts a watch. Throws ControlError for an invalid range. */
-function open({ client }: Invocation, { values, words }: Arguments): Watch {
-  const startRevision = parseIntegerFlag(values, 'rev');
-  return client.watch(parseRange('watch', values, words.length > 0 ? words : keysFromEnvironment()), {
-    ...(startRevision > 0 ? { startRevision } : {}),
-    previous: values['prev-kv'] === true,
-    progressNotify: values['progress-notify'] === true,
-  });
+/** Returns a function that starts the watch. Throws ControlError for an invalid range. */
+function prepareWatch(values: FlagValues<typeof flags>, words: readonly Uint8Array[]): (client: EtcdClient) => Watch {
+  const { key, range_end: end } = toRange(
+    'watch',
+    values,
+    words.length > 0 ? words : encodeWords(keysFromEnvironment()),
+  );
+  const { rev: startRevision = 0, 'prev-kv': previous, 'progress-notify': progressNotify } = values;
+  const options = { ...(startRevision > 0 && { startRevision }), previous, progressNotify };
+  return client => client.watch(end.length === 0 ? key : { from: key, to: end }, options);
 }
 
 /** Prints events until the watch ends. Returns the reason if the server canceled it. */

@@ -6,11 +6,17 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { shellQuote } from '../../host/data/files.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { DEFAULT_ENDPOINTS, readArgs, readVariable } from '../args/arguments.js';
-import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
-import { type ConnectionValues, findRunningCluster, findTarget, targetFlags } from '../connect/running-cluster.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
+import { askedHelp, helpFlags } from '../args/help.js';
+import { parseArguments } from '../args/parse.js';
+import {
+  type ConnectionValues,
+  DEFAULT_ENDPOINTS,
+  findRunningCluster,
+  findTarget,
+  targetFlags,
+} from '../connect/running-cluster.js';
 import { accessFlags, readServer } from '../connect/server.js';
-import { tlsVariable } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';
 import { GUARD_ARGUMENT, runGuard } from './cleanup.js';
 import {
@@ -26,14 +32,14 @@ import { COMPOSE, listFiles, readTemplates, type Texts } from './templates.js';
 import { checkTls, chooseRuntime, runServers } from './up.js';
 
 const flags = {
-  up: { type: 'boolean', help: 'run Prometheus and Grafana until Ctrl-C' },
+  up: { kind: 'boolean', help: 'run Prometheus and Grafana until Ctrl-C' },
   runtime: {
-    type: 'string',
+    kind: 'text',
     placeholder: 'NAME',
     help: 'for --up: docker, or binaries on the PATH (default: the first that is available)',
   },
-  out: { type: 'string', placeholder: 'DIR', help: 'write the configuration, rules and dashboards to DIR' },
-  overwrite: { type: 'boolean', help: 'also replace edited files and those of other programs' },
+  out: { kind: 'text', placeholder: 'DIR', help: 'write the configuration, rules and dashboards to DIR' },
+  overwrite: { kind: 'boolean', help: 'also replace edited files and those of other programs' },
   ...targetFlags,
   ...helpFlags,
 } as const satisfies FlagTable;
@@ -50,18 +56,18 @@ const help = {
   rest: { 'TLS and authentication': accessFlags },
 };
 
-type Values = ConnectionValues & { readonly out?: string; readonly overwrite?: boolean; readonly runtime?: string };
+type Values = ConnectionValues & FlagValues<typeof flags>;
 
 /** Runs the command and returns its exit code. Rejects with StartError. */
 export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
   if (args[0] === GUARD_ARGUMENT) return await runGuard();
-  const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
+  const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  if (positionals.length > 0) throw invalidOption(`dashboards takes only flags, got ${positionals[0]}`);
+  if (words.length > 0) throw invalidOption(`dashboards takes only flags, got ${words[0]}`);
   if (values.out === '') throw invalidOption('--out must not be empty');
   if (values.overwrite && values.out === undefined) throw invalidOption('--overwrite requires --out');
   if (values.up) return await runUp(values, print);
@@ -135,15 +141,15 @@ async function writeFiles(directory: string, cluster: ScrapedCluster, values: Va
 
 /** Returns the paths from which the cluster's TLS settings were read: a flag, a variable or the cluster's record. */
 async function findTlsFiles({ tls }: ScrapedCluster, values: Values): Promise<TlsFiles> {
-  const running = await findRunningCluster(values['data-dir']?.toString()).catch(() => undefined);
+  const running = await findRunningCluster(values['data-dir']).catch(() => undefined);
   const files: TlsFiles = {};
   for (const [name, flag] of [
     ['ca', 'cacert'],
     ['cert', 'cert'],
     ['key', 'key'],
   ] as const) {
-    const path = values[flag] ?? readVariable(process.env, tlsVariable(flag)) ?? running?.tls?.[name];
-    if (tls?.[name] !== undefined && path !== undefined) files[name] = resolve(String(path));
+    const path = values[flag] ?? running?.tls?.[name];
+    if (tls?.[name] !== undefined && path !== undefined) files[name] = resolve(path);
   }
   return files;
 }

@@ -18,7 +18,7 @@ import {
   type RunningCluster,
 } from '../connect/running-cluster.js';
 import { connectTo, type Server } from '../connect/server.js';
-import { tlsOptionsOf, withRecordedTls } from '../connect/tls.js';
+import { readTlsOptions, withRecordedTls } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';
 
 export interface ScrapeTarget {
@@ -51,7 +51,7 @@ const REFRESH_INTERVAL_MS = 3_000;
 export function followRecord(first: RunningCluster, given: ConnectionValues): Discovery {
   const name = nameCluster(first.dataDir);
   const describe = ({ members, tls: files }: RunningCluster): ScrapedCluster => {
-    const tls = tlsOptionsOf(given, process.env);
+    const tls = readTlsOptions(given);
     const targets = members.map(({ name: member, metricsUrl, isListening }) => ({
       member,
       address: parseClientUrl(metricsUrl),

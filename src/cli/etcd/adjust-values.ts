@@ -1,13 +1,13 @@
 /** Replaces the values that etcd accepts and kvorum's options do not by what they mean in etcd. */
-import { parseDurationMs } from '../../host/config/duration.js';
+import { parseDurationMs } from '../../base/duration.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { isUnavailableSuite } from '../../host/tls/cipher-suites.js';
-import type { FlagValues } from '../args/cluster-options.js';
+import type { FlagTexts } from '../args/parse.js';
 
 const LISTEN_FLAGS = ['listen-client-urls', 'listen-client-http-urls', 'listen-peer-urls', 'listen-metrics-urls'];
 
 /** Returns the adjusted values, and a warning for each change that a user may not expect. */
-export function adjustValues(given: FlagValues): { values: FlagValues; warnings: string[] } {
+export function adjustValues(given: FlagTexts): { values: FlagTexts; warnings: string[] } {
   const values = new Map(given);
   const warnings: string[] = [];
   const adjust = (flag: string, change: (text: string, warn: (reason: string) => void) => string): void => {

@@ -4,12 +4,14 @@
  * `-flag` and `--flag` are equivalent, a boolean takes its value only after `=`, and the first argument that is not a
  * flag ends the flags. The flags that only `kvorum start` has are accepted too.
  */
-import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption } from '../../host/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
-import type { FlagValues } from '../args/cluster-options.js';
-import { type EtcdFlag, findFlag, GATE_FLAGS } from '../args/etcd-flags.js';
-import { describeFlag, KUBERNETES_FLAGS, START_FLAGS } from '../args/start-flags.js';
+import { type EtcdFlag, findFlag, GATE_FLAGS, listFlagNames } from '../args/etcd-flags.js';
+import { describeFlag } from '../args/flag.js';
+import type { FlagTexts } from '../args/parse.js';
+import { KUBERNETES_FLAGS, START_FLAGS } from '../args/start-flags.js';
+import { type Dialect, tokenize } from '../args/tokens.js';
+import { isTrue, parseInteger, parseValue } from '../args/values.js';
 
 /** An invalid command line for which etcd prints its usage and exits with code 2. */
 export class UsageError extends Error {
@@ -17,91 +19,63 @@ export class UsageError extends Error {
 }
 
 /** kvorum's own flags, which etcd does not have. Only `start` and `exec` run Kubernetes. */
-export const KVORUM_ONLY_FLAGS: readonly EtcdFlag[] = START_FLAGS.filter(
-  spec => findFlag(spec.flag) === undefined && !spec.flag.startsWith('help') && !KUBERNETES_FLAGS.includes(spec),
-).map(spec => ({ name: spec.flag, kind: spec.kind, help: describeFlag(spec), defaultValue: '', handling: 'honor' }));
+export const KVORUM_ONLY_FLAGS: readonly EtcdFlag[] = Object.entries(START_FLAGS)
+  .filter(([name]) => findFlag(name) === undefined && !name.startsWith('help') && !(name in KUBERNETES_FLAGS))
+  .map(([name, flag]) => ({ name, kind: flag.kind, help: describeFlag(flag), defaultText: '', handling: 'honor' }));
 
-const HELP_FLAGS: readonly EtcdFlag[] = ['help', 'h'].map(name => ({
-  name,
-  kind: 'boolean',
-  defaultValue: 'false',
-  handling: 'honor',
-  help: '',
-}));
+const OWN_FLAGS: readonly EtcdFlag[] = [
+  { name: 'help', short: 'h', kind: 'boolean', defaultText: 'false', handling: 'honor' },
+  ...KVORUM_ONLY_FLAGS,
+];
+
+const ETCD_DIALECT: Dialect = {
+  hasSingleDashNames: true,
+  unknownFlag(written) {
+    const name = written.replace(/^--?/, '');
+    return new UsageError(
+      /^[-=]/.test(name) ? `bad flag syntax: ${written}` : `flag provided but not defined: -${name}`,
+    );
+  },
+  missingValue: name => new UsageError(`flag needs an argument: -${name}`),
+  invalidValue(name, flag, text) {
+    const subject = flag.kind === 'boolean' ? `boolean value "${text}" for` : `value "${text}" for flag`;
+    return new UsageError(`invalid ${subject} -${name}: ${findValueError(flag as EtcdFlag, text)}`);
+  },
+};
 
 /** Reads the arguments; throws UsageError or StartError. */
-export function readArguments(args: readonly string[]): FlagValues {
-  const values: FlagValues = new Map();
-  for (let at = 0; at < args.length; at++) {
-    const argument = args[at] as string;
-    if (argument === '--' && at + 1 === args.length) break;
-    if (!argument.startsWith('-') || argument === '-' || argument === '--') {
-      const [stray] = argument === '--' ? args.slice(at + 1) : [argument];
-      throw invalidOption(`'${stray}' is not a valid flag`);
-    }
-    const match = /^--?([^-=][^=]*)(?:=(.*))?$/s.exec(argument);
-    if (match === null) throw new UsageError(`bad flag syntax: ${argument}`);
-    const [, name = '', inlineValue] = match;
-    const flag = findAnyFlag(name);
-    if (flag === undefined) throw new UsageError(`flag provided but not defined: -${name}`);
-    let value = inlineValue;
-    if (value === undefined && flag.kind === 'boolean') value = 'true';
-    if (value === undefined) {
-      at += 1;
-      value = args[at];
-      if (value === undefined) throw new UsageError(`flag needs an argument: -${name}`);
-    }
-    const problem = findValueError(flag, value);
-    if (problem !== undefined && flag.kind === 'boolean') {
-      throw new UsageError(`invalid boolean value "${value}" for -${name}: ${problem}`);
-    }
-    if (problem !== undefined) throw new UsageError(`invalid value "${value}" for flag -${name}: ${problem}`);
-    setFlag(values, name, value);
+export function readArguments(args: readonly string[]): FlagTexts {
+  const names = [...listFlagNames(), ...OWN_FLAGS.map(({ name }) => name)];
+  const flags = Object.fromEntries(names.map(name => [name, findAnyFlag(name) as EtcdFlag]));
+  const values: FlagTexts = new Map();
+  for (const token of tokenize(args, flags, ETCD_DIALECT)) {
+    if (token.type === 'word') throw invalidOption(`'${token.text}' is not a valid flag`);
+    if (token.type !== 'flag') continue;
+    const { name, flag, text } = token;
+    if (findValueError(flag as EtcdFlag, text) !== undefined) throw ETCD_DIALECT.invalidValue(name, flag, text);
+    setFlag(values, name, text);
   }
   return values;
 }
 
 /** Stores a value under the current name of its flag. */
-export function setFlag(values: FlagValues, name: string, value: string): void {
+export function setFlag(values: FlagTexts, name: string, value: string): void {
   const gate = GATE_FLAGS[name];
   const flag = findAnyFlag(name);
-  const text = flag?.kind === 'number' ? (parseGoInteger(value) ?? value) : value;
-  if (gate === undefined) values.set(name === 'h' ? 'help' : (flag?.name ?? name), text);
+  const text = flag?.kind === 'integer' ? String(parseInteger(value) ?? value) : value;
+  if (gate === undefined) values.set(flag?.name ?? name, text);
   else values.set('feature-gates', [values.get('feature-gates'), `${gate}=${isTrue(value)}`].filter(Boolean).join(','));
 }
 
 /** Returns Go's error text if `value` is invalid for the flag, and otherwise undefined. */
-export function findValueError({ kind, choices }: EtcdFlag, value: string): string | undefined {
-  switch (kind) {
-    case 'boolean':
-      return isTrue(value) || /^(0|f|F|false|FALSE|False)$/.test(value) ? undefined : 'parse error';
-    case 'number':
-      return /^-?\d+(\.\d+)?$/.test(parseGoInteger(value) ?? value) ? undefined : 'parse error';
-    case 'duration':
-      return parseDurationMs(value) === undefined ? 'parse error' : undefined;
-    case 'choice':
-      return choices?.includes(value) === true ? undefined : 'invalid value';
-    case 'urls':
-      return value === '' ? undefined : findUrlsError(value);
-    default:
-      return undefined;
-  }
-}
-
-export function isTrue(value: string | undefined): boolean {
-  return value !== undefined && /^(1|t|T|true|TRUE|True)$/.test(value);
+export function findValueError(flag: EtcdFlag, value: string): string | undefined {
+  if (parseValue(flag, value) === undefined) return flag.choices === undefined ? 'parse error' : 'invalid value';
+  return flag.hasUrls && value !== '' ? findUrlsError(value) : undefined;
 }
 
 /** Returns a flag of etcd or of kvorum. */
 export function findAnyFlag(name: string): EtcdFlag | undefined {
-  return findFlag(name) ?? [...HELP_FLAGS, ...KVORUM_ONLY_FLAGS].find(flag => flag.name === name);
-}
-
-/** Converts an integer in Go's syntax, such as `10_000`, `0x10` or the octal `010`, to decimal. */
-function parseGoInteger(text: string): string | undefined {
-  const [, sign, digits] = /^([+-]?)(0x(?:_?[\da-f])+|0b(?:_?[01])+|0o?(?:_?[0-7])+|[1-9](?:_?\d)*)$/i.exec(text) ?? [];
-  if (digits === undefined) return undefined;
-  return `${sign === '-' ? '-' : ''}${BigInt(digits.replaceAll('_', '').replace(/^0(?=\d)/, '0o'))}`;
+  return findFlag(name) ?? OWN_FLAGS.find(flag => flag.name === name);
 }
 
 function findUrlsError(value: string): string | undefined {

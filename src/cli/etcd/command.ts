@@ -5,10 +5,11 @@ import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { MemberThreads } from '../../host/member/thread.js';
 import { StartError } from '../../host/start-error.js';
-import { readVariable } from '../args/arguments.js';
-import type { FlagValues } from '../args/cluster-options.js';
-import { variableOf } from '../args/start-flags.js';
-import { isTrue, readArguments, UsageError } from './command-line.js';
+import { variableOf } from '../args/flag.js';
+import type { FlagTexts } from '../args/parse.js';
+import { readVariable } from '../args/parse.js';
+import { isTrue } from '../args/values.js';
+import { readArguments, UsageError } from './command-line.js';
 import { resolveSettings, type Settings } from './settings.js';
 import { resolveWithVariables } from './variables.js';
 
@@ -61,7 +62,7 @@ function setProcessName(name: string): void {
 }
 
 /** Reads the configuration file if there is one, and otherwise flags and variables. Throws StartError. */
-async function loadSettings(values: FlagValues): Promise<Settings> {
+async function loadSettings(values: FlagTexts): Promise<Settings> {
   const path = values.get('config-file') || readVariable(process.env, variableOf('config-file'));
   if (path !== undefined) {
     const file = (await import('./config-file.js')).readConfigFile(path);

@@ -12,8 +12,8 @@ import { readFileSync } from 'node:fs';
 import { isCollection, isMap, isScalar, isSeq } from 'yaml';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import type { FlagValues } from '../args/cluster-options.js';
 import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
+import type { FlagTexts } from '../args/parse.js';
 import { findValueError, setFlag } from './command-line.js';
 import { decodeYaml, isNull, type YamlEntry, YamlFile } from './yaml-mapping.js';
 
@@ -42,7 +42,7 @@ const RENAMED_KEYS = new Map([
 const LISTS_IN_TEXT = ['initial-cluster', 'feature-gates', 'auth-token'];
 
 export interface ConfigFile {
-  readonly values: FlagValues;
+  readonly values: FlagTexts;
   readonly warnings: readonly string[];
 }
 
@@ -92,14 +92,14 @@ export function parseConfig(text: string, name: string): ConfigFile {
     }
   };
   read(file.root(), '', '');
-  const values: FlagValues = new Map();
+  const values: FlagTexts = new Map();
   for (const [flagName, setting] of settings) if (setting.text !== '') setFlag(values, flagName, setting.text);
   return { values, warnings };
 }
 
 /** Returns the value as a command line would have it; empty for none. Throws StartError. */
 function toFlagValue(file: YamlFile, { key, value, location }: YamlEntry, flag: EtcdFlag): string {
-  const isList = flag.kind === 'list' || flag.kind === 'urls' || LISTS_IN_TEXT.includes(flag.name);
+  const isList = flag.kind === 'list' || LISTS_IN_TEXT.includes(flag.name);
   const items = isList && isSeq(value) ? value.items.map(item => file.resolve(item)) : [value];
   if (items.some(isCollection)) {
     throw invalidOption(`${location}: ${key} must be ${isList ? 'a list of plain values' : 'a single value'}`);
@@ -117,7 +117,7 @@ function formatScalar(node: unknown, { kind }: EtcdFlag): string {
   const { value, source = String(value) } = node;
   if (kind === 'boolean' && typeof value === 'boolean') return String(value);
   const isInteger = typeof value === 'bigint' || Number.isInteger(value);
-  return (kind === 'number' || kind === 'duration') && isInteger ? String(BigInt(value as number)) : source;
+  return (kind === 'integer' || kind === 'duration') && isInteger ? String(BigInt(value as number)) : source;
 }
 
 function suggestKey(flagName: string): string {

@@ -26,8 +26,8 @@ Flags can be set by environment variables (--data-dir is ETCD_DATA_DIR), except 
 --help and --version.\n`;
 }
 
-function flagText({ name, defaultValue, help }: EtcdFlag): string {
-  return `  --${name} '${defaultValue}'\n    ${help}\n`;
+function flagText({ name, defaultText, help }: EtcdFlag): string {
+  return `  --${name} '${defaultText}'\n    ${help}\n`;
 }
 
 /** Returns the version text. Exactly one line contains `Version`, and its third word is etcd's version. */

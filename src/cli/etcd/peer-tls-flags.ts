@@ -4,9 +4,9 @@
  */
 import type { PeerTlsOptions } from '../../host/peers/port/types.js';
 import { invalidOption } from '../../host/start-error.js';
-import type { FlagValues } from '../args/cluster-options.js';
 import { findFlag, isEtcd2Flag } from '../args/etcd-flags.js';
-import { isTrue } from './command-line.js';
+import type { FlagTexts } from '../args/parse.js';
+import { isTrue } from '../args/values.js';
 
 /** The flags that make callers present a certificate. */
 const AUTHENTICATING_FLAGS = ['peer-client-cert-auth', 'peer-trusted-ca-file'];
@@ -14,7 +14,7 @@ const AUTHENTICATING_FLAGS = ['peer-client-cert-auth', 'peer-trusted-ca-file'];
 const FILTERING_FLAGS = ['peer-cert-allowed-cn', 'peer-cert-allowed-hostname', 'peer-crl-file'];
 
 /** Throws StartError if the flags contradict each other or the listen URLs. */
-export function peerTlsOptions(values: FlagValues): PeerTlsOptions {
+export function peerTlsOptions(values: FlagTexts): PeerTlsOptions {
   const text = (flag: string) => values.get(flag) || undefined;
   const list = (flag: string) => (values.get(flag) ?? '').split(',').flatMap(item => item.trim() || []);
   checkPair(values, 'peer-cert-file', 'peer-key-file');
@@ -39,7 +39,7 @@ export function peerTlsOptions(values: FlagValues): PeerTlsOptions {
 }
 
 /** Returns a warning if a process that opens no peer port has flags for its TLS. */
-export function unusedPeerTlsWarnings(values: FlagValues): string[] {
+export function unusedPeerTlsWarnings(values: FlagTexts): string[] {
   const flags = [...values.keys()].filter(
     flag => flag.startsWith('peer-') && !isEtcd2Flag(flag) && isSet(values, flag),
   );
@@ -47,16 +47,16 @@ export function unusedPeerTlsWarnings(values: FlagValues): string[] {
   return [`this process opens no peer port, so these flags have no effect: --${flags.join(', --')}`];
 }
 
-function checkPair(values: FlagValues, cert: string, key: string): void {
+function checkPair(values: FlagTexts, cert: string, key: string): void {
   if (isSet(values, cert) !== isSet(values, key)) throw invalidOption(`--${cert} and --${key} must both be present`);
 }
 
-function checkRestrictions(values: FlagValues): void {
+function checkRestrictions(values: FlagTexts): void {
   const authenticating = AUTHENTICATING_FLAGS.find(flag => isSet(values, flag));
   const restricting = authenticating ?? FILTERING_FLAGS.find(flag => isSet(values, flag));
   if (restricting === undefined) return;
   const unenforceable = (reason: string) => invalidOption(`--${restricting} cannot be enforced ${reason}`);
-  const urls = values.get('listen-peer-urls') || (findFlag('listen-peer-urls')?.defaultValue as string);
+  const urls = values.get('listen-peer-urls') || (findFlag('listen-peer-urls')?.defaultText as string);
   const plain = urls.split(',').find(url => !/^\s*(https|unixs):/i.test(url));
   if (plain !== undefined) throw unenforceable(`on ${plain}; use https in --listen-peer-urls, or remove the flag`);
   if (!isSet(values, 'peer-cert-file')) {
@@ -71,6 +71,6 @@ function checkRestrictions(values: FlagValues): void {
   }
 }
 
-function isSet(values: FlagValues, flag: string): boolean {
+function isSet(values: FlagTexts, flag: string): boolean {
   return findFlag(flag)?.kind === 'boolean' ? isTrue(values.get(flag)) : Boolean(values.get(flag));
 }

@@ -11,11 +11,12 @@ import type { NamedMember, PeerOptions } from '../../host/peers/options.js';
 import { DEFAULT_CLIENT_PORTS } from '../../host/resolve-options.js';
 import { invalidOption, type StartError } from '../../host/start-error.js';
 import { canonicalPeerUrls, normalizePeerUrls } from '../../wire/peer-urls.js';
-import { clusterOptions, type FlagValues, readLabFlags } from '../args/cluster-options.js';
+import { clusterOptions, readLabFlags } from '../args/cluster-options.js';
 import { CURRENT_FLAGS, findFlag } from '../args/etcd-flags.js';
-import { findStartFlag } from '../args/start-flags.js';
+import type { FlagTexts } from '../args/parse.js';
+import { START_FLAGS } from '../args/start-flags.js';
+import { isTrue } from '../args/values.js';
 import { adjustValues } from './adjust-values.js';
-import { isTrue } from './command-line.js';
 import { peerTlsOptions, unusedPeerTlsWarnings } from './peer-tls-flags.js';
 
 export interface Settings {
@@ -33,9 +34,9 @@ export interface Settings {
 }
 
 /** Throws StartError. */
-export function resolveSettings(given: FlagValues): Settings {
+export function resolveSettings(given: FlagTexts): Settings {
   const { values, warnings } = adjustValues(given);
-  const get = (flag: string) => values.get(flag) || findFlag(flag)?.defaultValue || '';
+  const get = (flag: string) => values.get(flag) || findFlag(flag)?.defaultText || '';
   rejectUnsupportedFlags(values);
   if (get('logger') !== 'zap') throw invalidOption(`unknown logger option "${get('logger')}"`);
   warnings.push(...ignoredFlagWarnings(values));
@@ -108,7 +109,7 @@ export function resolveSettings(given: FlagValues): Settings {
  * Whether `kvorum snapshot restore` has filled the directory for all members, and the flags name one of them as they do
  * after etcd's restore.
  */
-function isRestoredForProcesses({ restored, members }: ClusterDescription, values: FlagValues): boolean {
+function isRestoredForProcesses({ restored, members }: ClusterDescription, values: FlagTexts): boolean {
   const name = values.get('name') || 'default';
   const names = initialClusterNames(values);
   const isNamed = names.has(name) && names.size === members.length && members.every(each => names.has(each.name));
@@ -116,7 +117,7 @@ function isRestoredForProcesses({ restored, members }: ClusterDescription, value
 }
 
 /** Checks the flags of a process that runs all members, and returns warnings. Throws StartError. */
-function checkOneProcess(values: FlagValues, hasData: boolean): string[] {
+function checkOneProcess(values: FlagTexts, hasData: boolean): string[] {
   if (isTrue(values.get('force-new-cluster'))) {
     throw invalidOption(
       '--force-new-cluster needs a process with one member, without --members, --lab and --start-added-members; ' +
@@ -136,7 +137,7 @@ function checkOneProcess(values: FlagValues, hasData: boolean): string[] {
 }
 
 /** Returns the names in --initial-cluster without validating it: with data, etcd ignores the flag. */
-function initialClusterNames(values: FlagValues): Set<string | undefined> {
+function initialClusterNames(values: FlagTexts): Set<string | undefined> {
   return new Set(splitUrls(values.get('initial-cluster') ?? '').map(item => item.split('=')[0]));
 }
 
@@ -144,11 +145,11 @@ function initialClusterNames(values: FlagValues): Set<string | undefined> {
 function defaultListenPeerUrls(known: ClusterDescription | undefined, self: NamedMember): readonly string[] {
   const { peerUrls } = known?.peers?.find(({ name }) => name === self.name) ?? self;
   const isLocal = normalizePeerUrls(peerUrls).every(url => /^https?:\/\/(127(\.\d+){3}|\[::1\]):/.test(url));
-  return isLocal ? peerUrls : splitUrls(findFlag('listen-peer-urls')?.defaultValue ?? '');
+  return isLocal ? peerUrls : splitUrls(findFlag('listen-peer-urls')?.defaultText ?? '');
 }
 
 /** Returns the cluster of a restore that awaits its import. As in etcd, `--name` names an unnamed member. */
-function restoreIn(dataDir: string, values: FlagValues): EtcdIdentity | undefined {
+function restoreIn(dataDir: string, values: FlagTexts): EtcdIdentity | undefined {
   const restored = pendingEtcdRestore(dataDir, values.get('wal-dir') || undefined);
   if (restored === undefined || !hasDefaultMembership(restored)) return restored;
   const members = restored.members.map(member => ({ ...member, name: values.get('name') || member.name }));
@@ -163,10 +164,10 @@ function clientUrls(port: string | undefined, listen: string[], advertise: strin
 }
 
 /** Returns the values of the flags that `kvorum start` has, with etcd's defaults and without empty values. */
-function kvorumValues(values: FlagValues): FlagValues {
-  const own: FlagValues = new Map([...values].filter(([name, value]) => findStartFlag(name) && value !== ''));
+function kvorumValues(values: FlagTexts): FlagTexts {
+  const own: FlagTexts = new Map([...values].filter(([name, value]) => name in START_FLAGS && value !== ''));
   for (const name of ['cors', 'log-format']) {
-    if (!own.has(name)) own.set(name, findFlag(name)?.defaultValue ?? '');
+    if (!own.has(name)) own.set(name, findFlag(name)?.defaultText ?? '');
   }
   if (own.get('snapshot-count') === '0') own.delete('snapshot-count');
   const outputs = own.get('log-outputs');
@@ -176,18 +177,18 @@ function kvorumValues(values: FlagValues): FlagValues {
 }
 
 /** Throws StartError for an unsupported flag. The message names the alternative. */
-function rejectUnsupportedFlags(values: FlagValues): void {
-  for (const { name, handling, defaultValue } of CURRENT_FLAGS) {
+function rejectUnsupportedFlags(values: FlagTexts): void {
+  for (const { name, handling, defaultText } of CURRENT_FLAGS) {
     const value = values.get(name) ?? '';
-    const isSet = value !== '' && value !== defaultValue && (defaultValue !== 'false' || isTrue(value));
+    const isSet = value !== '' && value !== defaultText && (defaultText !== 'false' || isTrue(value));
     if (typeof handling === 'object' && isSet) throw invalidOption(handling.reject);
   }
 }
 
-function ignoredFlagWarnings(values: FlagValues): string[] {
+function ignoredFlagWarnings(values: FlagTexts): string[] {
   const ignored = [...values].filter(([name, value]) => {
     const flag = findFlag(name);
-    if (flag?.handling !== 'warn' || value === '' || value === flag.defaultValue) return false;
+    if (flag?.handling !== 'warn' || value === '' || value === flag.defaultText) return false;
     return flag.kind !== 'boolean' || isTrue(value);
   });
   if (ignored.length === 0) return [];
@@ -195,7 +196,7 @@ function ignoredFlagWarnings(values: FlagValues): string[] {
 }
 
 /** Returns the members of a new cluster. Throws StartError with etcd's text. */
-function resolveInitialCluster(values: FlagValues, name: string, own: string): readonly NamedMember[] {
+function resolveInitialCluster(values: FlagTexts, name: string, own: string): readonly NamedMember[] {
   const advertised = splitUrls(own);
   const members = parseInitialCluster(values.get('initial-cluster') ?? '');
   if (members.size === 0) return [{ name, peerUrls: advertised }];

@@ -4,10 +4,10 @@
  */
 import { resolveOptions } from '../../host/resolve-options.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { readVariable } from '../args/arguments.js';
-import type { FlagValues } from '../args/cluster-options.js';
 import { type EtcdFlag, isEtcd2Flag, isFlagOfEtcd } from '../args/etcd-flags.js';
-import { variableOf } from '../args/start-flags.js';
+import { variableOf } from '../args/flag.js';
+import type { FlagTexts } from '../args/parse.js';
+import { readVariable } from '../args/parse.js';
 import { findAnyFlag, findValueError, setFlag } from './command-line.js';
 import { resolveSettings, type Settings } from './settings.js';
 
@@ -15,7 +15,7 @@ import { resolveSettings, type Settings } from './settings.js';
  * Container images set ETCD_VERSION, and platforms set ETCD_PORT to the address of a linked service named `etcd`.
  * The lab can break the cluster, so an inherited environment must not enable it.
  */
-const FLAGS_WITHOUT_VARIABLE = ['version', 'port', 'help', 'h', 'lab', 'no-lab'];
+const FLAGS_WITHOUT_VARIABLE = ['version', 'port', 'help', 'lab', 'no-lab'];
 
 /** A variable that sets a flag. */
 interface Assignment {
@@ -27,7 +27,7 @@ interface Assignment {
 }
 
 /** Returns the settings for the flags in `given` and the variables in `environment`. Throws StartError. */
-export function resolveWithVariables(given: FlagValues, environment: NodeJS.ProcessEnv): Settings {
+export function resolveWithVariables(given: FlagTexts, environment: NodeJS.ProcessEnv): Settings {
   const values = new Map(given);
   const unknown: string[] = [];
   const foreign: Assignment[] = [];
@@ -61,7 +61,7 @@ export function resolveWithVariables(given: FlagValues, environment: NodeJS.Proc
 }
 
 /** Throws StartError if the variable conflicts with a flag in `given` or has an invalid value. */
-function assign(values: FlagValues, given: FlagValues, { variable, name, flag, value }: Assignment): void {
+function assign(values: FlagTexts, given: FlagTexts, { variable, name, flag, value }: Assignment): void {
   if (given.has(flag.name)) {
     throw invalidOption(
       `conflicting environment variable "${variable}" is shadowed by corresponding command-line flag "--${name}" ` +

@@ -16,8 +16,10 @@ import { invalidOption } from '../../host/start-error.js';
 import type { LabServer } from '../../lab/server.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
-import { clusterOptions, readBooleanFlag, readFlags, readLabFlags } from '../args/cluster-options.js';
-import { askedHelp, type FlagTable, type HelpText } from '../args/help.js';
+import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { toValues } from '../args/parse.js';
 import { withServer } from '../start/from.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
@@ -25,18 +27,23 @@ import type { Printer } from '../terminal/printer.js';
 import { runUserCommand } from '../user-command.js';
 import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
 
-const execFlags = {
-  tls: { type: 'boolean', help: 'generate certificates, like --auto-tls' },
-  members: { type: 'string', placeholder: 'N', help: 'number of members (default 3)' },
-  'data-dir': { type: 'string', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
-  port: { type: 'string', placeholder: 'N', help: 'port of the first member (default: free ports for all)' },
-  lab: { type: 'boolean', help: 'serve the fault injection API at the URL in KVORUM_LAB' },
-  kubernetes: { type: 'boolean', help: 'also run a Kubernetes API server and the lab, and set KUBECONFIG' },
-  chaos: { type: 'boolean', help: CHAOS_FLAGS[0].help },
-  seed: { type: 'string', placeholder: 'N', help: CHAOS_FLAGS[1].help },
-  'log-level': { type: 'string', placeholder: 'LEVEL', help: 'log level (default warn)' },
-  help: { type: 'boolean', short: 'h', help: 'show this help' },
-  'help-all': { type: 'boolean', help: 'show all flags, including those of start' },
+/** The flags that `start` does not have. */
+const ownFlags = {
+  tls: { kind: 'boolean', help: 'generate certificates, like --auto-tls' },
+  ...CHAOS_FLAGS,
+} as const satisfies FlagTable;
+
+/** For the help only: these flags of `start` have other defaults or effects here. */
+const commonFlags = {
+  members: { kind: 'integer', default: 3, help: 'number of members' },
+  'data-dir': { kind: 'text', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
+  port: { kind: 'integer', help: 'port of the first member (default: free ports for all)' },
+  lab: { kind: 'boolean', help: 'serve the fault injection API at the URL in KVORUM_LAB' },
+  kubernetes: { kind: 'boolean', help: 'also run a Kubernetes API server and the lab, and set KUBECONFIG' },
+  ...ownFlags,
+  'log-level': { kind: 'text', placeholder: 'LEVEL', default: 'warn', help: 'log level' },
+  ...helpFlags,
+  'help-all': { kind: 'boolean', help: 'show all flags, including those of start' },
 } as const satisfies FlagTable;
 
 const help: HelpText = {
@@ -50,8 +57,8 @@ const help: HelpText = {
     'kvorum exec --kubernetes --manifests config/crd -- go test ./...',
     'kvorum exec --tls --chaos --seed 7 -- npm test',
   ],
-  groups: { Flags: execFlags },
-  rest: startFlags(execFlags),
+  groups: { Flags: commonFlags },
+  rest: startFlags(commonFlags),
 };
 
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGBREAK'] as const;
@@ -81,30 +88,25 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const separator = args.indexOf('--');
   const flags = separator === -1 ? args : args.slice(0, separator);
   const [command, ...rest] = separator === -1 ? [] : args.slice(separator + 1);
-  const values = readFlags(
-    flags.map(flag => (flag === '--tls' ? '--auto-tls' : flag === '-h' ? '--help' : flag)),
-    process.env,
-    CHAOS_FLAGS,
-  );
-  const helpText = askedHelp(
-    { help: readBooleanFlag(values, 'help'), 'help-all': readBooleanFlag(values, 'help-all') },
-    help,
-  );
+  const texts = readFlags(flags, process.env, ownFlags);
+  const values = toValues({ ...ownFlags, ...helpFlags }, texts);
+  const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
   if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
-  if (!values.has('data-dir')) values.set('ephemeral', 'true');
+  if (values.tls) texts.set('auto-tls', 'true');
+  if (!texts.has('data-dir')) texts.set('ephemeral', 'true');
   const seed = readChaosSeed(values);
   // Under chaos, the members' warnings would only repeat the faults.
-  if (!values.has('log-level')) values.set('log-level', seed === undefined ? 'warn' : 'error');
-  const controlPlane = await prepareKubernetes(values);
+  if (!texts.has('log-level')) texts.set('log-level', seed === undefined ? 'warn' : 'error');
+  const controlPlane = await prepareKubernetes(texts);
   // The command resets Kubernetes through the lab.
-  const wantsLab = readLabFlags(values) ?? controlPlane !== undefined;
+  const wantsLab = readLabFlags(texts) ?? controlPlane !== undefined;
   const guard = startGuard();
   try {
-    const options = clusterOptions(values, new Array<number>(MEMBERS_MAX).fill(0));
+    const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
     await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
     await using _closedFirst = controlPlane;
     // Under chaos, the API server's connections drop like the command's.

@@ -5,8 +5,9 @@ import { installRelease } from '../../kubernetes/binaries/install.js';
 import { parseHttpUrl } from '../../kubernetes/binaries/release-index.js';
 import { findStore } from '../../kubernetes/binaries/store.js';
 import { parseVersionPattern } from '../../kubernetes/binaries/versions.js';
-import { oneOf, readArgs, readVariable } from '../args/arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import type { Printer } from '../terminal/printer.js';
 import { DownloadProgress } from './progress.js';
 
@@ -16,7 +17,7 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 const flags = {
   index: {
-    type: 'string',
+    kind: 'text',
     placeholder: 'URL',
     help: `index of releases (or set ${INDEX_VARIABLE}; default: envtest's)`,
   },
@@ -39,13 +40,13 @@ const help: HelpText = {
 
 /** Runs `kvorum kubernetes` and returns the exit code. Rejects with StartError. */
 export async function kubernetesCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, flags);
+  const { values, words } = parseArguments(args, flags);
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  const [subcommand, version, extra] = positionals;
+  const [subcommand, version, extra] = words;
   oneOf('kubernetes', ['install'], subcommand);
   if (extra !== undefined) throw invalidOption(`unexpected argument ${extra}; usage: kvorum ${help.usage[0]}`);
   return await install(parseVersionPattern(version), readIndexUrl(values.index), print);

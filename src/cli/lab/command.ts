@@ -11,9 +11,10 @@ import { invalidOption, StartError } from '../../host/start-error.js';
 import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';
-import { readArgs, readVariable } from '../args/arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags, type Row, sections } from '../args/help.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, type HelpText, helpFlags, type Row, sections } from '../args/help.js';
 import { parseFlag, placeholderOf, toFlag } from '../args/lab-fields.js';
+import { parseArguments, readVariable } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from '../connect/credentials.js';
 import { formatQuery, type LabAddress, logInToLab, parseLabUrl, requestLab } from '../connect/lab-client.js';
 import { dataDirFlag, requireRunningCluster } from '../connect/running-cluster.js';
@@ -66,8 +67,8 @@ function collectFlags(): FlagTable {
 
 const commonFlags: FlagTable = {
   ...dataDirFlag,
-  lab: { type: 'string', placeholder: 'URL', help: 'use the lab at this URL (or set KVORUM_LAB)' },
-  json: { type: 'boolean', help: 'print JSON on a terminal too' },
+  lab: { kind: 'text', placeholder: 'URL', help: 'use the lab at this URL (or set KVORUM_LAB)' },
+  json: { kind: 'boolean', help: 'print JSON on a terminal too' },
 };
 
 const flags: FlagTable = {
@@ -90,7 +91,7 @@ const help: HelpText = {
 
 /** Runs `kvorum lab` and returns the exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function labCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, flags);
+  const { values, texts, words: allWords } = parseArguments(args, flags);
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     const rows = sections([
@@ -100,7 +101,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
     print.out(`${helpText}${rows.join('\n')}\n`);
     return 0;
   }
-  const [name = '', ...words] = positionals;
+  const [name = '', ...words] = allWords;
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) {
     if (name === 'trace') throw invalidOption('unknown command lab trace; use kvorum trace');
@@ -110,6 +111,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
       (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;
     throw invalidOption(problem + hint);
   }
+  rejectOtherFlags(name, command, [...texts.keys()]);
   const body = parseBody(name, command, words, values);
   const { user, password } = values as { readonly user?: string; readonly password?: string };
   const usesLogin = USER_COMMANDS.has(name);
@@ -135,6 +137,14 @@ function formatUsage(name: string, { fields }: Command): string {
   return [name, ...words].join(' ');
 }
 
+/** Throws StartError if one of the `given` flags belongs to another command. */
+function rejectOtherFlags(name: string, { fields }: Command, given: readonly string[]): void {
+  const shared = { ...commonFlags, ...helpFlags, ...(USER_COMMANDS.has(name) && credentialFlags) };
+  const known = [...Object.keys(shared), ...Object.values(fields).map(({ flag }) => flag)];
+  const unknown = given.find(flag => !known.includes(flag));
+  if (unknown !== undefined) throw invalidOption(`kvorum lab ${name} has no flag --${unknown}; see kvorum lab --help`);
+}
+
 /** Builds the request body from the command line. Throws StartError for invalid arguments. */
 function parseBody(
   name: string,
@@ -144,15 +154,12 @@ function parseBody(
 ): AnyBody {
   const body: Record<string, unknown> = {};
   const usage = invalidOption(`usage: kvorum lab ${formatUsage(name, command)}`);
-  const shared = { ...commonFlags, ...(USER_COMMANDS.has(name) && credentialFlags) };
-  const known = [...Object.keys(shared), ...Object.values(command.fields).map(({ flag }) => flag)];
-  const unknown = Object.keys(values).find(flag => !known.includes(flag));
-  if (unknown !== undefined) throw invalidOption(`kvorum lab ${name} has no flag --${unknown}; see kvorum lab --help`);
   const rest = [...words];
   for (const [fieldName, field] of Object.entries(command.fields)) {
     const { kind, flag, isOptional } = field;
     if (flag !== undefined) {
-      if (values[flag] !== undefined) body[fieldName] = parseFlag(field, values[flag]);
+      const value = parseFlag(field, values[flag]);
+      if (value !== undefined) body[fieldName] = value;
       continue;
     }
     const given = rest.splice(0, kind === 'groups' ? rest.length : 1);

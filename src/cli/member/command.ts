@@ -4,7 +4,7 @@
  *     kvorum member add --learner        adds a member, which immediately gets a thread and a free port
  *     kvorum member promote ID           makes a learner that has caught up a voter
  *     kvorum member remove ID            stops the member and deletes its data
- *     kvorum member replace NAME         rebuilds the member from the others (member-rebuild.ts, like `recover`)
+ *     kvorum member replace NAME         rebuilds the member from the others (rebuild.ts, like `recover`)
  *
  * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal.
  */
@@ -12,8 +12,9 @@ import { existsSync } from 'node:fs';
 import { type EtcdClient, EtcdError, type Member } from '../../client/client.js';
 import { freePeerUrl } from '../../host/resolve-options.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { oneOf, readArgs, readVariable } from '../args/arguments.js';
-import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, helpFlags } from '../args/help.js';
+import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { DEFAULT_DATA_DIR, defaultDataDir, findTarget } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, endpointsFlag } from '../connect/server.js';
@@ -22,11 +23,11 @@ import type { Printer } from '../terminal/printer.js';
 import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
 
 const flags = {
-  learner: { type: 'boolean', default: false, help: 'add: add a non-voting member, to be promoted later' },
-  'peer-urls': { type: 'string', placeholder: 'URL,…', help: 'add: peer URLs; only used to derive the ID' },
+  learner: { kind: 'boolean', help: 'add: add a non-voting member, to be promoted later' },
+  'peer-urls': { kind: 'text', placeholder: 'URL,…', help: 'add: peer URLs; only used to derive the ID' },
   'data-dir': {
-    type: 'string',
-    multiple: true,
+    kind: 'text',
+    isRepeatable: true,
     placeholder: 'DIR',
     help: `the cluster's data directory (default ${DEFAULT_DATA_DIR})`,
   },
@@ -60,8 +61,8 @@ const POLL_INTERVAL_MS = 100;
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
   const print = escapeOnTerminal(printer);
-  const { values, positionals } = readArgs(args, { ...flags, ...accessFlags });
-  const [name, ...ids] = positionals;
+  const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
+  const [name, ...ids] = words;
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
@@ -84,7 +85,7 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
       : replaceInDirectory(dataDirs, ids[0] as string, print));
     return 0;
   }
-  const server = await prepareServer(await findTarget({ ...values, 'data-dir': values['data-dir']?.[0] }, process.env));
+  const server = await prepareServer(await findTarget({ ...values, 'data-dir': values['data-dir'][0] }, process.env));
   const client = connectTo(server);
   try {
     if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
@@ -105,17 +106,18 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
 /** Returns the data directories that the subcommand works on; undefined if it calls a server. Throws StartError. */
 function resolveDataDirs(
   subcommand: (typeof SUBCOMMANDS)[number],
-  given: readonly string[] | undefined,
+  given: readonly string[],
   endpoints: string | undefined,
 ): readonly string[] | undefined {
   if (subcommand !== 'replace' && subcommand !== 'recover') {
-    if ((given?.length ?? 0) > 1) throw invalidOption(`member ${subcommand} takes one --data-dir`);
+    if (given.length > 1) throw invalidOption(`member ${subcommand} takes one --data-dir`);
     return undefined;
   }
-  if (endpoints !== undefined && (subcommand === 'recover' || given !== undefined)) {
+  if (endpoints !== undefined && (subcommand === 'recover' || given.length > 0)) {
     throw invalidOption(`member ${subcommand} cannot use --endpoints for a data directory; keep only --data-dir`);
   }
-  if (given !== undefined || subcommand === 'recover') return given ?? [defaultDataDir()];
+  if (given.length > 0) return given;
+  if (subcommand === 'recover') return [defaultDataDir()];
   const hasEndpoints = (endpoints ?? readVariable(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
   return !hasEndpoints && existsSync(defaultDataDir()) ? [defaultDataDir()] : undefined;
 }

@@ -7,62 +7,64 @@
 import { randomBytes } from 'node:crypto';
 import { ETCD_VERSION } from '../../base/version.js';
 import { invalidOption } from '../../host/start-error.js';
-import { readArgs } from '../args/arguments.js';
 import { evenSizeWarning } from '../args/cluster-options.js';
-import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
+import { askedHelp, helpFlags } from '../args/help.js';
+import { parseArguments } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { findTarget, type Target } from '../connect/running-cluster.js';
 import { accessFlags, endpointsFlag, parseEndpoints, readServer, type Server } from '../connect/server.js';
-import { tlsOptionsOf } from '../connect/tls.js';
+import { readTlsOptions } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';
 import { sourceAccess } from './commands.js';
 import { type CertificateFiles, checkPath, createPlan } from './plan.js';
 import { writeDirectory } from './write.js';
 
 const fileFlags = {
-  hosts: { type: 'string', placeholder: 'NAME=ADDRESS,…', help: 'names and addresses of the new members' },
-  out: { type: 'string', placeholder: 'DIR', help: 'output directory' },
-  overwrite: { type: 'boolean', help: 'replace existing files, or data at --to' },
+  hosts: { kind: 'text', placeholder: 'NAME=ADDRESS,…', help: 'names and addresses of the new members' },
+  out: { kind: 'text', placeholder: 'DIR', help: 'output directory' },
+  overwrite: { kind: 'boolean', help: 'replace existing files, or data at --to' },
 } as const satisfies FlagTable;
 
 const liveFlags = {
-  live: { type: 'boolean', help: 'copy writes to a running etcd until Ctrl-C' },
-  to: { type: 'string', placeholder: 'URL,…', help: 'client URLs of that etcd' },
-  'snapshot-revision': { type: 'string', placeholder: 'N', help: 'revision of the snapshot it was restored from' },
+  live: { kind: 'boolean', help: 'copy writes to a running etcd until Ctrl-C' },
+  to: { kind: 'text', placeholder: 'URL,…', help: 'client URLs of that etcd' },
+  'snapshot-revision': { kind: 'integer', min: 0, help: 'revision of the snapshot it was restored from' },
 } as const satisfies FlagTable;
 
 /** Access flags for the target. If none is given, the source's settings apply. */
 const targetAccess = ['cacert', 'cert', 'key', 'user', 'password'] as const;
 const targetFlags = {
-  'to-cacert': { type: 'string', placeholder: 'FILE', help: 'CA certificates of the target, PEM' },
-  'to-cert': { type: 'string', placeholder: 'FILE', help: 'client certificate for the target, PEM' },
-  'to-key': { type: 'string', placeholder: 'FILE', help: 'key of the client certificate, PEM' },
-  'to-user': { type: 'string', placeholder: 'NAME[:PASSWORD]', help: 'user at the target' },
-  'to-password': { type: 'string', placeholder: 'PASSWORD', help: 'password of that user' },
+  'to-cacert': { kind: 'text', placeholder: 'FILE', help: 'CA certificates of the target, PEM' },
+  'to-cert': { kind: 'text', placeholder: 'FILE', help: 'client certificate for the target, PEM' },
+  'to-key': { kind: 'text', placeholder: 'FILE', help: 'key of the client certificate, PEM' },
+  'to-user': { kind: 'text', placeholder: 'NAME[:PASSWORD]', help: 'user at the target' },
+  'to-password': { kind: 'text', placeholder: 'PASSWORD', help: 'password of that user' },
 } as const satisfies FlagTable;
 
 const etcdSettings = {
-  'data-dir': { type: 'string', placeholder: 'DIR', help: 'parent of the data directories (default /var/lib/etcd)' },
-  'initial-cluster-token': { type: 'string', placeholder: 'TOKEN', help: 'token of the new cluster (default: random)' },
-  'client-port': { type: 'string', placeholder: 'N', help: 'client port (default 2379)' },
-  'peer-port': { type: 'string', placeholder: 'N', help: 'peer port (default 2380)' },
-  image: { type: 'string', placeholder: 'IMAGE', help: `image of the static pods (default: etcd ${ETCD_VERSION})` },
+  'data-dir': { kind: 'text', placeholder: 'DIR', default: '/var/lib/etcd', help: 'parent of the data directories' },
+  'initial-cluster-token': { kind: 'text', placeholder: 'TOKEN', help: 'token of the new cluster (default: random)' },
+  // The health check uses the next port, so 65535 is not available.
+  'client-port': { kind: 'integer', min: 1, max: 65_534, default: 2379, help: 'client port' },
+  'peer-port': { kind: 'integer', min: 1, max: 65_534, default: 2380, help: 'peer port' },
+  image: { kind: 'text', placeholder: 'IMAGE', help: `image of the static pods (default: etcd ${ETCD_VERSION})` },
 } as const satisfies FlagTable;
 
 const certificateFlags = {
-  'cert-file': { type: 'string', placeholder: 'FILE', help: 'server certificate; enables https for clients' },
-  'key-file': { type: 'string', placeholder: 'FILE', help: 'key of the server certificate, PEM' },
-  'trusted-ca-file': { type: 'string', placeholder: 'FILE', help: 'CA that verifies client certificates' },
-  'client-cert-auth': { type: 'boolean', help: 'require a certificate from every client' },
-  'peer-cert-file': { type: 'string', placeholder: 'FILE', help: 'peer certificate; enables https for peers' },
-  'peer-key-file': { type: 'string', placeholder: 'FILE', help: 'key of the peer certificate, PEM' },
-  'peer-trusted-ca-file': { type: 'string', placeholder: 'FILE', help: 'CA that verifies peer certificates' },
-  'peer-client-cert-auth': { type: 'boolean', help: 'require a certificate from every peer' },
+  'cert-file': { kind: 'text', placeholder: 'FILE', help: 'server certificate; enables https for clients' },
+  'key-file': { kind: 'text', placeholder: 'FILE', help: 'key of the server certificate, PEM' },
+  'trusted-ca-file': { kind: 'text', placeholder: 'FILE', help: 'CA that verifies client certificates' },
+  'client-cert-auth': { kind: 'boolean', help: 'require a certificate from every client' },
+  'peer-cert-file': { kind: 'text', placeholder: 'FILE', help: 'peer certificate; enables https for peers' },
+  'peer-key-file': { kind: 'text', placeholder: 'FILE', help: 'key of the peer certificate, PEM' },
+  'peer-trusted-ca-file': { kind: 'text', placeholder: 'FILE', help: 'CA that verifies peer certificates' },
+  'peer-client-cert-auth': { kind: 'boolean', help: 'require a certificate from every peer' },
 } as const satisfies FlagTable;
 
 const sourceFlags = {
   'from-data-dir': {
-    type: 'string',
+    kind: 'text',
     placeholder: 'DIR',
     help: 'migrate the cluster that runs in DIR (default kvorum.data)',
   },
@@ -98,7 +100,7 @@ const help = {
   },
 };
 
-type Values = ReturnType<typeof readArgs<typeof flags>>['values'];
+type Values = FlagValues<typeof flags>;
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed migration. */
 export function migrateCommand(args: readonly string[], print: Printer): Promise<number> {
@@ -111,13 +113,13 @@ export function moveOutCommand(args: readonly string[], print: Printer): Promise
 }
 
 async function run(subcommand: string, args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, flags);
+  const { values, words } = parseArguments(args, flags);
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  if (positionals.length > 0) throw invalidOption(`migrate takes only flags, got ${positionals[0]}`);
+  if (words.length > 0) throw invalidOption(`migrate takes only flags, got ${words[0]}`);
   if (values.live === true || values.to !== undefined) return await runLive(values, print);
   if (values['snapshot-revision'] !== undefined) throw invalidOption('--snapshot-revision requires --live');
   const { hosts, out } = values;
@@ -126,9 +128,9 @@ async function run(subcommand: string, args: readonly string[], print: Printer):
   const plan = createPlan({
     hosts,
     token: values['initial-cluster-token'] ?? `moved-${randomBytes(4).toString('hex')}`,
-    dataDir: values['data-dir'] ?? '/var/lib/etcd',
-    clientPort: parsePort('client-port', values['client-port'] ?? '2379'),
-    peerPort: parsePort('peer-port', values['peer-port'] ?? '2380'),
+    dataDir: values['data-dir'],
+    clientPort: values['client-port'],
+    peerPort: values['peer-port'],
     clientTls: parseCertificateFlags(values, ''),
     peerTls: parseCertificateFlags(values, 'peer-'),
   });
@@ -153,11 +155,11 @@ async function runLive(values: Values, print: Printer): Promise<number> {
   if (values.out !== undefined || values.hosts !== undefined) {
     throw invalidOption('--live cannot be combined with --hosts or --out; generate the files first, then run --live');
   }
-  const snapshotRevision = parseRevision(values['snapshot-revision']);
+  const snapshotRevision = values['snapshot-revision'];
   const from = await findSource(values);
   // The certificates of a data directory are for its cluster only.
   const { tls, ...login } = from.server;
-  const givenTls = tlsOptionsOf(values, process.env);
+  const givenTls = readTlsOptions(values);
   const to = await targetServer(values.to, values, { ...login, ...(givenTls && { tls: givenTls }) });
   const { keepUpToDate } = await import('./live/live.js');
   await keepUpToDate(
@@ -185,19 +187,6 @@ async function targetServer(endpoints: string, values: Values, from: Server): Pr
     values['to-user'] === values.user && values.user === from.username && values.password === undefined;
   const password = isSameLogin ? from.password : undefined;
   return await readServer({ endpoints, password, ...Object.fromEntries(given) }, {}, '');
-}
-
-function parseRevision(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw invalidOption(`--snapshot-revision must be an integer, got ${text}; kvorum snapshot status prints it`);
-}
-
-function parsePort(flag: string, text: string): number {
-  const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  // The health check uses the next port, so 65535 is not available.
-  if (port >= 1 && port < 65_535) return port;
-  throw invalidOption(`--${flag} must be a port from 1 to 65534, got ${text}`);
 }
 
 function parseImage(image = `gcr.io/etcd-development/etcd:v${ETCD_VERSION}`): string {

@@ -1,9 +1,10 @@
 /** The README's commands that connect to a cluster. They have the TLS flags and the user, but no password. */
 import { resolve } from 'node:path';
 import { posixQuote } from '../../host/data/files.js';
-import { readVariable } from '../args/arguments.js';
+import type { SomeFlagValues } from '../args/flag.js';
+import { readVariable } from '../args/parse.js';
 import type { Server } from '../connect/server.js';
-import { type tlsFlags, tlsVariable } from '../connect/tls.js';
+import { tlsFlags } from '../connect/tls.js';
 import type { Plan } from './plan.js';
 import { formatFlag } from './shell.js';
 
@@ -20,20 +21,20 @@ export interface SourceAccess {
   readonly subcommand?: string;
 }
 
-type TlsValues = { readonly [Name in keyof typeof tlsFlags]?: string | boolean | undefined };
+type TlsValues = SomeFlagValues<typeof tlsFlags>;
 
 /** Returns the settings of `server` from the flags and the environment. Paths become absolute. */
 export function sourceAccess(server: Server, values: TlsValues, environment: NodeJS.ProcessEnv): SourceAccess {
   const variables: string[] = [];
   const flags: string[] = [];
-  for (const name of ['cacert', 'cert', 'key'] as const) {
-    const variable = readVariable(environment, tlsVariable(name));
-    if (variable !== undefined) variables.push(`${tlsVariable(name)}=${posixQuote(resolve(variable))}`);
-    else if (values[name] !== undefined) flags.push(formatFlag(name, resolve(String(values[name]))));
+  for (const name of ['cacert', 'cert', 'key', 'insecure-skip-tls-verify'] as const) {
+    const value = values[name];
+    if (!value) continue;
+    const { variable } = tlsFlags[name];
+    const text = value === true ? 'true' : resolve(value);
+    if (readVariable(environment, variable) !== undefined) variables.push(`${variable}=${posixQuote(text)}`);
+    else flags.push(value === true ? `--${name}` : formatFlag(name, text));
   }
-  const skipVerify = 'insecure-skip-tls-verify';
-  if (values[skipVerify] === true) flags.push(`--${skipVerify}`);
-  else if (server.tls?.insecureSkipVerify === true) variables.push(`${tlsVariable(skipVerify)}=true`);
   if (server.username !== undefined) flags.push(formatFlag('user', server.username));
   return { endpoints: server.endpoints, username: server.username, variables, flags };
 }

@@ -1,8 +1,8 @@
 /**
  * `kvorum snapshot save|status|check|restore FILE`: works with snapshot files of kvorum or etcd.
  *
- *   save     downloads the snapshot of a running server (snapshot-save.ts)
- *   restore  creates the data directory of a new cluster (snapshot-restore.ts)
+ *   save     downloads the snapshot of a running server (save.ts)
+ *   restore  creates the data directory of a new cluster (restore.ts)
  *   check    verifies every page, every record and the digest; prints each problem and exits with code 1 if any
  *   status   prints hash, revision, keys and size as etcdctl does; -w simple, json, fields, table
  */
@@ -11,18 +11,21 @@ import { BboltError } from '../../snapshot/bbolt/format.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { SnapshotFile } from '../../snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, type StatusFormat, snapshotStatus } from '../../snapshot/snapshot-status.js';
-import { oneOf, readArgs, requireOneFile } from '../args/arguments.js';
-import { askedHelp, type FlagTable, helpFlags } from '../args/help.js';
+import { ETCDCTL_GLOBAL_FLAGS, moveSubcommandFirst } from '../args/etcdctl-flags.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, helpFlags } from '../args/help.js';
+import { oneOf, parseArguments } from '../args/parse.js';
 import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import type { Printer } from '../terminal/printer.js';
 import { checkFile } from './check.js';
-import { restoreArguments, restoreCommand, restoreFlags } from './restore.js';
+import { requireOneFile } from './file-argument.js';
+import { restoreCommand, restoreFlags } from './restore.js';
 import { saveCommand } from './save.js';
 
 const flags = {
   'write-out': {
-    type: 'string',
+    kind: 'text',
     short: 'w',
     placeholder: 'FORMAT',
     help: 'simple (default), json, fields or table',
@@ -46,18 +49,18 @@ const help = {
 
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed operation. */
 export async function snapshotCommand(args: readonly string[], print: Printer): Promise<number> {
-  const helpValues = { help: args.includes('--help') || args.includes('-h'), 'help-all': args.includes('--help-all') };
-  const helpText = askedHelp(helpValues, help);
+  const anyFlags = { ...ETCDCTL_GLOBAL_FLAGS, ...restoreFlags, ...helpFlags };
+  const helpText = askedHelp(parseArguments(args, anyFlags).values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  if (args[0] === 'save') return await saveCommand(args.slice(1), print);
-  const forRestore = restoreArguments(args);
-  if (forRestore !== undefined) return await restoreCommand(forRestore, print);
-  const { values, positionals } = readArgs(args, flags);
-  const subcommand = oneOf('snapshot', SUBCOMMANDS, positionals[0]);
-  const file = requireOneFile(subcommand, positionals.slice(1));
+  const [first, ...rest] = moveSubcommandFirst(args, anyFlags);
+  const subcommand = oneOf('snapshot', SUBCOMMANDS, first?.startsWith('-') ? undefined : first);
+  if (subcommand === 'save') return await saveCommand(rest, print);
+  if (subcommand === 'restore') return await restoreCommand(rest, print);
+  const { values, words } = parseArguments(rest, flags);
+  const file = requireOneFile(subcommand, words);
   const format = parseFormat(values['write-out']);
   try {
     return subcommand === 'check' ? check(file, print) : status(file, format, print);

@@ -7,17 +7,18 @@ import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
-import { readArgs, requireOneFile } from '../args/arguments.js';
+import { parseArguments } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { connectionFlags, findTarget } from '../connect/running-cluster.js';
 import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
+import { requireOneFile } from './file-argument.js';
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
 /** Runs `snapshot save` and returns its exit code. */
 export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, connectionFlags);
-  const path = requireOneFile('save', positionals);
+  const { values, words } = parseArguments(args, connectionFlags);
+  const path = requireOneFile('save', words);
   const server = await prepareServer(await findTarget(values, process.env, { defaultEndpoints: DEFAULT_ENDPOINT }));
   // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {

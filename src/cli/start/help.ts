@@ -1,14 +1,8 @@
 /** The help of `kvorum start`: `--help` lists the commands and the common flags, `--help-all` lists every flag. */
 
-import { type FlagTable, type Row, sections, wrapped } from '../args/help.js';
-import {
-  describeFlag,
-  KUBERNETES_FLAGS,
-  placeholderOf,
-  START_FLAG_GROUPS,
-  START_FLAGS,
-  variableOf,
-} from '../args/start-flags.js';
+import { type FlagTable, variableOf } from '../args/flag.js';
+import { type Row, sections, toRows, wrapped } from '../args/help.js';
+import { COMMON_START_FLAGS, KUBERNETES_FLAGS, START_FLAG_GROUPS, START_FLAGS } from '../args/start-flags.js';
 
 const COMMANDS: readonly Row[] = [
   ['start', 'run a cluster until Ctrl-C; the default'],
@@ -25,16 +19,11 @@ const COMMANDS: readonly Row[] = [
 ];
 
 export function startHelp(showAll: boolean): string {
-  const groups = Object.entries(START_FLAG_GROUPS).map(([title, flags]): readonly [string, Row[]] => [
-    title,
-    flags
-      .filter(({ common }) => showAll || common)
-      .map(spec => [`--${spec.flag} ${placeholderOf(spec)}`.trimEnd(), describeFlag(spec)]),
-  ]);
-  const common: readonly [string, Row[]] = ['Flags', groups.flatMap(([, rows]) => rows)];
-  const withoutVariable = START_FLAGS.filter(spec => spec.noVariable && !KUBERNETES_FLAGS.includes(spec)).map(
-    ({ flag }) => `--${flag}`,
-  );
+  const groups = Object.entries(START_FLAG_GROUPS).map(([title, flags]) => [title, toRows(flags)] as const);
+  const common = ['Flags', toRows(filterFlags(START_FLAGS, name => COMMON_START_FLAGS.includes(name)))] as const;
+  const withoutVariable = Object.entries(START_FLAGS)
+    .filter(([name, { variable }]) => variable === undefined && !(name in KUBERNETES_FLAGS))
+    .map(([name]) => `--${name}`);
   return [
     'usage: kvorum [start] [flags]',
     '       kvorum COMMAND --help',
@@ -56,12 +45,12 @@ export function startHelp(showAll: boolean): string {
 
 /** Returns the flags of `start` for the help of a subcommand that also accepts them, except those in `explained`. */
 export function startFlags(explained: FlagTable): Record<string, FlagTable> {
-  const tables = Object.entries(START_FLAG_GROUPS).map(([title, flags]) => {
-    const rest = flags.filter(({ flag }) => !Object.hasOwn(explained, flag));
-    const table: FlagTable = Object.fromEntries(
-      rest.map(spec => [spec.flag, { type: 'string', placeholder: placeholderOf(spec), help: describeFlag(spec) }]),
-    );
-    return [title, table] as const;
-  });
+  const tables = Object.entries(START_FLAG_GROUPS).map(
+    ([title, flags]) => [title, filterFlags(flags, name => !(name in explained))] as const,
+  );
   return Object.fromEntries(tables.filter(([, table]) => Object.keys(table).length > 0));
+}
+
+function filterFlags(flags: FlagTable, isKept: (name: string) => boolean): FlagTable {
+  return Object.fromEntries(Object.entries(flags).filter(([name]) => isKept(name)));
 }

@@ -1,13 +1,14 @@
 /**
  * `kvorum start`: runs a cluster until it receives SIGINT or SIGTERM.
  *
- * On a terminal it opens the lab, prints a summary and reports changes (terminal/session.ts). Otherwise it logs JSON
+ * On a terminal it opens the lab, prints a summary and reports changes (session.ts). Otherwise it logs JSON
  * lines on stderr, and the last line of the startup is etcd's `ready to serve client requests`.
  */
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';
-import { evenSizeWarning, type FlagValues, unknownVariables } from '../args/cluster-options.js';
+import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
+import type { FlagTexts } from '../args/parse.js';
 import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plane.js';
 import { watchNpm } from '../npm-parent.js';
 import { withServer } from './from.js';
@@ -16,15 +17,15 @@ import { prepareKubernetes } from './kubernetes-flags.js';
 /** Starts the cluster and reports that it is ready. `threads` are the initial members' threads, already loading. */
 export async function start(
   wantsLab: boolean | undefined,
-  values: FlagValues,
+  texts: FlagTexts,
   options: ClusterOptions,
   threads: MemberThreads,
 ): Promise<void> {
   const isTerminal = process.stdout.isTTY === true;
   const startedMs = performance.now();
-  const controlPlane = await prepareKubernetes(values);
+  const controlPlane = await prepareKubernetes(texts);
   const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
-  const quiet = isTerminal && values.get('log-level') === undefined;
+  const quiet = isTerminal && !texts.has('log-level');
   const settings = {
     ...(await withServer(options)),
     ...(quiet ? { logLevel: 'warn' as const } : {}),

@@ -1,8 +1,8 @@
 /** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
-import { parseDurationMs } from '../../host/config/duration.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { readArgs, readVariable } from '../args/arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { parseArguments, readVariable } from '../args/parse.js';
 import {
   type ConnectionValues,
   connectionFlags,
@@ -21,8 +21,14 @@ import { collectLocal, collectRemote } from './collect.js';
 import { reportUnavailable, type StatusReport } from './report.js';
 
 const flags = {
-  json: { type: 'boolean', help: 'print JSON, for programs' },
-  'command-timeout': { type: 'string', placeholder: 'TIME', help: 'how long to wait for a member (default 2s)' },
+  json: { kind: 'boolean', help: 'print JSON, for programs' },
+  'command-timeout': {
+    kind: 'duration',
+    min: 1,
+    default: 2_000,
+    variable: 'ETCDCTL_COMMAND_TIMEOUT',
+    help: 'how long to wait for a member',
+  },
   ...targetFlags,
   ...helpFlags,
 } as const satisfies FlagTable;
@@ -39,17 +45,14 @@ const TITLES = ['member', 'endpoint', 'role', 'term', 'index', 'size', 'faults',
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or denied access. */
 export async function statusCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, { ...flags, ...connectionFlags });
+  const { values, words } = parseArguments(args, { ...flags, ...connectionFlags });
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  if (positionals.length > 0) throw invalidOption(`status takes only flags, got ${positionals[0]}`);
-  const timeout = values['command-timeout'] ?? readVariable(process.env, 'ETCDCTL_COMMAND_TIMEOUT') ?? '2s';
-  const timeoutMs = parseDurationMs(timeout) ?? 0;
-  if (timeoutMs <= 0) throw invalidOption(`--command-timeout must be a positive duration such as 2s, got ${timeout}`);
-  const report = await collect(values, timeoutMs);
+  if (words.length > 0) throw invalidOption(`status takes only flags, got ${words[0]}`);
+  const report = await collect(values, values['command-timeout']);
   const paint = createPaint(print.isTerminal === true);
   print.out(`${values.json === true ? JSON.stringify(report, undefined, 2) : formatReport(report, paint)}\n`);
   return report.hasQuorum ? 0 : 1;

@@ -10,9 +10,10 @@ import { formatYaml } from '../../kubernetes/values/yaml.js';
 import { validateBody } from '../../lab/fields.js';
 import { plural } from '../../lab/prose.js';
 import { TRACE_FIELDS, type TraceParams } from '../../lab/queries.js';
-import { readArgs } from '../args/arguments.js';
-import { askedHelp, type FlagTable, type HelpText, helpFlags } from '../args/help.js';
+import type { FlagTable } from '../args/flag.js';
+import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
 import { parseFlag, toFlag } from '../args/lab-fields.js';
+import { parseArguments } from '../args/parse.js';
 import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
@@ -24,9 +25,9 @@ import { openTrace } from './sources.js';
 const { key: _key, key64: _key64, ...FIELDS } = TRACE_FIELDS;
 
 const flags = {
-  json: { type: 'boolean', help: 'print one JSON object per line' },
+  json: { kind: 'boolean', help: 'print one JSON object per line' },
   ...targetFlags,
-  lab: { type: 'string', placeholder: 'URL', help: 'use the cluster of the lab at this URL' },
+  lab: { kind: 'text', placeholder: 'URL', help: 'use the cluster of the lab at this URL' },
   ...helpFlags,
 } as const satisfies FlagTable;
 
@@ -45,13 +46,13 @@ const help: HelpText = {
 
 /** Runs until it is interrupted or its output is closed. Rejects with StartError, also when the cluster stops. */
 export async function traceCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, positionals } = readArgs(args, { ...filterFlags, ...flags, ...accessFlags });
+  const { values, words } = parseArguments(args, { ...filterFlags, ...flags, ...accessFlags });
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
     print.out(helpText);
     return 0;
   }
-  if (positionals.length > 0) throw invalidOption(`trace takes only flags, got ${positionals[0]}; use --prefix`);
+  if (words.length > 0) throw invalidOption(`trace takes only flags, got ${words[0]}; use --prefix`);
   const params = parseFilters(values);
   const paint = createPaint(print.isTerminal === true);
   exitWhenOutputCloses();
@@ -65,9 +66,10 @@ export async function traceCommand(args: readonly string[], print: Printer): Pro
 }
 
 function parseFilters(values: Readonly<Record<string, unknown>>): TraceParams {
-  const given = Object.entries(FIELDS).filter(([, { flag }]) => values[flag] !== undefined);
-  const parsed = given.map(([name, field]) => [name, parseFlag(field, values[field.flag])] as const);
-  const params = Object.fromEntries(parsed.filter(([name, value]) => name !== 'prefix' || value !== ''));
+  const parsed = Object.entries(FIELDS).map(([name, field]) => [name, parseFlag(field, values[field.flag])] as const);
+  const params = Object.fromEntries(
+    parsed.filter(([name, value]) => value !== undefined && (name !== 'prefix' || value !== '')),
+  );
   const problem = validateBody('trace', FIELDS, params);
   if (problem !== undefined) throw invalidOption(problem);
   return params;

@@ -13,7 +13,7 @@ import type { TraceParams } from '../../lab/queries.js';
 import type { TraceEvents } from '../../lab/responses.js';
 import { TRACE } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { readVariable } from '../args/arguments.js';
+import { readVariable } from '../args/parse.js';
 import { type Credentials, LOGIN_REMEDY } from '../connect/credentials.js';
 import { formatQuery, logInToLab, parseLabUrl, streamLab } from '../connect/lab-client.js';
 import { requiresLogin } from '../connect/probe.js';

@@ -7,7 +7,7 @@
  * The errors contain etcd's texts: `invalid auth options`, `invalid auth signature method`.
  */
 
-import { parseDurationMs } from '../config/duration.js';
+import { parseDurationMs } from '../../base/duration.js';
 import { nameOf } from '../config/option-names.js';
 import { invalidOption, type StartError } from '../start-error.js';
 

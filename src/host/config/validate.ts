@@ -1,4 +1,6 @@
 /** Validates the names, types and ranges of options against the schema. */
+
+import { formatDuration } from '../../base/duration.js';
 import {
   checkOptionTypes,
   describeValue,
@@ -7,7 +9,6 @@ import {
   type OptionTypes,
 } from '../option-types.js';
 import { invalidOption, StartError } from '../start-error.js';
-import { formatDuration } from './duration.js';
 import { nameOf } from './option-names.js';
 import type { OptionSpec, ValueKind } from './option-spec.js';
 import type { ClusterOptions, InitialMember } from './options.js';

@@ -37,7 +37,7 @@ test('kvorum-etcd knows every flag of a real etcd, with the same default', async
     const flag = findFlag(name);
     assert.ok(flag, `--${name}`);
     if (initial === undefined || CHANGED_AFTER_3_5.has(name) || name.startsWith('experimental-')) continue;
-    assert.equal(flag.defaultValue, initial, `--${name}`);
+    assert.equal(flag.defaultText, initial, `--${name}`);
   }
 });
 

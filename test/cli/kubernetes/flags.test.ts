@@ -24,13 +24,18 @@ test('the flags of Kubernetes are rejected without --kubernetes, and with an inv
     ['--kubernetes=false', '--manifests=a'],
     ...invalid.map(flag => ['--kubernetes', flag]),
   ]) {
-    await assert.rejects(prepareKubernetes(readFlags(args, {})), { code: 'KVORUM_INVALID_OPTION' }, `${args}`);
+    await assert.rejects(
+      async () => prepareKubernetes(readFlags(args, {})),
+      { code: 'KVORUM_INVALID_OPTION' },
+      `${args}`,
+    );
   }
   assert.equal(await prepareKubernetes(readFlags([], { ETCD_KUBERNETES: 'true' })), undefined);
 });
 
 test('kvorum-etcd rejects the flags of Kubernetes', () => {
-  for (const { flag } of KUBERNETES_FLAGS) assert.throws(() => readArguments([`--${flag}=1`]), UsageError, flag);
+  for (const flag of Object.keys(KUBERNETES_FLAGS))
+    assert.throws(() => readArguments([`--${flag}=1`]), UsageError, flag);
 });
 
 test('start --kubernetes without an API server names the install command, and creates no data directory', async t => {

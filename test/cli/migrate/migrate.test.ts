@@ -8,6 +8,8 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { parse } from 'yaml';
+import { parseArguments } from '../../../src/cli/args/parse.js';
+import { tlsFlags } from '../../../src/cli/connect/tls.js';
 import { migrateCommand, moveOutCommand } from '../../../src/cli/migrate/command.js';
 import { liveCommand, sourceAccess } from '../../../src/cli/migrate/commands.js';
 import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
@@ -132,7 +134,9 @@ test('the --live command repeats TLS settings from the environment as variables,
   const settings = { hosts: 'm1=[::1]', token: 't', dataDir: '/d', clientPort: 1, peerPort: 2 };
   const plan = createPlan({ ...settings, clientTls: undefined, peerTls: undefined });
   const server = { endpoints: ['https://a:1'], username: '-ann', password: 'secret' };
-  const source = sourceAccess(server, { cert: 'c.pem', key: '/k k' }, { ETCDCTL_CACERT: '/ca.pem' });
+  const environment = { ETCDCTL_CACERT: '/ca.pem' };
+  const { values } = parseArguments(['--cert=c.pem', '--key=/k k'], tlsFlags, { environment });
+  const source = sourceAccess(server, values, environment);
   const quotePath = (path: string): string => posixQuote(resolve(path));
   assert.equal(
     liveCommand(plan, source, 7),
@@ -158,7 +162,7 @@ const rejections: [args: string[], pattern: RegExp][] = [
   [['--hosts', 'a=h', '--cert-file', '/a', ...to], /--cert-file and --key-file are both required/],
   [['--hosts', 'a=h', '--cert-file', 'a.crt', '--key-file', '/k', ...to], /--cert-file must be an absolute path/],
   [['--hosts', 'a=h', '--data-dir', '/a b', ...to], /--data-dir must be an absolute path/],
-  [['--hosts', 'a=h', '--client-port', '0', ...to], /--client-port must be a port from 1 to 65534, got 0/],
+  [['--hosts', 'a=h', '--client-port', '0', ...to], /--client-port must be an integer from 1 to 65534, got 0/],
   [['--hosts', 'a=h', '--client-port', '2380', ...to], /--client-port and --peer-port must differ/],
   [['--hosts', 'a=h', '--initial-cluster-token', 'a b', ...to], /--initial-cluster-token must consist of letters/],
 ];

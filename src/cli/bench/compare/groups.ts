@@ -4,9 +4,9 @@
  */
 import { invalidOption } from '../../../host/start-error.js';
 import { platform } from '../../../runtime/platform.js';
-import { oneOf } from '../../args/arguments.js';
+import { oneOf } from '../../args/parse.js';
 import { type Figure, toFigures, toThroughput } from '../figures.js';
-import { type BenchPlan, COMPARE_GROUPS, createPlan, parsePairs, startsAllSides, type Values } from '../flags.js';
+import { type BenchPlan, COMPARE_GROUPS, countPairs, createPlan, startsAllSides, type Values } from '../flags.js';
 import type { Cell, Outcome } from '../measure.js';
 import { count } from '../numbers.js';
 import type { MeasuredCell, Program } from '../runner.js';
@@ -31,22 +31,28 @@ export interface Group extends Program {
   readonly addsPairs: boolean;
 }
 
-type Scenario = readonly [row: string, operation: string, clients: number, flags?: Values, usesFollowers?: true];
+type Scenario = readonly [
+  row: string,
+  operation: string,
+  clients: number,
+  flags?: Partial<Values>,
+  usesFollowers?: true,
+];
 
 /** Maximum total size of the current values. The history of overwritten values is extra. */
 const MAX_LIVE_BYTES = 64 * 2 ** 20;
 
 /** Returns the flags for values of this size, with a key space that bounds the size of the store. */
-export function createSizeFlags(valueBytes: number): Values {
+export function createSizeFlags(valueBytes: number): Partial<Values> {
   const keys = Math.min(100_000, Math.floor(MAX_LIVE_BYTES / valueBytes));
-  return { 'val-size': String(valueBytes), 'key-space-size': String(keys) };
+  return { 'val-size': valueBytes, 'key-space-size': keys };
 }
 
-const watchers = (keys: number, streams: number, perStream: number, conns: number): Values => ({
-  'watched-key-total': String(keys),
-  streams: String(streams),
-  'watch-per-stream': String(perStream),
-  conns: String(conns),
+const watchers = (keys: number, streams: number, perStream: number, conns: number): Partial<Values> => ({
+  'watched-key-total': keys,
+  streams,
+  'watch-per-stream': perStream,
+  conns,
 });
 
 const SCENARIOS = {
@@ -63,9 +69,9 @@ const SCENARIOS = {
     ['events: 1,000 keys x 10 watchers, 100 puts', 'watch', 100, watchers(1_000, 1_000, 10, 30)],
   ],
   lease: [
-    ['keep-alives, one client', 'lease-keepalive', 1, { streams: '1' }],
-    ['keep-alives, 100 in flight', 'lease-keepalive', 100, { streams: '3' }],
-    ['keep-alives through followers, 100 in flight', 'lease-keepalive', 100, { streams: '2' }, true],
+    ['keep-alives, one client', 'lease-keepalive', 1, { streams: 1 }],
+    ['keep-alives, 100 in flight', 'lease-keepalive', 100, { streams: 3 }],
+    ['keep-alives through followers, 100 in flight', 'lease-keepalive', 100, { streams: 2 }, true],
   ],
   processes: [
     ['puts, one client, three processes', 'put', 1],
@@ -82,7 +88,7 @@ const SCENARIOS = {
 
 /** The groups that can load a cluster of the user. */
 const GROUPS_FOR_ANY_CLUSTER: readonly GroupName[] = ['calls', 'tail', 'watch', 'lease'];
-const TAIL = { rate: '10000', seconds: 8, warmup: '1' } as const;
+const TAIL = { rate: 10_000, seconds: 8, warmup: 1 } as const;
 /** A fixed number of puts gives both sides the same work, however fast they are. */
 const COLD_PUTS = 1_000;
 /** The sizes of groups relative to --key-space-size, whose default is 100,000. */
@@ -108,7 +114,7 @@ export function createGroups(values: Values, given: readonly string[]): Group[] 
   }
   // The group tls includes the rows of calls.
   const distinct = names.filter(name => name !== 'calls' || !isChosen('tls'));
-  const common = { cells: [], pairs: parsePairs(values), addsPairs: values.pairs === undefined };
+  const common = { cells: [], pairs: countPairs(values), addsPairs: values.pairs === undefined };
   return distinct.map(name => ({ name, ...common, ...GROUPS[name](values) }));
 }
 
@@ -143,7 +149,7 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
   },
   cold(values) {
     const isTimed = values.seconds !== undefined;
-    const plan = createPlan({ ...values, cold: true, total: isTimed ? undefined : String(COLD_PUTS) }, ['put']);
+    const plan = createPlan({ ...values, cold: true, total: isTimed ? undefined : COLD_PUTS }, ['put']);
     const extent = `first ${isTimed ? `${plan.seconds} s` : count(COLD_PUTS)} of a cluster`;
     return {
       conditions: 'a new cluster for each measurement',
@@ -152,7 +158,7 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
     };
   },
   mixed(values) {
-    const { seconds, warmup } = createTimedPlan({ ...values, warmup: values.warmup ?? '0.5' }, 5);
+    const { seconds, warmup } = createTimedPlan({ ...values, warmup: values.warmup ?? 0.5 }, 5);
     return {
       conditions: `${seconds} s after a warm-up of ${warmup} s, a new cluster for each measurement`,
       tasks: [{ row: 'mixed requests', isCold: true, run: target => measureMixed(target, warmup, seconds) }],
@@ -171,7 +177,7 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
 };
 
 function createTimedPlan(values: Values, defaultSeconds: number, operation = 'put'): BenchPlan {
-  const times = { seconds: values.seconds ?? String(defaultSeconds), warmup: values.warmup ?? '0.3' };
+  const times = { seconds: values.seconds ?? defaultSeconds, warmup: values.warmup ?? 0.3 };
   return createPlan({ ...values, ...times }, [operation]);
 }
 

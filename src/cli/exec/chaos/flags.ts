@@ -1,13 +1,17 @@
 /** The flags `--chaos` and `--seed` of `kvorum exec`, which `kvorum start` does not have. */
 import { randomInt } from 'node:crypto';
 import { invalidOption } from '../../../host/start-error.js';
-import { type FlagValues, readBooleanFlag } from '../../args/cluster-options.js';
-import type { StartFlag } from '../../args/start-flags.js';
+import type { FlagTable, FlagValues } from '../../args/flag.js';
 
-export const CHAOS_FLAGS = [
-  { kind: 'boolean', flag: 'chaos', help: 'inject faults that a correct client survives' },
-  { kind: 'number', flag: 'seed', help: 'seed of the faults of --chaos (default: random)' },
-] as const satisfies readonly StartFlag[];
+export const CHAOS_FLAGS = {
+  chaos: { kind: 'boolean', help: 'inject faults that a correct client survives' },
+  seed: {
+    kind: 'integer',
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+    help: 'seed of the faults of --chaos (default: random)',
+  },
+} as const satisfies FlagTable;
 
 /** The name of the proxy through which the clients connect. */
 export const CHAOS_PROXY = 'chaos';
@@ -16,15 +20,8 @@ export const CHAOS_PROXY = 'chaos';
 const RANDOM_SEED_BOUND = 1_000_000;
 
 /** Returns the seed of the fault schedule, or undefined without --chaos. Throws StartError. */
-export function readChaosSeed(values: FlagValues): number | undefined {
-  const text = values.get('seed');
-  if (!readBooleanFlag(values, 'chaos')) {
-    if (text === undefined) return undefined;
-    throw invalidOption('--seed has no effect without --chaos; add --chaos, or remove --seed');
-  }
-  if (text === undefined) return randomInt(RANDOM_SEED_BOUND);
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(Number(text))) {
-    throw invalidOption(`--seed must be an integer from 0 to ${Number.MAX_SAFE_INTEGER}, got ${text || 'no value'}`);
-  }
-  return Number(text);
+export function readChaosSeed({ chaos, seed }: FlagValues<typeof CHAOS_FLAGS>): number | undefined {
+  if (chaos) return seed ?? randomInt(RANDOM_SEED_BOUND);
+  if (seed !== undefined) throw invalidOption('--seed has no effect without --chaos; add --chaos, or remove --seed');
+  return undefined;
 }

@@ -1,8 +1,7 @@
 /**
- * Go's text formats: quoted words, and the JSON that Go's encoder produces for etcd's messages (fields in order of
- * their numbers, zero values omitted, 64-bit integers as numbers, bytes in base64).
+ * The JSON that Go's encoder produces for etcd's messages: fields in order of their numbers, zero values omitted,
+ * 64-bit integers as numbers, bytes in base64.
  */
-import { unquote } from '../../base/escape.js';
 import { type Message, type MessageName, messageTable } from '../../wire/schema.js';
 
 /** Encodes a value as JSON. A Map becomes an object with its fields in insertion order. */
@@ -42,13 +41,4 @@ function isZero(value: unknown): boolean {
 
 function capitalize(name: string): string {
   return name.charAt(0).toUpperCase() + name.slice(1);
-}
-
-/** Splits a line into words, honoring "…" and '…'. Go's escapes apply within double quotes. */
-export function splitWords(line: string): string[] {
-  return [...line.matchAll(/"(?:[^"\\]|\\.)*"|'[^']*'|[^\s"']+/g)].map(([word]) => {
-    if (word.startsWith("'")) return word.slice(1, -1);
-    const bytes = word.startsWith('"') ? unquote(word) : undefined;
-    return bytes === undefined ? word : Buffer.from(bytes).toString();
-  });
 }

@@ -1,0 +1,51 @@
+/**
+ * The lines of `txn` and `watch -i`, which are split and unquoted as etcdctl does it. Keys and values are bytes, so
+ * every string here has one character per byte (latin1).
+ */
+import { isUtf8 } from 'node:buffer';
+import { unquote } from '../../base/escape.js';
+import { readInputLine } from '../terminal/input.js';
+import { ControlError, ExitCode } from './errors.js';
+
+/** The characters that Go regards as white space. */
+const SPACES =
+  '\t\n\v\f\r \x85\xa0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000';
+export const SPACE = `(?:${[...SPACES].map(character => Buffer.from(character).toString('latin1')).join('|')})`;
+export const DOUBLE_QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"`;
+
+const SURROUNDING_SPACE = new RegExp(`^${SPACE}+|(?<!${SPACE})${SPACE}+$`, 'g');
+/** A quote is special only at the start of a word, and only ASCII white space ends a word. */
+const WORD = new RegExp(String.raw`${DOUBLE_QUOTED}|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*`, 'g');
+/** A byte that is not ASCII, with the continuation bytes that its value announces. */
+const SEQUENCE = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
+
+/** Returns the next line without the white space around it. Returns undefined if the input ends before a newline. */
+export async function readLine(): Promise<string | undefined> {
+  const line = (await readInputLine()).toString('latin1');
+  return line.endsWith('\n') ? line.replace(SURROUNDING_SPACE, '') : undefined;
+}
+
+/** Splits a line into words. Go's escapes apply within double quotes, and none within single ones. Throws ControlError. */
+export function splitWords(line: string): string[] {
+  return (line.match(WORD) ?? []).map(word => (/^["']/.test(word) ? unquoteWord(word) : word));
+}
+
+/** Removes the quotes of a word in double quotes, single quotes or backquotes. Throws ControlError. */
+export function unquoteWord(word: string): string {
+  if (word.startsWith("'")) return word.slice(1, -1);
+  // Go reads the word as characters, so each byte that is not UTF-8 becomes U+FFFD. An escape yields any byte.
+  const valid = word.replace(SEQUENCE, bytes => (isUtf8(toBytes(bytes)) ? bytes : '\xef\xbf\xbd'.repeat(bytes.length)));
+  if (word.startsWith('`')) return valid.slice(1, -1);
+  const bytes = unquote(toText(valid));
+  if (bytes !== undefined) return Buffer.from(bytes).toString('latin1');
+  throw new ControlError(ExitCode.InvalidInput, `invalid syntax: ${toText(word)} has an escape that Go does not have`);
+}
+
+export function toBytes(word: string): Buffer {
+  return Buffer.from(word, 'latin1');
+}
+
+/** Converts a word or a line for a message. */
+export function toText(word: string): string {
+  return toBytes(word).toString();
+}
