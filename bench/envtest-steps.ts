@@ -12,17 +12,17 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { freePorts } from '../src/host/endpoint/ports.js';
+import { Workspace } from '../src/host/workspace/workspace.js';
 import { ApiClient } from '../src/kubernetes/api-client.js';
 import { DEFAULT_FLAGS } from '../src/kubernetes/api-server.js';
 import { issueServingCertificate, writeCredentials } from '../src/kubernetes/credentials.js';
-import type { Program } from '../src/kubernetes/program.js';
-import { Workspace } from '../src/kubernetes/workspace.js';
+import { type Program, runProgram } from '../src/kubernetes/program.js';
 
 const [etcd = 'etcd', apiServer = 'kube-apiserver'] = process.argv.slice(2);
 // Go's default, which kvorum would otherwise raise.
 process.env.GOGC ??= '100';
 
-const workspace = new Workspace();
+const workspace = new Workspace('envtest');
 const [clientPort, peerPort, apiPort] = (await freePorts(3)) as [number, number, number];
 const credentials = writeCredentials(workspace, apiPort, await issueServingCertificate());
 const api = new ApiClient(credentials);
@@ -33,7 +33,7 @@ await fetch('data:,');
 
 const startedMs = performance.now();
 spawnSync(etcd, ['--help']);
-const store = workspace.run(etcd, {
+const store = runProgram(workspace, etcd, {
   'data-dir': join(workspace.directory, 'etcd'),
   'listen-client-urls': etcdUrl,
   'advertise-client-urls': etcdUrl,
@@ -42,7 +42,7 @@ const store = workspace.run(etcd, {
 });
 await poll(store, 100, async () => (await fetch(`${etcdUrl}/health`)).ok);
 spawnSync(apiServer, ['--help']);
-const server = workspace.run(apiServer, {
+const server = runProgram(workspace, apiServer, {
   ...DEFAULT_FLAGS,
   ...credentials.flags,
   'etcd-servers': etcdUrl,

@@ -13,7 +13,7 @@ export { checkNoArgument, checkOptionsArgument } from './host/cluster/arguments.
 export { MEMBER_DEFAULTS } from './host/config/defaults.js';
 export { DirectoryLock } from './host/data/lock.js';
 export { writePrivateFile } from './host/data/running-record.js';
-export { removeAbandoned, removeAfterExit, temporaryPath, temporaryPathPrefix } from './host/data/temporary.js';
+export { removeAbandoned } from './host/data/temporary.js';
 export { type Interception, inProcessClient } from './host/endpoint/in-process.js';
 export { Interceptor } from './host/intercept/interceptor.js';
 export type { Rule, RuleOptions, Trace, TraceOptions } from './host/intercept/types.js';
@@ -25,6 +25,7 @@ export { proxiedChannel } from './host/proxy/channel.js';
 export { checkProxyName, ProxyLink } from './host/proxy/link.js';
 export { explainFileError, invalidOption, StartError } from './host/start-error.js';
 export { runTask } from './host/tasks.js';
+export { Workspace } from './host/workspace/workspace.js';
 export { loadBuiltIn } from './runtime/built-in.js';
 export { type Clock, defer, nextRound, sleep, TIMER_MS_MAX } from './runtime/clock.js';
 export { keepAliveUntil } from './runtime/hold-process.js';

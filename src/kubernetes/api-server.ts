@@ -1,11 +1,11 @@
 /** Runs kube-apiserver on any etcd, with generated credentials, and waits until it is ready. */
 import { StartError } from '../host/start-error.js';
+import type { Workspace } from '../host/workspace/workspace.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
 import { ApiClient } from './api-client.js';
 import { type Credentials, type ServingCertificate, writeCredentials } from './credentials.js';
-import type { Flags, Program } from './program.js';
+import { type Flags, type Program, runProgram } from './program.js';
 import { waitFor } from './wait.js';
-import type { Workspace } from './workspace.js';
 
 export interface ApiServer {
   readonly program: Program;
@@ -71,7 +71,7 @@ async function launchOnPort(launch: ApiServerLaunch, port: number, outer: AbortS
   outer.throwIfAborted();
   const flags = { ...DEFAULT_FLAGS, ...launch.flags };
   const credentials = writeCredentials(workspace, port, certificate);
-  const program = workspace.run(binary, { ...credentials.flags, ...flags });
+  const program = runProgram(workspace, binary, { ...credentials.flags, ...flags });
   const api = new ApiClient(credentials);
   const aborter = new AbortController();
   const { signal } = aborter;

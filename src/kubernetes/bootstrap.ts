@@ -7,6 +7,7 @@
 import type { EtcdClient } from '../client/client.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import type { Workspace } from '../host/workspace/workspace.js';
 import { type ApiServer, type ApiServerLaunch, DEFAULT_FLAGS, launchApiServer } from './api-server.js';
 import { BootstrapCache, type BootstrapData } from './bootstrap-cache.js';
 import { issueServingCertificate } from './credentials.js';
@@ -14,7 +15,6 @@ import { isEtcdAccessFlag, resolveEtcdFlags } from './etcd-access.js';
 import { hasKeys, REGISTRY, readRestorableObjects } from './registry.js';
 import type { KubernetesOptions } from './types.js';
 import { waitFor } from './wait.js';
-import type { Workspace } from './workspace.js';
 
 export interface BootstrapParts {
   readonly binary: string;

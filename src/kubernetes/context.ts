@@ -1,9 +1,9 @@
 /** The interface between the control plane and its controllers. */
 import type { Logger } from 'pino';
 import type { EtcdClient } from '../client/client.js';
+import type { Workspace } from '../host/workspace/workspace.js';
 import type { ApiClient } from './api-client.js';
 import type { KubernetesOptions } from './types.js';
-import type { Workspace } from './workspace.js';
 
 /** What controllers and manifests can use, once the API server is ready. */
 export interface ControlPlaneContext {

@@ -13,6 +13,7 @@ import { checkNoArgument } from '../host/cluster/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import { StartError } from '../host/start-error.js';
+import { Workspace } from '../host/workspace/workspace.js';
 import { keepAliveUntil } from '../runtime/hold-process.js';
 import { realClock } from '../runtime/real-clock.js';
 import { allowManyListeners } from '../runtime/signals.js';
@@ -29,7 +30,6 @@ import { checkKubernetesOptions } from './options.js';
 import { resetTo } from './reset.js';
 import type { Kubernetes, KubernetesOptions } from './types.js';
 import { DeadlineError, waitFor } from './wait.js';
-import { Workspace } from './workspace.js';
 
 type StartCluster = (options: ClusterOptions) => Promise<Cluster>;
 
@@ -54,7 +54,7 @@ export async function startControlPlane(given: KubernetesOptions, startCluster: 
 
 class ControlPlane {
   readonly #options: KubernetesOptions;
-  readonly #workspace = new Workspace();
+  readonly #workspace = new Workspace('Kubernetes');
   /** Aborted on close, and when the API server exits. */
   readonly #lifetime = new AbortController();
   #ownCluster: Cluster | undefined;
@@ -108,7 +108,6 @@ class ControlPlane {
     const cluster = 'internalClient' in given ? given : await startCluster(withOneMemberByDefault(given));
     if (cluster !== given) this.#ownCluster = cluster;
     this.#detach = cluster.attachKubernetes(() => this.#stop());
-    this.#workspace.guardDataDirectory(cluster.dataDir);
     return cluster;
   }
 
@@ -195,7 +194,7 @@ class ControlPlane {
     return keepAliveUntil(result);
   }
 
-  /** `cluster` is closed while the workspace still guards its directory. */
+  /** `cluster` is closed while the workspace's watchdog would still remove its temporary directory. */
   #stop(cluster?: Cluster): Promise<void> {
     this.#closing ??= (async () => {
       this.#lifetime.abort(new StartError('KVORUM_CLUSTER_CLOSED', 'Kubernetes is closed; start it again'));

@@ -1,10 +1,10 @@
 /** The certificate, the keys, the administrator's token and the kubeconfig of one API server. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { runTask } from '../host/tasks.js';
+import type { Workspace } from '../host/workspace/workspace.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { ApiAccess } from './api-client.js';
 import type { Flags } from './program.js';
-import type { Workspace } from './workspace.js';
 
 /** In PEM format. The CA's key is discarded, so it can sign nothing else. */
 export interface ServingCertificate {

@@ -1,18 +1,16 @@
 /** `kvorum bench`: reports, ratios, charts and failures. */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { benchCommand } from '../../src/cli/bench/command.js';
 import type { BenchReport } from '../../src/cli/bench/report/report.js';
-import { DirectoryLock } from '../../src/host/data/lock.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { startTestCluster } from '../support/cluster.js';
-import { runKvorum, startKvorum } from '../support/command.js';
-import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
+import { runKvorum } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
 import { runSubcommand } from '../support/subcommand.js';
-import { eventually } from '../support/wait.js';
 import { runBench } from './bench-support.js';
 
 test("bench runs every operation against a running cluster, and its counts match the cluster's state", async t => {
@@ -128,17 +126,6 @@ test('bench put measures the in-process client', async () => {
   const stdout = await runBench('put', ...flags);
   const [outcome] = (JSON.parse(stdout) as BenchReport).outcomes;
   assert.deepEqual([outcome?.requests, outcome?.connections], [200, 0]);
-});
-
-test('bench stops its cluster on SIGTERM and leaves the directory unlocked for the next cleanup', async t => {
-  const base = temporaryDirectory(t);
-  const bench = startKvorum(t, ['bench', 'put', '--total', '1000000000'], { env: { TMPDIR: base } });
-  const made = () => listTemporaryFiles(base).map(name => join(base, name));
-  await eventually(made, paths => paths.some(path => existsSync(join(path, 'data', 'cluster.json'))));
-  const [directory] = made() as [string];
-  assert.equal(DirectoryLock.takeAbandoned(directory), undefined);
-  assert.equal((await bench.stop('SIGTERM')).code, 143);
-  (await eventually(() => DirectoryLock.takeAbandoned(directory))).abandon();
 });
 
 test('bench opens more connections if the server limits concurrent streams', async () => {

@@ -283,7 +283,7 @@ export async function withTargets<Result>(
   const onSignal = (name: NodeJS.Signals): void => {
     const exitCode = name === 'SIGINT' ? 130 : 143;
     const isRepeated = first !== undefined && performance.now() - first.atMs > DUPLICATE_SIGNAL_MS;
-    // Exiting stops the clusters that were started for the run.
+    // After the exit, watchdogs stop the clusters that were started for the run.
     if (isRepeated || targets.every(({ prefix }) => prefix === KEY_PREFIX)) process.exit(exitCode);
     if (first !== undefined) return;
     first = { atMs: performance.now(), exitCode };

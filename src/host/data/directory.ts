@@ -35,8 +35,9 @@ import {
 import { checkEtcdFiles } from './etcd-files.js';
 import { describeOwnership, LOST_AND_FOUND, makeDirectories } from './files.js';
 import { DirectoryLock } from './lock.js';
-import { removeAfterExit, sweepTemporaryDirectories } from './temporary.js';
+import { sweepTemporaryDirectories } from './temporary.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
+import { Watchdog } from './watchdog.js';
 
 /** On Windows, a virus scanner may have a file open for a moment. */
 const REMOVAL = { recursive: true, force: true, maxRetries: platform.movesOpenFiles ? 0 : 5 } as const;
@@ -107,11 +108,6 @@ export class DataDirectory {
 
   get path(): string {
     return this.#path;
-  }
-
-  /** The descriptor of the lock file. A child process that inherits it keeps the directory locked until it exits. */
-  get lockDescriptor(): number {
-    return this.#lock.descriptor;
   }
 
   /** A warning for the operator: only process ids protect the directory, or a restore of etcd in it is ignored. */
@@ -213,7 +209,7 @@ export class DataDirectory {
   /** Removes an ephemeral directory when the process exits, while the members still have their files open. */
   removeOnExit(): void {
     if (platform.movesOpenFiles) this.close();
-    else removeAfterExit(resolve(this.#path));
+    else new Watchdog({ directory: resolve(this.#path) });
   }
 }
 

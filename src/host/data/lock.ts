@@ -4,8 +4,7 @@
  *     lock    process id, start time, host name, 'temporary' if the directory is removed with its owner
  *
  * A process id is only valid in one container, but every process on the same file system sees the kernel's lock. That
- * lock belongs to the open file, so it is released when its owner exits. Except on Windows, it is shared with a child
- * process that inherits the descriptor.
+ * lock belongs to the open file, so it is released when its owner exits.
  *
  * An older kvorum only writes its process id, and some file systems have no locks. The lock file then has no host name,
  * and the process id decides.
@@ -43,8 +42,8 @@ interface Owner extends ProcessIdentity {
 }
 
 export class DirectoryLock {
-  /** The open and locked file. A child process that inherits it keeps the directory locked, too. */
-  readonly descriptor: number;
+  /** The open and locked file. */
+  readonly #descriptor: number;
   /** The reason why only process ids protect this directory; undefined if a kernel lock does. */
   readonly fallbackReason: string | undefined;
   /** The file existed and was empty. It may be the user's, so it is emptied again instead of being removed. */
@@ -52,7 +51,7 @@ export class DirectoryLock {
 
   private constructor(descriptor: number, fallbackReason: string | undefined, wasEmpty = false) {
     this.#wasEmpty = wasEmpty;
-    this.descriptor = descriptor;
+    this.#descriptor = descriptor;
     this.fallbackReason = fallbackReason;
   }
 
@@ -104,20 +103,20 @@ export class DirectoryLock {
 
   /** Marks the directory as no longer temporary. */
   keepDirectory(): void {
-    writeOwner(this.descriptor, this.fallbackReason === undefined, false);
+    writeOwner(this.#descriptor, this.fallbackReason === undefined, false);
   }
 
   /** Removes the lock file from `directory`, which may have been renamed since `take`, and unlocks it. */
   release(directory: string): void {
     const path = join(directory, LOCK_FILE);
-    if (this.#wasEmpty) ftruncateSync(this.descriptor, 0);
-    else if (isSameFile(path, this.descriptor)) unlinkSync(path);
-    closeSync(this.descriptor);
+    if (this.#wasEmpty) ftruncateSync(this.#descriptor, 0);
+    else if (isSameFile(path, this.#descriptor)) unlinkSync(path);
+    closeSync(this.#descriptor);
   }
 
   /** Unlocks the directory but leaves the file, as if the owner had died. */
   abandon(): void {
-    closeSync(this.descriptor);
+    closeSync(this.#descriptor);
   }
 
   /** Whether a directory has an entry named like the lock file that kvorum did not write. */

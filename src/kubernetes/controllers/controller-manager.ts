@@ -7,7 +7,7 @@ import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { findBinary } from '../binaries/find.js';
 import type { Controller, ControlPlaneContext } from '../context.js';
-import type { Program } from '../program.js';
+import { type Program, runProgram } from '../program.js';
 import { hasKeys } from '../registry.js';
 import type { KubernetesOptions } from '../types.js';
 import { waitFor } from '../wait.js';
@@ -94,8 +94,8 @@ export class ControllerManager implements Controller {
     ];
     this.#failure = undefined;
     this.#programs = [
-      workspace.run(this.#paths.scheduler, common),
-      workspace.run(this.#paths.manager, {
+      runProgram(workspace, this.#paths.scheduler, common),
+      runProgram(workspace, this.#paths.manager, {
         ...common,
         controllers: ['*', ...disabled.map(name => `-${name}`)].join(','),
         'root-ca-file': files.ca,

@@ -4,10 +4,9 @@
  * Both sides have the same clients: the load generator, which discards the range's response unparsed, and etcdctl for
  * the snapshot. A restore runs each side's own command, including the start of its process.
  */
-import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { promisify } from 'node:util';
+import type { Command } from '../../../host/data/watchdog.js';
 import { inheritedOptions } from '../../../host/exec-argv.js';
 import { Driver, type PhaseResult } from '../../../load/driver.js';
 import { fixedRangeTemplate, requestTemplate } from '../../../load/request-templates.js';
@@ -21,7 +20,7 @@ import { countErrors } from '../method.js';
 import { count, plural } from '../numbers.js';
 import type { Program, Task } from '../runner.js';
 import { waitUntilIdle } from '../settle.js';
-import { MAIN_PATH, withoutSettings } from '../start-cluster.js';
+import { MAIN_PATH, runMeasured } from '../start-cluster.js';
 import type { Target } from '../target.js';
 import { fill } from '../workloads.js';
 
@@ -91,20 +90,20 @@ async function callFirstMember(target: Target, method: Method): Promise<void> {
 }
 
 async function saveAndRestore(target: Target, etcdBinary: string): Promise<Reading[]> {
-  const { caFile, etcdBinary: ownBinary, directory: parent } = target.started;
+  const { caFile, etcdBinary: ownBinary, workspace } = target.started;
   const etcdctl = findTool(etcdBinary, 'etcdctl');
-  const directory = await mkdtemp(join(parent, 'snapshot-'));
+  const directory = await mkdtemp(join(workspace.directory, 'snapshot-'));
   try {
     const file = join(directory, 'snapshot.db');
     const access = ['--endpoints', target.endpoints[0] as string, ...(caFile ? ['--cacert', caFile] : [])];
-    const save = () => runTool([etcdctl, ...access, 'snapshot', 'save', file]);
+    const save = () => runTool(target, [etcdctl, ...access, 'snapshot', 'save', file]);
     const saved = await measureWithPuts('snapshot save', target, save);
     const restore = ['snapshot', 'restore', file, '--data-dir', join(directory, 'restored')];
-    const command =
+    const command: Command =
       ownBinary === undefined
         ? [process.execPath, ...inheritedOptions().execArgv, MAIN_PATH, ...restore, '--members', '1']
         : [findTool(ownBinary, 'etcdutl', 'etcdctl'), ...restore];
-    const value = await measureMs(() => runTool(command));
+    const value = await measureMs(() => runTool(target, command));
     return [...saved, { row: 'snapshot restore into one member', unit: 'ms', value }];
   } finally {
     await rm(directory, { recursive: true, force: true });
@@ -121,13 +120,10 @@ function findTool(etcdBinary: string, ...names: string[]): string {
   throw new Error(`cannot find ${names.join(' or ')}; put it next to ${etcdBinary} or on the PATH`);
 }
 
-async function runTool([program, ...args]: readonly string[]): Promise<void> {
-  const options = { env: withoutSettings(inheritedOptions().env), timeout: TIMEOUT_MS };
-  await promisify(execFile)(program as string, args, options).catch((error: Error & { stderr?: string }) => {
-    throw new Error(
-      `${basename(program as string)} failed: ${error.stderr?.trim().split('\n').at(-1) || error.message}`,
-    );
-  });
+async function runTool({ started }: Target, command: Command): Promise<void> {
+  const options = { env: inheritedOptions().env, timeoutMs: TIMEOUT_MS };
+  const { code, description, lastLines } = await runMeasured(started.workspace, command, options).exited;
+  if (code !== 0) throw new Error(`${basename(command[0])} failed: ${lastLines.at(-1) ?? `it ${description}`}`);
 }
 
 function firstMember({ access }: Target): Target['access'] {

@@ -3,11 +3,11 @@
  * server's first start, while it has no clients, and under a light load. The API server's own CPU time is not included.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { Workspace } from '../../../host/workspace/workspace.js';
 import type { ApiClient } from '../../../kubernetes/api-client.js';
 import { launchApiServer } from '../../../kubernetes/api-server.js';
 import { findBinary } from '../../../kubernetes/binaries/find.js';
 import { issueServingCertificate } from '../../../kubernetes/credentials.js';
-import { Workspace } from '../../../kubernetes/workspace.js';
 import type { Reading } from '../figures.js';
 import { waitUntilIdle } from '../settle.js';
 import type { Target } from '../target.js';
@@ -35,28 +35,24 @@ export async function measureUnderApiServer(target: Target, seconds: number): Pr
   const flags = { 'etcd-servers': endpoints.join(','), 'etcd-cafile': caFile };
   const launch = { binary: findBinary('kube-apiserver'), certificate: await issueServingCertificate(), flags };
   await waitUntilIdle(target, seconds, true);
-  const workspace = new Workspace();
+  await using workspace = new Workspace('Kubernetes');
+  const signal = AbortSignal.timeout(START_TIMEOUT_MS);
+  const start = await measureUsage(target, () => launchApiServer({ ...launch, workspace }, signal));
+  const { api, version } = start.result;
   try {
-    const signal = AbortSignal.timeout(START_TIMEOUT_MS);
-    const start = await measureUsage(target, () => launchApiServer({ ...launch, workspace }, signal));
-    const { api, version } = start.result;
-    try {
-      await delay(seconds * SETTLE_FRACTION * 1_000);
-      const steady = await measureUsage(target, () => delay(seconds * 1_000));
-      const requests = listRequests(seconds, cycle => createCycle(api, `bench-${cycle}`));
-      const load = await measureUsage(target, () => sendPaced(requests));
-      const name = `kube-apiserver ${version.replace(/^v/, '')}`;
-      return [
-        { row: `first start of ${name}`, unit: 'ms', value: start.seconds * 1_000 },
-        { row: 'CPU time during that start', unit: 'ms', value: start.cpuMs },
-        { row: 'CPU time, steady without API clients', unit: 'ms/s', value: steady.cpuMs / steady.seconds },
-        { row: `CPU time per API request, ${REQUESTS_PER_SECOND}/s`, unit: 'ms', value: load.cpuMs / requests.length },
-      ];
-    } finally {
-      api.close();
-    }
+    await delay(seconds * SETTLE_FRACTION * 1_000);
+    const steady = await measureUsage(target, () => delay(seconds * 1_000));
+    const requests = listRequests(seconds, cycle => createCycle(api, `bench-${cycle}`));
+    const load = await measureUsage(target, () => sendPaced(requests));
+    const name = `kube-apiserver ${version.replace(/^v/, '')}`;
+    return [
+      { row: `first start of ${name}`, unit: 'ms', value: start.seconds * 1_000 },
+      { row: 'CPU time during that start', unit: 'ms', value: start.cpuMs },
+      { row: 'CPU time, steady without API clients', unit: 'ms/s', value: steady.cpuMs / steady.seconds },
+      { row: `CPU time per API request, ${REQUESTS_PER_SECOND}/s`, unit: 'ms', value: load.cpuMs / requests.length },
+    ];
   } finally {
-    await workspace.close();
+    api.close();
   }
 }
 

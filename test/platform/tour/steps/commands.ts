@@ -1,8 +1,11 @@
 /** Steps for the commands `kvorum` and `kvorum-etcd`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { eventually } from '../../../support/wait.js';
 import { freeUrls, get, kvorum, put, startCommand, startServer, TIMEOUT_FLAGS, waitUntilReady } from '../kvorum.js';
 import { RUN_ARGS } from '../processes.js';
 
@@ -102,8 +105,16 @@ export const COMMAND_STEPS = {
     await Promise.all(servers.map(server => server.stop()));
   },
 
+  /** A benchmark that is killed leaves no files, which on Windows also shows that its cluster has ended. */
   async bench() {
     await kvorum(['bench', 'put', '--clients', '10', '--seconds', '1', '--warmup', '0']);
+    const killed = startCommand('kvorum', ['bench', 'put', '--rate', '5', '--seconds', '600']);
+    const list = () => readdirSync(tmpdir()).filter(name => name.startsWith('kvorum-bench-'));
+    await eventually(list, names =>
+      names.some(name => existsSync(join(tmpdir(), name, 'data', 'kvorum-running.json'))),
+    );
+    await killed.stop('SIGKILL');
+    await eventually(list, names => names.length === 0);
   },
 };
 

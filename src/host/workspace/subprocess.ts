@@ -1,0 +1,154 @@
+/** A program that a workspace runs: its output, its exit, and how it is stopped. */
+import type { ChildProcess } from 'node:child_process';
+import { closeSync, openSync } from 'node:fs';
+import { loadBuiltIn } from '../../runtime/built-in.js';
+import { keepAliveUntil } from '../../runtime/hold-process.js';
+import { platform } from '../../runtime/platform.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { type Command, STOP_TIMEOUT_MS, type StopSignal, type WatchedProcess } from '../data/watchdog.js';
+
+export interface RunOptions {
+  readonly env?: NodeJS.ProcessEnv | undefined;
+  readonly cwd?: string;
+  /** The program's standard input. */
+  readonly input?: string | undefined;
+  /** Receives the program's output, which this process then does not read. The program does not keep it alive. */
+  readonly logFile?: string;
+  /** Receives each line of the program's output. */
+  readonly onLine?: ((line: string) => void) | undefined;
+  /** @default 'SIGTERM' */
+  readonly stopSignal?: StopSignal;
+  /** Stops the program after this time. */
+  readonly timeoutMs?: number;
+  /**
+   * Whether the program gets its own session. A terminal then does not signal it, and its descendants end with it.
+   * @default true
+   */
+  readonly hasOwnSession?: boolean;
+}
+
+export interface Exit {
+  /** Undefined if the program was ended by a signal, or has not started. */
+  readonly code: number | undefined;
+  /** Completes a sentence that begins with the program's name, such as `exited with code 1`. */
+  readonly description: string;
+  /** The last lines of its output that are not empty. */
+  readonly lastLines: readonly string[];
+}
+
+/** Registers a process with the watchdog until the returned function is called. */
+export type Watch = (process: WatchedProcess) => () => void;
+
+/** Becomes the program after a line of input. The watchdog has its id by then, so no kill can leave it running. */
+const START_SCRIPT = 'read -r _ && exec "$@"';
+const LAST_LINES_MAX = 15;
+
+export class Subprocess {
+  /** Resolves when the program has exited for any reason. Never rejects. */
+  readonly exited: Promise<Exit>;
+  readonly #child: ChildProcess;
+  readonly #stopSignal: StopSignal;
+  readonly #isGroup: boolean;
+  readonly #lineListeners = new Set<(line: string) => void>();
+  readonly #lastLines: string[] = [];
+
+  constructor(command: Command, options: RunOptions, watch: Watch) {
+    const { input = '', logFile, onLine, stopSignal = 'SIGTERM', timeoutMs, hasOwnSession = true } = options;
+    this.#stopSignal = stopSignal;
+    this.#isGroup = hasOwnSession && platform.hasSignals;
+    const prefix = platform.hasPosixShell ? (['/bin/sh', '-c', START_SCRIPT, 'sh'] as const) : undefined;
+    const child = spawnWithOutput(prefix ? [...prefix, ...command] : command, options, this.#isGroup);
+    this.#child = child;
+    const { pid } = child;
+    const unwatch = pid === undefined ? undefined : watch({ target: this.#isGroup ? -pid : pid, stopSignal });
+    child.stdin?.on('error', () => {}).end(prefix ? `\n${input}` : input);
+    if (onLine !== undefined) this.#lineListeners.add(onLine);
+    if (logFile === undefined) this.#readLines();
+    else child.unref();
+    const timer = timeoutMs === undefined ? undefined : realClock.setTimeout(() => void this.stop(), timeoutMs);
+    child.on('exit', () => {
+      // A descendant would otherwise keep running, and keep the pipes open.
+      if (this.#isGroup) signalGroup(pid as number, 'SIGKILL');
+      unwatch?.();
+    });
+    this.exited = new Promise<Omit<Exit, 'lastLines'>>(resolve => {
+      child.on('error', error => resolve({ code: undefined, description: `could not be run: ${error.message}` }));
+      child.on('close', (code, signal) => {
+        const description = code === null ? `was ended by ${signal}` : `exited with code ${code}`;
+        resolve({ code: code ?? undefined, description });
+      });
+    }).then(exit => {
+      timer?.close();
+      return { ...exit, lastLines: this.#lastLines };
+    });
+  }
+
+  /** The process id; undefined if the program could not be started. */
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
+  /** Resolves with the next line of output that matches. Rejects with the last line if the program exits first. */
+  waitForLine(pattern: RegExp): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const listener = (line: string): void => {
+        if (!pattern.test(line)) return;
+        this.#lineListeners.delete(listener);
+        resolve(line);
+      };
+      this.#lineListeners.add(listener);
+      void this.exited.then(({ lastLines, description }) => reject(new Error(lastLines.at(-1) ?? `it ${description}`)));
+    });
+  }
+
+  /** Stops the program, and resolves when it has exited. */
+  async stop(): Promise<void> {
+    this.#signal(this.#stopSignal);
+    const timer = realClock.setTimeout(() => this.#signal('SIGKILL'), STOP_TIMEOUT_MS);
+    await keepAliveUntil(this.exited);
+    timer.close();
+  }
+
+  #signal(signal: StopSignal): void {
+    const { pid, exitCode, signalCode } = this.#child;
+    if (pid === undefined || exitCode !== null || signalCode !== null) return;
+    if (this.#isGroup) signalGroup(pid, signal);
+    else if (platform.hasSignals || signal === 'SIGKILL') this.#child.kill(signal);
+    else terminateTree(this.#child);
+  }
+
+  #readLines(): void {
+    const { createInterface } = loadBuiltIn<typeof import('node:readline')>('node:readline');
+    for (const input of [this.#child.stdout, this.#child.stderr]) {
+      if (!input) continue;
+      createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }).on('line', line => {
+        if (line.trim() !== '' && this.#lastLines.push(line) > LAST_LINES_MAX) this.#lastLines.shift();
+        for (const listener of this.#lineListeners) listener(line);
+      });
+    }
+  }
+}
+
+function spawnWithOutput([program, ...args]: Command, { env, cwd, logFile }: RunOptions, detached: boolean) {
+  const { spawn } = loadBuiltIn<typeof import('node:child_process')>('node:child_process');
+  const output = logFile === undefined ? 'pipe' : openSync(logFile, 'w', 0o600);
+  try {
+    return spawn(program, args, { env, cwd, stdio: ['pipe', output, output], detached, windowsHide: true });
+  } finally {
+    if (output !== 'pipe') closeSync(output);
+  }
+}
+
+function signalGroup(pid: number, signal: StopSignal): void {
+  try {
+    process.kill(-pid, signal);
+  } catch {
+    // The group has no processes.
+  }
+}
+
+/** Terminates a process on Windows together with its descendants, which it gets no chance to stop. */
+function terminateTree(child: ChildProcess): void {
+  const { execFile } = loadBuiltIn<typeof import('node:child_process')>('node:child_process');
+  execFile('taskkill', ['/pid', String(child.pid), '/t', '/f'], { windowsHide: true }, () => child.kill('SIGKILL'));
+}
