@@ -286,7 +286,6 @@ test('every source file is reachable from an entry', () => {
         'src/index.ts',
         'src/simulator/index.ts',
         'src/kubernetes/index.ts',
-        'src/key-file/index.ts',
         'src/cli/main.ts',
         'src/cli/kvorum-etcd.ts',
         'src/console/main.tsx',

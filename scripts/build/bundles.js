@@ -58,7 +58,7 @@ export async function bundleAll() {
       plugins: [externalDecoder('../kubernetes/decoder.bundle.js'), externalKubernetesCommands],
     }),
     bundleModule('src/kubernetes/values/decoder', { output: 'src/kubernetes/decoder.bundle' }),
-    bundleModule('src/key-file/format/yaml-reader', { output: YAML_READER_BUNDLE }),
+    bundleModule('src/key-file/format/yaml-reader', { output: YAML_READER_BUNDLE, inject: BUNDLE_GLOBALS }),
     bundleModule('src/cli/kubernetes/index', { output: 'src/cli/kubernetes.bundle', plugins: [hostFromCommand] }),
     bundleModule('src/cli/kvorum-etcd'),
     bundleModule('src/loader/member-entry', { output: 'workers/member' }),

@@ -40,7 +40,7 @@ export function checkOptionTypes(options: object, types: OptionTypes, prefix = '
 
 /** Returns whether `value` is an object that can hold options: neither an array nor a promise. */
 export function isOptionsObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !('then' in value);
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !isThenable(value);
 }
 
 /** Describes the type of an invalid value for a message. Strings are not quoted, because they may be secrets. */
@@ -48,7 +48,12 @@ export function describeValue(value: unknown): string {
   if (value === undefined || value === null) return String(value);
   if (Array.isArray(value)) return 'an array';
   if (typeof value !== 'object') return `a ${typeof value}`;
-  return 'then' in value ? 'a promise; add the missing await' : 'an object';
+  return isThenable(value) ? 'a promise; add the missing await' : 'an object';
+}
+
+/** `then` may also be one of the user's initial keys. */
+function isThenable(value: object): boolean {
+  return typeof Reflect.get(value, 'then') === 'function';
 }
 
 function isArrayOf(value: unknown, type: 'number' | 'string' | 'object'): boolean {

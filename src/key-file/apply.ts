@@ -7,7 +7,7 @@
 import { equalBytes } from '../base/bytes.js';
 import type { EtcdClient, KeyValue, Operation } from '../client/client.js';
 import { forEachBatch, isTooLarge, readBatch, retryCall, type StepOptions } from './batches.js';
-import { invalidKeyFile, quoteKey } from './format/entries.js';
+import { invalidKeyFile, type KeyEntry, type KeyFile, quoteKey } from './format/entries.js';
 import type { ImportPlan, KeyChange } from './plan.js';
 
 /** What an import has done. */
@@ -47,10 +47,7 @@ export async function applyImport(
   };
   const writeOrExplain = (batch: readonly KeyChange[]): Promise<void> =>
     write(batch).catch(error => {
-      if (batch.length > 1 || !isTooLarge(error)) throw error;
-      const change = batch[0] as KeyChange;
-      const problem = `key ${quoteKey(change.key)} and its value (${sizeOf(change)} bytes) exceed the server's limit`;
-      throw invalidKeyFile(plan.name, change.line, `${problem}; shorten the value, or raise --max-request-bytes`);
+      throw batch.length === 1 && isTooLarge(error) ? entryTooLarge(plan.name, batch[0] as KeyChange) : error;
     });
   await forEachBatch(withLargestFirst(plan.changes), sizeOf, writeOrExplain, onProgress);
   const counts = { create: 0, update: 0, delete: 0 };
@@ -59,7 +56,18 @@ export async function applyImport(
   return { created: counts.create, updated: counts.update, deleted: counts.delete, conflicts: keys };
 }
 
-function sizeOf({ key, value }: KeyChange): number {
+/** Throws `KVORUM_INVALID_KEY_FILE` for an entry that cannot fit a request, where the server's limit is known. */
+export function checkEntrySizes({ name, entries }: KeyFile, requestBytesMax: number): void {
+  const entry = entries.find(each => sizeOf(each) > requestBytesMax);
+  if (entry !== undefined) throw entryTooLarge(name, entry);
+}
+
+function entryTooLarge(name: string, entry: KeyEntry): Error {
+  const problem = `key ${quoteKey(entry.key)} and its value (${sizeOf(entry)} bytes) exceed the server's limit`;
+  return invalidKeyFile(name, entry.line, `${problem}; shorten the value, or raise --max-request-bytes`);
+}
+
+function sizeOf({ key, value }: KeyEntry): number {
   return key.length + value.length;
 }
 

@@ -36,7 +36,7 @@ export default function KvorumEnvironment(config: Config, context: unknown): Env
   const { rootDir, setupFilesAfterEnv, testEnvironmentOptions } = config.projectConfig;
   const { baseEnvironment = 'node', baseOptions, setup, kubernetes, ...rest } = testEnvironmentOptions;
   const entries = Object.entries(rest);
-  const cluster = Object.fromEntries(entries.filter(([name]) => !BASE_OPTIONS.has(name)));
+  const cluster = resolveKeysPath(Object.fromEntries(entries.filter(([name]) => !BASE_OPTIONS.has(name))), rootDir);
   const options: FileOptions = {
     cluster: { ...cluster, ...(kubernetes !== undefined && { kubernetes: resolveKubernetes(kubernetes, rootDir) }) },
     setupPath: resolveSetup('setup', setup, rootDir),
@@ -58,15 +58,24 @@ export default function KvorumEnvironment(config: Config, context: unknown): Env
   return environment;
 }
 
-/** Resolves the paths of the manifests against `rootDir`, and omits `setup`. The fixture rejects invalid values. */
+/** Resolves the paths in the option against `rootDir`, and omits `setup`. The fixture rejects invalid values. */
 function resolveKubernetes(option: unknown, rootDir: string): KubernetesFixtureOptions {
   if (typeof option !== 'object' || option === null || Array.isArray(option)) return option as KubernetesFixtureOptions;
-  const { setup: _setup, ...rest } = option as KubernetesFixtureOptions;
+  const { setup: _setup, ...given } = option as KubernetesFixtureOptions;
+  const rest = given.cluster ? { ...given, cluster: resolveKeysPath(given.cluster, rootDir) } : given;
   if (!Array.isArray(rest.manifests)) return rest;
   return {
     ...rest,
     manifests: rest.manifests.map(path => (typeof path === 'string' ? resolvePath(path, rootDir) : path)),
   };
+}
+
+function resolveKeysPath<Options extends { readonly initialKeys?: unknown }>(
+  options: Options,
+  rootDir: string,
+): Options {
+  const { initialKeys } = options;
+  return typeof initialKeys === 'string' ? { ...options, initialKeys: resolvePath(initialKeys, rootDir) } : options;
 }
 
 function resolvePath(path: string, rootDir: string): string {

@@ -106,7 +106,8 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
     const etcd = globalThis;
     ${afterImport};
     ${clientTests(check)}`;
-  const jsdom = { baseEnvironment: 'jsdom', baseOptions: { url: 'http://localhost:81/' } };
+  const baseOptions = { url: 'http://localhost:81/' };
+  const jsdom = { baseEnvironment: 'jsdom', baseOptions, initialKeys: '<rootDir>/keys.yaml' };
   const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom@30']], {
     'jest.config.json': JSON.stringify({
       testEnvironment: 'kvorum/testing/jest-environment',
@@ -115,6 +116,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
     }),
     'entries.test.js': entriesFile('require'),
     'seed.js': `module.exports = ${SETUP};`,
+    'keys.yaml': 'seed: from the file\n',
     'fake-before.test.js': file(REQUIRE_FAKE_TIMERS, 'jest.useFakeTimers()'),
     'fake-after.test.js': file(REQUIRE_FAKE_TIMERS, '', 'jest.useFakeTimers()'),
     'jsdom.test.js': `/** @jest-environment-options ${JSON.stringify(jsdom)} */${file("expect(location.port).toBe('81')")}`,

@@ -225,3 +225,18 @@ test('useCluster rejects invalid options, and getters outside of tests', async t
   assert.throws(() => etcd.client, { code: 'KVORUM_FIXTURE_UNAVAILABLE' });
   await assert.rejects(hooks.before(), { code: 'KVORUM_INVALID_OPTION' });
 });
+
+test('a reset and a replacement keep the initial keys, and what setup has made of them', async t => {
+  const initialKeys = { kept: '1', removed: '1' };
+  const setup = ({ client }: ClusterFixtures) => client.delete('removed');
+  // With dataDir, a replacement starts from a snapshot.
+  for (const options of [{}, { dataDir: temporaryDirectory(t) }]) {
+    const { etcd, hooks, nextTest } = await startedFixture(t, { members: 1, initialKeys, setup, ...options });
+    for (const disturb of [() => etcd.client.delete('kept'), () => etcd.cluster.close()]) {
+      await disturb();
+      await nextTest();
+      assert.deepEqual(await allKeys(etcd), ['kept']);
+    }
+    await hooks.after();
+  }
+});

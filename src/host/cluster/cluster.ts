@@ -241,7 +241,7 @@ export class Cluster {
       const deferred = deferredMembers(resolved);
       const cluster = new Cluster(parts);
       const starting = cluster.#supervisors.filter(member => !deferred.includes(member.name));
-      await cluster.#boot(starting);
+      await cluster.#boot(starting, parts.loadInitialKeys);
       await threads.abandon();
       if (resolved.dataDir !== undefined) await cluster.record();
       if (deferred.length === 0) cluster.#membership.markBootstrapped();
@@ -740,7 +740,7 @@ export class Cluster {
     return `Cluster ${inspect(summary, { ...options, depth: 2 })}`;
   }
 
-  async #boot(members: readonly MemberSupervisor[]): Promise<void> {
+  async #boot(members: readonly MemberSupervisor[], loadInitialKeys: ClusterParts['loadInitialKeys']): Promise<void> {
     this.#ringReader.start();
     try {
       const parts = { membership: this.#membership, damage: this.#damage, mesh: this.#mesh };
@@ -749,6 +749,7 @@ export class Cluster {
         member: members[0] as MemberSupervisor,
         hostDoorbell: this.#hostDoorbell,
       }) ?? startMembers(members, this.#damage, this.#topology, this.#membership));
+      await loadInitialKeys?.(this.internalClient());
     } catch (error) {
       await this.#membership.close();
       await this.#stopMembers();

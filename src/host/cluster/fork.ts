@@ -21,6 +21,7 @@ const NOT_INHERITED: ReadonlySet<string> = new Set([
   'keepProcessAlive',
   'fromSnapshot',
   'from',
+  'initialKeys',
   'backupDir',
   'backupIntervalMs',
   'backupRetention',

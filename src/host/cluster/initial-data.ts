@@ -32,7 +32,7 @@ export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions
  * @returns After a restore, a function that removes its data again, so that a failed start can be repeated.
  */
 export async function prepareInitialData(
-  { fromSnapshot, from }: ClusterOptions,
+  { fromSnapshot, from, initialKeys }: ClusterOptions,
   resolved: ResolvedOptions,
   dataDir: string,
   logger: Logger,
@@ -41,7 +41,9 @@ export async function prepareInitialData(
   if (fromSnapshot !== undefined && from !== undefined) {
     throw invalidOption('a cluster starts from a snapshot file or from a server; drop one of fromSnapshot and from');
   }
-  if (fromSnapshot !== undefined) return await restore(fromSnapshot, resolved, dataDir, ofProcesses);
+  const awaitsInitialKeys = initialKeys != null;
+  if (fromSnapshot !== undefined)
+    return await restore({ file: fromSnapshot, awaitsInitialKeys }, resolved, dataDir, ofProcesses);
   const restored = pendingEtcdRestore(dataDir);
   if (restored !== undefined) {
     await importCluster(dataDir, clusterWithAllMembers(restored, resolved), resolved.settings, logger);
@@ -49,7 +51,12 @@ export async function prepareInitialData(
   }
   if (from === undefined || peekDescription(dataDir) !== undefined) return undefined;
   const { downloadSnapshot } = await import('../data/from-server.js');
-  return await restore(file => downloadSnapshot(from, file), resolved, dataDir, ofProcesses);
+  return await restore(
+    { file: path => downloadSnapshot(from, path), awaitsInitialKeys },
+    resolved,
+    dataDir,
+    ofProcesses,
+  );
 }
 
 /** Imports the output of etcd's restore, and logs it. Rejects with StartError. */
@@ -97,7 +104,7 @@ export function clusterWithAllMembers(
 }
 
 async function restore(
-  file: RestoreOptions['file'],
+  source: Pick<RestoreOptions, 'file' | 'awaitsInitialKeys'>,
   resolved: ResolvedOptions,
   dataDir: string,
   ofProcesses: NewCluster | undefined,
@@ -107,7 +114,7 @@ async function restore(
   const { members = resolved.initialMembers, standsFor } = ofProcesses ?? {};
   const { durable, quotaBackendBytes } = resolved.settings;
   const existed = existsSync(dataDir);
-  await restoreSnapshot({ file, dataDir, members, standsFor, token: resolved.token, durable, quotaBackendBytes });
+  await restoreSnapshot({ ...source, dataDir, members, standsFor, token: resolved.token, durable, quotaBackendBytes });
   return () => {
     try {
       discardRestoredCluster(dataDir);

@@ -1,7 +1,7 @@
 /**
  * Acquires the resources of a cluster, and releases them if its start fails.
  *
- *     validate options -> restore initial data -> lock directory -> bind endpoints -> bootstrap or reopen
+ *     validate options and keys -> restore initial data -> lock directory -> bind endpoints -> bootstrap or reopen
  *
  * Endpoints are bound before the description is written, so that a port in use leaves no half-created cluster behind.
  */
@@ -28,6 +28,7 @@ import {
 } from './bootstrap.js';
 import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
 import { initialDescription } from './initial-description.js';
+import { type LoadInitialKeys, prepareInitialKeys, readInitialKeys } from './initial-keys.js';
 import type { RemoteMembers } from './remote-members.js';
 
 /** The parts of the original cluster that a fork uses. */
@@ -54,6 +55,8 @@ export interface ClusterParts {
   readonly log: Log;
   readonly threads: MemberThreads;
   readonly remote: RemoteMembers | undefined;
+  /** Must be called once the members run. */
+  readonly loadInitialKeys: LoadInitialKeys | undefined;
   /** Must be called when the data directory is closed. */
   readonly closed: () => void;
 }
@@ -75,6 +78,7 @@ export async function openCluster<Result>(
   let closed = (): void => {};
   let discardRestore: (() => void) | undefined;
   try {
+    const keys = await readInitialKeys(options, resolved, remote);
     if (resolved.backup !== undefined) prepareBackups(resolved.backup);
     const auth = await prepareAuth(resolved.auth, logger);
     discardRestore = await prepareInitialData(options, resolved, path, logger, remote?.initial);
@@ -101,10 +105,12 @@ export async function openCluster<Result>(
     }
     const moved = portsInUseWarning(addresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
+    const loadInitialKeys = prepareInitialKeys(keys, { options, resolved, directory, endpoints, logger });
     const bootstrap = remote
       ? await remote.bootstrap(directory, resolved, endpoints[0] as Endpoint, logger)
       : bootstrapOrReopen(directory, resolved, endpoints);
-    return await start({ directory, options, resolved, auth, bootstrap, tls, log, threads, remote, closed });
+    const parts = { directory, options, resolved, auth, bootstrap, tls, log, threads, remote, loadInitialKeys, closed };
+    return await start(parts);
   } catch (error) {
     await threads.abandon();
     await remote?.close();

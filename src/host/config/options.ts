@@ -60,6 +60,15 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    * `connect`. Ignored if `dataDir` already contains a cluster.
    */
   readonly from?: string | ConnectOptions;
+  /**
+   * Keys that a new cluster loads before it serves clients: the path of a YAML or JSON file that maps keys to values,
+   * or such an object. Strings and bytes are stored as they are, and other values as JSON. With `from` or
+   * `fromSnapshot`, they are written over that data. Ignored if `dataDir` already contains a cluster.
+   *
+   * @example
+   * await startCluster({ initialKeys: { 'app/mode': 'dev', 'app/limits': { requests: 100 } } });
+   */
+  readonly initialKeys?: string | Readonly<Record<string, string | Uint8Array | number | boolean | object | null>>;
   /** Directory for scheduled backups. Without it, no backups are made. */
   readonly backupDir?: string;
   /**

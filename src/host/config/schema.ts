@@ -55,6 +55,13 @@ const CLUSTER = {
     help: 'running etcd to copy a new cluster from; ignored if the cluster exists',
   },
   fromSnapshot: { kind: 'text', help: 'snapshot file of kvorum or etcd to restore a new cluster from' },
+  initialKeys: {
+    kind: 'text',
+    types: ['string', 'object'],
+    flag: 'initial-keys',
+    placeholder: 'FILE',
+    help: 'YAML or JSON file with the keys of a new cluster',
+  },
   threads: {
     kind: 'text',
     flag: 'threads',

@@ -18,6 +18,7 @@ import { runTask } from '../tasks.js';
 import { type ClusterDescription, memberFolderName } from './description.js';
 import { etcdDatabasePath, fingerprintEtcdDatabase } from './etcd-files.js';
 import { describeFileError } from './files.js';
+import { setAwaitsInitialKeys } from './initial-keys-marker.js';
 import { type Staging, stageInEmptyDirectory, stageInside } from './staging.js';
 import { storeFolders } from './unfinished-restore.js';
 
@@ -37,6 +38,8 @@ export interface RestoreOptions {
   readonly durable?: boolean;
   /** --quota-backend-bytes of the new cluster. */
   readonly quotaBackendBytes?: number;
+  /** Marks the new cluster as one that has yet to load its initial keys. */
+  readonly awaitsInitialKeys?: boolean;
   readonly onProgress?: (progress: RestoreProgress) => void;
 }
 
@@ -67,6 +70,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     const restored = await createStores(typeof file === 'string' ? file : download, staging.path, cluster, options);
     rmSync(download, { force: true });
     const { revision, records } = restored;
+    setAwaitsInitialKeys(staging.root, options.awaitsInitialKeys === true, true);
     staging.publish({ ...cluster, complete: true, restored: { revision, records } });
     return restored;
   });

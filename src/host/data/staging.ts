@@ -19,6 +19,7 @@ import { type ClusterDescription, peekDescription, writeDescription } from './de
 import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
 import { LOST_AND_FOUND, makeDirectories } from './files.js';
+import { INITIAL_KEYS_MARKER } from './initial-keys-marker.js';
 import { DirectoryLock } from './lock.js';
 import { isAddressFile } from './running-record.js';
 import { isStagingName, newStagingName, removeUnfinishedRestores, storeFolders } from './unfinished-restore.js';
@@ -31,6 +32,8 @@ type Description = Omit<ClusterDescription, 'formatVersion'>;
 export interface Staging {
   /** The directory in which to create the stores. */
   readonly path: string;
+  /** The locked directory that is, or becomes, the data directory. */
+  readonly root: string;
   /** Makes the stores and their description the cluster of the data directory. */
   publish(description: Description): void;
   /** Removes the files that were not published, and releases the lock. */
@@ -59,6 +62,7 @@ export function stageInside(dataDir: string, check: () => void): Staging {
   }
   return {
     path,
+    root: dataDir,
     publish(description) {
       writeDescription(path, description, true);
       syncDirectory(dataDir);
@@ -91,6 +95,7 @@ export function discardRestoredCluster(dataDir: string): void {
     renamePath(join(dataDir, 'cluster.json'), join(staging.path, 'cluster.json'));
     // The directory was empty, so the failed start has created these certificates.
     rmSync(join(dataDir, 'tls'), { recursive: true, force: true });
+    rmSync(join(dataDir, INITIAL_KEYS_MARKER), { force: true });
   } finally {
     staging.close();
   }
@@ -113,6 +118,7 @@ function stageNextTo(dataDir: string): Staging {
   directory.clear(MARKER_FILE);
   return {
     path,
+    root: path,
     publish(description) {
       directory.record(description);
       try {
@@ -150,7 +156,12 @@ function checkEmpty(dataDir: string, isLocked = false): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
   if (!isLocked && names?.some(isStagingName) && !names.includes('cluster.json')) return;
-  if (names?.every(name => name === LOST_AND_FOUND || DirectoryLock.isLock(name) || isAddressFile(name))) return;
+  if (
+    names?.every(
+      name => [LOST_AND_FOUND, INITIAL_KEYS_MARKER].includes(name) || DirectoryLock.isLock(name) || isAddressFile(name),
+    )
+  )
+    return;
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
     `data-dir "${dataDir}" not empty or could not be read; restore into a new or empty directory`,

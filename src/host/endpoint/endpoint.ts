@@ -67,6 +67,8 @@ export class Endpoint {
   });
   /** Until the member exists, calls wait, as connections to an etcd that is starting do. */
   #service: Service = call => openDeferred(call, this.#begun, service => service(call));
+  /** Present while serving is deferred. */
+  #onRelease: (() => void)[] | undefined;
   #handle: MemberHandle | undefined;
   #view: MemberView | undefined;
   #listener: GrpcListener | undefined;
@@ -173,8 +175,22 @@ export class Endpoint {
     return isFirst || this.#extra.some(({ isExposed }) => isExposed);
   }
 
+  /** Postpones {@link serve} until the returned function is called. Meanwhile calls wait and health checks fail. */
+  deferServing(): () => void {
+    const onRelease: (() => void)[] = [];
+    this.#onRelease = onRelease;
+    return () => {
+      this.#onRelease = undefined;
+      for (const serve of onRelease) serve();
+    };
+  }
+
   /** Routes calls to this member from now on. */
   serve(handle: MemberHandle, cluster: ServingCluster): void {
+    if (this.#onRelease !== undefined) {
+      this.#onRelease.push(() => this.serve(handle, cluster));
+      return;
+    }
     this.#handle = handle;
     this.#view = new MemberView(handle);
     this.#service = memberService(handle, this.#auth, cluster);

@@ -53,10 +53,12 @@ function describeType(value: unknown): string {
   return value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
 }
 
-/** Returns the options for a cluster that starts from the snapshot at `path`, or empty, in a temporary directory. */
+/** Returns the options for a cluster that starts from the snapshot at `path`, or anew, in a temporary directory. */
 export function withTemporaryData(options: ClusterOptions, path: string | undefined): ClusterOptions {
   const { dataDir: _dataDir, from: _from, ...rest } = options;
-  return path === undefined ? rest : { ...rest, fromSnapshot: path };
+  // The snapshot has the initial keys, and what hooks have made of them.
+  const { initialKeys: _initialKeys, ...withoutKeys } = rest;
+  return path === undefined ? rest : { ...withoutKeys, fromSnapshot: path };
 }
 
 /** Returns the port of an endpoint, or 0 for a unix socket. */

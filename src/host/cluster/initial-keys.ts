@@ -1,0 +1,114 @@
+/**
+ * The option `initialKeys`, in the order of a start:
+ *
+ *     read and validate -> mark the new directory -> create the cluster -> import -> remove the mark -> serve clients
+ *
+ * A start that finds the mark continues the import. The code for key files is loaded only if there are keys to load.
+ */
+import { join } from 'node:path';
+import type { Logger } from 'pino';
+import { KvorumError } from '../../base/errors.js';
+import type { EtcdClient } from '../../client/client.js';
+import type { KeyFile } from '../../key-file/index.js';
+import { nameOf } from '../config/option-names.js';
+import type { ClusterOptions } from '../config/options.js';
+import { peekDescription } from '../data/description.js';
+import type { DataDirectory } from '../data/directory.js';
+import { shellQuote } from '../data/files.js';
+import { awaitsInitialKeys, INITIAL_KEYS_MARKER, setAwaitsInitialKeys } from '../data/initial-keys-marker.js';
+import type { Endpoint } from '../endpoint/endpoint.js';
+import type { ResolvedOptions } from '../resolve-options.js';
+import { invalidOption, StartError } from '../start-error.js';
+import type { RemoteMembers } from './remote-members.js';
+
+/** Writes the keys, and then lets the endpoints serve. Rejects with StartError. */
+export type LoadInitialKeys = (client: EtcdClient) => Promise<void>;
+
+/** Returns the validated keys; undefined without the option, or if the cluster exists. Rejects with StartError. */
+export async function readInitialKeys(
+  { initialKeys }: ClusterOptions,
+  { dataDir, initialMembers, settings }: ResolvedOptions,
+  remote: RemoteMembers | undefined,
+): Promise<KeyFile | undefined> {
+  if (initialKeys == null) return undefined;
+  if (dataDir !== undefined && peekDescription(dataDir) !== undefined && !awaitsInitialKeys(dataDir)) return undefined;
+  const name = nameOf('initialKeys');
+  if (initialKeys === '') throw invalidOption(`${name} is empty; name a YAML or JSON file`);
+  // Each process would load the keys, and a late one would overwrite what clients have written since.
+  if (remote !== undefined && remote.initial.members.length > 1) {
+    throw invalidOption(`${name} needs all members in one process; remove it, and run kvorum import once they run`);
+  }
+  if (2 * initialMembers.filter(({ autoStart }) => autoStart).length <= initialMembers.length) {
+    throw invalidOption(`${name} needs a quorum at the start; remove autoStart: false from enough members`);
+  }
+  const { checkEntrySizes, readKeyFile, toKeyFile } = await import('../../key-file/index.js');
+  try {
+    const file = typeof initialKeys === 'string' ? await readKeyFile(initialKeys) : toKeyFile(initialKeys, name);
+    checkEntrySizes(file, settings.maxRequestBytes);
+    return file;
+  } catch (error) {
+    throw error instanceof KvorumError ? new StartError(error.code, error.message, { cause: error }) : error;
+  }
+}
+
+/** The state of a start just before it creates or reopens the cluster. */
+interface Start {
+  readonly options: ClusterOptions;
+  readonly resolved: ResolvedOptions;
+  readonly directory: DataDirectory;
+  readonly endpoints: readonly Endpoint[];
+  readonly logger: Logger;
+}
+
+/**
+ * Marks a new directory, and returns the step that loads `file` if the directory has the mark. Throws StartError if it
+ * has the mark of an earlier start and there is no file.
+ */
+export function prepareInitialKeys(file: KeyFile | undefined, start: Start): LoadInitialKeys | undefined {
+  const { options, resolved, directory, endpoints, logger } = start;
+  const [name, isPermanent] = [nameOf('initialKeys'), resolved.dataDir !== undefined];
+  const isMarkWrong = (file !== undefined) !== awaitsInitialKeys(directory.path);
+  if (isMarkWrong && directory.describe() === undefined)
+    setAwaitsInitialKeys(directory.path, file !== undefined, isPermanent);
+  if (!awaitsInitialKeys(directory.path)) {
+    if (typeof options.initialKeys === 'string') {
+      const remedy = `to load the file, run: kvorum import ${shellQuote(options.initialKeys)}`;
+      logger.warn(`${name} is only for a new cluster, and ${directory.path} has one; ${remedy}`);
+    }
+    return undefined;
+  }
+  if (file === undefined) {
+    throw new StartError(
+      'KVORUM_DATA_DIR_MISMATCH',
+      `the cluster in ${directory.path} has not loaded all its initial keys; start it with ${name} again, or remove ` +
+        `${join(directory.path, INITIAL_KEYS_MARKER)} to use it as it is`,
+    );
+  }
+  const releases = endpoints.map(endpoint => endpoint.deferServing());
+  return async client => {
+    const { applyImport, planImport } = await import('../../key-file/index.js');
+    logger.info({ source: file.name, keys: file.entries.length }, 'loading the initial keys');
+    try {
+      const plan = await planImport(client, file);
+      await applyImport(client, plan);
+      // Only a snapshot or another server can have given the cluster leases.
+      const leased = plan.leased.length === 0 ? [] : [`did not write ${plan.leased.length} keys that have a lease`];
+      for (const warning of [...file.warnings, ...leased]) logger.warn(`${file.name}: ${warning}`);
+    } catch (cause) {
+      throw explainLoadError(cause, file, resolved.dataDir);
+    }
+    setAwaitsInitialKeys(directory.path, false, isPermanent);
+    for (const release of releases) release();
+  };
+}
+
+function explainLoadError(cause: unknown, { name }: KeyFile, dataDir: string | undefined): StartError {
+  if (cause instanceof KvorumError) return new StartError(cause.code, cause.message, { cause });
+  const { message } = cause as Error;
+  if (!message.endsWith('database space exceeded')) {
+    return new StartError('KVORUM_START_FAILED', `cannot load ${name}: ${message}; start again to continue`, { cause });
+  }
+  // The alarm would outlast a restart.
+  const remedy = `${dataDir === undefined ? '' : `remove ${dataDir} and `}raise ${nameOf('quotaBackendBytes')}`;
+  return new StartError('KVORUM_NO_SPACE', `cannot load ${name}: ${message}; ${remedy}, or free disk space`, { cause });
+}
