@@ -30,7 +30,10 @@ export async function runSubcommand(
 }
 
 /** Runs `run` with `input` as this process's standard input. */
-export async function withStandardInput<Result>(input: string, run: () => Promise<Result>): Promise<Result> {
+export async function withStandardInput<Result>(
+  input: string | Uint8Array,
+  run: () => Promise<Result>,
+): Promise<Result> {
   const original = Object.getOwnPropertyDescriptor(process, 'stdin') as PropertyDescriptor;
   const value = Readable.from([Buffer.from(input)], { objectMode: false });
   Object.defineProperty(process, 'stdin', { value, configurable: true });

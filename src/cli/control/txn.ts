@@ -27,7 +27,7 @@ const { VERSION, CREATE, MOD, VALUE, LEASE } = enums['etcdserverpb.Compare.Compa
 const RESULTS: Readonly<Record<string, number>> = { '=': EQUAL, '!=': NOT_EQUAL, '<': LESS, '>': GREATER };
 
 const QUOTED = `(${DOUBLE_QUOTED}|\`[^\`]*\`)`;
-const COMPARISON = new RegExp(`^(\\w+)\\(${SPACE}*${QUOTED}\\)${SPACE}+(!?=|<|>)${SPACE}+${QUOTED}$`);
+const COMPARISON = new RegExp(`^(\\w+)\\(${SPACE}*${QUOTED}\\)${SPACE}+(!?=|<|>)${SPACE}+${QUOTED}(.*)$`, 's');
 
 const flags = {
   interactive: { kind: 'boolean', short: 'i', help: 'prompt for each section' },
@@ -68,8 +68,10 @@ export const txnSubcommand: Subcommand<typeof flags> = {
 
 /** Parses a comparison such as `mod("key1") > "0"`. Throws ControlError. */
 function parseComparison(line: string): MessageInput<'etcdserverpb.Compare'> {
-  const [, target, quotedKey = '', sign = '', quotedOperand = ''] = COMPARISON.exec(line) ?? [];
+  const [, target, quotedKey = '', sign = '', quotedOperand = '', rest] = COMPARISON.exec(line) ?? [];
   if (target === undefined) throw invalidInput(`malformed comparison: ${toText(line)}`);
+  // etcdctl ignores it, although it may be meant as a second condition.
+  if (rest !== '') throw invalidInput(`malformed comparison: ${toText(line)} (surplus text after the value)`);
   const common = { key: toBytes(unquoteWord(quotedKey)), result: RESULTS[sign] as number };
   const operand = unquoteWord(quotedOperand);
   const number = (): bigint => {

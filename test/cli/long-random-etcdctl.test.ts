@@ -1,0 +1,69 @@
+/**
+ * Gives the same generated arguments and input to `kvorum` and to a real etcdctl, and compares exit status, output and
+ * the resulting store. Each has a cluster of its own, with the same keys and revisions.
+ *
+ * There is one intended difference: etcdctl ignores surplus words of `put`, `get` and a comparison, and kvorum rejects
+ * them without changing the store.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { EtcdClient } from 'kvorum';
+import { quote } from '../../src/base/escape.js';
+import { type ControlName, controlCommand } from '../../src/cli/control/subcommands.js';
+import { startTestCluster } from '../support/cluster.js';
+import { startCommand } from '../support/command.js';
+import { requireEtcd } from '../support/etcd.js';
+import { seeds } from '../support/seeds.js';
+import { runSubcommand, withStandardInput } from '../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
+import { CommandGenerator, KEYS } from './etcdctl-generator.js';
+
+const COMMANDS_PER_SEED = 100;
+const LEASE_ID = 0xabcn;
+const SURPLUS_WORDS = /put command needs 1 argument|get command needs one argument|surplus text/;
+
+async function readStore(client: EtcdClient) {
+  const { kvs, revision } = await client.getAll({ prefix: '' });
+  return { revision, kvs: kvs.map(kv => [quote(kv.keyBytes), quote(kv.valueBytes), kv.version, kv.lease]) };
+}
+
+async function resetStore(client: EtcdClient): Promise<void> {
+  await client.delete({ prefix: '' });
+  const success = KEYS.map((key, at) => ({ put: key, value: 'b', ...(at % 2 === 0 && { lease: LEASE_ID }) }));
+  await client.txn({ success });
+}
+
+test('kvorum and etcdctl do the same with generated arguments and transactions', async t => {
+  const etcd = await requireEtcd(t, '3.5');
+  if (etcd === undefined) return;
+  const start = async () => {
+    const cluster = await startTestCluster(t, { members: 1 });
+    const client = cluster.client();
+    await client.leaseGrant({ id: LEASE_ID, ttlSeconds: 86_400 });
+    return { client, flags: [`--endpoints=${cluster.endpoints}`, ...ETCDCTL_TIMEOUT_FLAGS] };
+  };
+  const [ours, theirs] = [await start(), await start()];
+  const counts = new Map<number, number>();
+  for (const seed of seeds(2, 5)) {
+    const generator = new CommandGenerator(seed, LEASE_ID.toString(16));
+    for (let step = 0; step < COMMANDS_PER_SEED; step++) {
+      if (step % 5 === 0) await Promise.all([resetStore(ours.client), resetStore(theirs.client)]);
+      const { args, input } = generator.next();
+      const [verb = '', ...rest] = args;
+      const label = `SEEDS=${seed}, step ${step}: ${JSON.stringify(args)} with the input ${quote(input)}`;
+      const run = () => runSubcommand(controlCommand(verb as ControlName), ...ours.flags, ...rest);
+      const actual = await withStandardInput(input, run);
+      if (actual.code === 0 || !SURPLUS_WORDS.test(actual.error)) {
+        const etcdctl = startCommand(undefined, etcd.control, [verb, ...theirs.flags, ...rest], { input });
+        const { code, stderr } = await etcdctl.waitForExit();
+        assert.equal(actual.code, code, `${label}\nkvorum: ${actual.error}\netcdctl: ${stderr.slice(0, 500)}`);
+        if (code === 0) assert.equal(quote(actual.bytes), quote(etcdctl.stdoutBytes), label);
+        counts.set(actual.code, (counts.get(actual.code) ?? 0) + 1);
+      }
+      assert.deepEqual(await readStore(ours.client), await readStore(theirs.client), label);
+    }
+  }
+  t.diagnostic(`commands by exit status: ${JSON.stringify(Object.fromEntries(counts))}`);
+  const total = seeds(2, 5).length * COMMANDS_PER_SEED;
+  assert.ok((counts.get(0) ?? 0) > total / 5, 'too few of the commands succeed');
+});
