@@ -1,9 +1,6 @@
 #!/usr/bin/env node
 /**
- * The `kvorum` command: `kvorum [start] [flags]`, `kvorum status`, `kvorum exec [flags] -- COMMAND`,
- * `kvorum member add|remove|replace|…`, `kvorum snapshot save|status|check|restore FILE`,
- * `kvorum lab ACTION`, `kvorum trace`, `kvorum bench OPERATION`, `kvorum dashboards --out DIR`, `kvorum migrate`,
- * `kvorum kubernetes install`, and etcdctl's key-value commands: get, put, del, txn, watch, lease, lock.
+ * The `kvorum` command. Without a subcommand, it runs `start`.
  *
  * A startup error prints one line with its remedy to stderr and exits with code 1.
  */
@@ -17,15 +14,21 @@ import { explainFileError, invalidOption, StartError } from '../host/start-error
 import { clusterOptions, readFlags, readLabFlags } from './args/cluster-options.js';
 import { toValues } from './args/parse.js';
 import { START_HELP_FLAGS } from './args/start-flags.js';
+import type { ControlName } from './control/subcommands.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
 import { escapeText } from './terminal/escape.js';
 import type { Printer } from './terminal/printer.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
+const loadControl = (name: ControlName) => async () => (await import('./control/subcommands.js')).controlCommand(name);
+
 /** The commands other than `start`. They are loaded on demand to keep startup fast. */
 const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   status: async () => (await import('./status/command.js')).statusCommand,
+  stop: async () => (await import('./stop/command.js')).stopCommand,
+  console: async () => (await import('./console/command.js')).consoleCommand,
+  reclaim: async () => (await import('./reclaim/command.js')).reclaimCommand,
   exec: async () => (await import('./exec/command.js')).execCommand,
   member: async () => (await import('./member/command.js')).memberCommand,
   snapshot: async () => (await import('./snapshot/command.js')).snapshotCommand,
@@ -35,13 +38,17 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   migrate: async () => (await import('./migrate/command.js')).migrateCommand,
   dashboards: async () => (await import('./dashboards/command.js')).dashboardsCommand,
   bench: async () => (await import('./bench/command.js')).benchCommand,
-  get: async () => (await import('./control/subcommands.js')).controlCommand('get'),
-  put: async () => (await import('./control/subcommands.js')).controlCommand('put'),
-  del: async () => (await import('./control/subcommands.js')).controlCommand('del'),
-  txn: async () => (await import('./control/subcommands.js')).controlCommand('txn'),
-  watch: async () => (await import('./control/subcommands.js')).controlCommand('watch'),
-  lease: async () => (await import('./control/subcommands.js')).controlCommand('lease'),
-  lock: async () => (await import('./control/subcommands.js')).controlCommand('lock'),
+  get: loadControl('get'),
+  put: loadControl('put'),
+  del: loadControl('del'),
+  txn: loadControl('txn'),
+  watch: loadControl('watch'),
+  lease: loadControl('lease'),
+  lock: loadControl('lock'),
+  compact: loadControl('compact'),
+  compaction: loadControl('compact'),
+  defrag: loadControl('defrag'),
+  alarm: loadControl('alarm'),
 };
 
 /** The commands with their deprecated names, which still work but are not listed. */

@@ -11,8 +11,8 @@ import { findShortfalls, isGeneratorLimited, isSteady } from '../../src/cli/benc
 import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
 import { median } from '../../src/cli/bench/numbers.js';
 import { createProgram } from '../../src/cli/bench/programs.js';
-import { assessFsync, parseMetrics } from '../../src/cli/bench/server-metrics.js';
 import { SpaceBudget } from '../../src/cli/bench/space.js';
+import { assessFsync, parseMetrics } from '../../src/cli/connect/server-metrics.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { keyOf, requestTemplate } from '../../src/load/request-templates.js';
 import { Schedule } from '../../src/load/schedule.js';

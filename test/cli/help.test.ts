@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { START_FLAGS } from '../../src/cli/args/start-flags.js';
 import { benchCommand } from '../../src/cli/bench/command.js';
+import { consoleCommand } from '../../src/cli/console/command.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
 import { execCommand } from '../../src/cli/exec/command.js';
@@ -12,9 +13,11 @@ import { kubernetesCommand } from '../../src/cli/kubernetes/command.js';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { migrateCommand, moveOutCommand } from '../../src/cli/migrate/command.js';
+import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { startHelp } from '../../src/cli/start/help.js';
 import { statusCommand } from '../../src/cli/status/command.js';
+import { stopCommand } from '../../src/cli/stop/command.js';
 import type { Printer } from '../../src/cli/terminal/printer.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
 import { runKvorum } from '../support/command.js';
@@ -22,9 +25,12 @@ import { runSubcommand } from '../support/subcommand.js';
 
 type Command = (args: readonly string[], print: Printer) => Promise<number>;
 
-const controls = ['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'] as const;
+const controls = ['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock', 'compact', 'defrag', 'alarm'] as const;
 const commands: Readonly<Record<string, Command>> = {
   status: statusCommand,
+  stop: stopCommand,
+  console: consoleCommand,
+  reclaim: reclaimCommand,
   exec: execCommand,
   member: memberCommand,
   snapshot: snapshotCommand,
@@ -57,6 +63,25 @@ test('every help text fits 80 columns, with a usage line and three examples', as
         ?.split('\n')
         .filter(line => /^ {2}\S/.test(line)) ?? [];
     assert.ok(examples.length === 3 && examples.some(isExample), `${name} has ${examples.length} examples`);
+  }
+});
+
+test('every boolean flag of every command accepts the values of Go, and rejects any other', async () => {
+  const all: Record<string, Command> = { ...commands, migrate: migrateCommand };
+  for (const [name, command] of Object.entries(all)) {
+    const { out } = await runSubcommand(command, '--help-all');
+    const flags: string[] = out.match(/(?<=^ {2}(-\w, )?)--[\w-]+(?= {2}|$)/gm) ?? [];
+    assert.ok(flags.includes('--help'), name);
+    const getStatus = (flag: string) =>
+      runSubcommand(command, flag, '--help').then(
+        ({ code }) => code,
+        ({ code }) => code,
+      );
+    for (const flag of flags) {
+      for (const value of ['true', '1', 'False'])
+        assert.equal(await getStatus(`${flag}=${value}`), 0, `${name} ${flag}`);
+      assert.ok([1, 'KVORUM_INVALID_OPTION'].includes(await getStatus(`${flag}=yes`)), `${name} ${flag}`);
+    }
   }
 });
 

@@ -11,14 +11,15 @@ import { Login } from '../../client/login.js';
 import { StartError } from '../../host/start-error.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
-import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { Method } from '../../wire/methods.js';
+import { GrpcCode } from '../../wire/errors.js';
 import { connectTo, type Server } from '../connect/server.js';
+import { assessFsync, type Fsync, type Metrics, readMetrics } from '../connect/server-metrics.js';
+import { reclaimSpace } from '../reclaim/reclaim.js';
+import { collectStatus } from '../status/collect.js';
 import { escapeLine } from '../terminal/escape.js';
 import { megabytes } from '../terminal/printer.js';
 import { RunLeases } from './leases.js';
 import { type MemberHistory, type MonitoredMember, monitorMembers } from './monitor.js';
-import { assessFsync, type Fsync, type Metrics, readMetrics } from './server-metrics.js';
 import type { Side, UserSide } from './sides.js';
 import { SpaceBudget } from './space.js';
 import { type StartedCluster, startOwnCluster } from './start-cluster.js';
@@ -53,7 +54,6 @@ interface Probe extends MonitoredMember {
 }
 
 const CALL_OPTIONS = { timeoutMs: 10_000 } as const;
-const MAINTENANCE_OPTIONS = { timeoutMs: 120_000 } as const;
 const CLEANUP_ATTEMPTS = 3;
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 /** Base 36. With `bench/`, a slash and five digits for the index, a key keeps its default size. */
@@ -221,16 +221,9 @@ export class Target {
   }
 
   async #compact(): Promise<void> {
-    const { revision } = await this.#client.getAll({ prefix: KEY_PREFIX }, { ...CALL_OPTIONS, countOnly: true });
-    await this.#client.compact(revision, { ...MAINTENANCE_OPTIONS, physical: true }).catch(error => {
-      if ((error as EtcdError).message !== etcdError(EtcdErrorCode.Compacted).message) throw error;
-    });
-    for (const { endpoint, status } of await this.#probe()) {
-      if (status === undefined) continue;
-      await this.#callMember(endpoint, async client => {
-        await client.channel.unary(Method.Defragment, new Uint8Array(), MAINTENANCE_OPTIONS);
-      });
-    }
+    const { members } = await collectStatus({ server: this.#server, cluster: undefined }, CALL_OPTIONS.timeoutMs);
+    const { failures } = await reclaimSpace(this.#server, members);
+    for (const [name, cause] of failures) this.#options.warn?.(escapeLine(`${name} was not defragmented: ${cause}`));
   }
 
   async #cleanUp(): Promise<void> {

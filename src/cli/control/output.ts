@@ -5,7 +5,7 @@
  */
 import { bytesToHex, utf8Decode } from '../../base/bytes.js';
 import { quote } from '../../base/escape.js';
-import { encode, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
+import { encode, enums, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
 import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
 import { toGoFields, toGoJson } from './go-json.js';
@@ -167,6 +167,18 @@ export class Output {
       header,
       ids.map(id => ['ID', id]),
     );
+  }
+
+  alarms(response: Message<'etcdserverpb.AlarmResponse'>): void {
+    if (this.#printEncoded('etcdserverpb.AlarmResponse', response)) return;
+    if (this.style.format === 'fields') this.#header(response.header);
+    for (const { memberID, alarm } of response.alarms) {
+      const type = Object.entries(enums['etcdserverpb.AlarmType']).find(([, number]) => number === alarm)?.[0] ?? alarm;
+      const isSimple = this.style.format === 'simple';
+      this.#line(
+        isSimple ? `memberID:${memberID} alarm:${type} ` : `"MemberID" : ${memberID}\n"AlarmType" : ${type}\n`,
+      );
+    }
   }
 
   /** Prints a response that has only a header. */

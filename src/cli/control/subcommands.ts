@@ -5,6 +5,7 @@ import { delSubcommand } from './del.js';
 import { getSubcommand } from './get.js';
 import { leaseSubcommand } from './lease.js';
 import { lockSubcommand } from './lock.js';
+import { alarmSubcommand, compactionSubcommand, defragSubcommand } from './maintenance.js';
 import { putSubcommand } from './put.js';
 import { txnSubcommand } from './txn.js';
 import { watchSubcommand } from './watch.js';
@@ -17,8 +18,13 @@ const SUBCOMMANDS = {
   watch: watchSubcommand,
   lease: leaseSubcommand,
   lock: lockSubcommand,
+  compact: compactionSubcommand,
+  defrag: defragSubcommand,
+  alarm: alarmSubcommand,
 } as const satisfies Readonly<Record<string, Subcommand>>;
 
-export function controlCommand(name: keyof typeof SUBCOMMANDS) {
+export type ControlName = keyof typeof SUBCOMMANDS;
+
+export function controlCommand(name: ControlName) {
   return (args: readonly string[], print: Printer): Promise<number> => runSubcommand(SUBCOMMANDS[name], args, print);
 }

@@ -7,17 +7,18 @@
  * The commands and their arguments are defined in lab/actions.ts and lab/queries.ts.
  */
 import { didYouMean } from '../../base/nearest.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption } from '../../host/start-error.js';
 import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
 import { askedHelp, type HelpText, helpFlags, type Row, sections } from '../args/help.js';
 import { parseFlag, placeholderOf, toFlag } from '../args/lab-fields.js';
-import { parseArguments, readVariable } from '../args/parse.js';
+import { parseArguments } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from '../connect/credentials.js';
+import { findLab } from '../connect/find-lab.js';
 import { formatQuery, type LabAddress, logInToLab, parseLabUrl, requestLab } from '../connect/lab-client.js';
-import { dataDirFlag, requireRunningCluster } from '../connect/running-cluster.js';
+import { dataDirFlag } from '../connect/running-cluster.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { createPaint, type Paint } from '../terminal/style.js';
@@ -116,7 +117,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
   const { user, password } = values as { readonly user?: string; readonly password?: string };
   const usesLogin = USER_COMMANDS.has(name);
   const credentials = usesLogin ? await readCredentials({ user, password }, process.env, createPrompt()) : undefined;
-  const lab = await logInToLab(await findLab(values), credentials);
+  const lab = await logInToLab(await selectLab(values), credentials);
   const paint = print.isTerminal === true && values.json !== true ? createPaint(true) : undefined;
   const text = isAction(name) ? runAction(lab, name, body, paint) : runQuery(lab, name as QueryName, body, paint);
   (paint === undefined ? escapeOnTerminal(print) : print).out(`${await text}\n`);
@@ -173,16 +174,10 @@ function parseBody(
 }
 
 /** Returns the lab that --lab, --data-dir, KVORUM_LAB or the folder selects, in that order. Rejects with StartError. */
-async function findLab({ lab, 'data-dir': dataDir }: Readonly<Record<string, unknown>>): Promise<LabAddress> {
-  if (typeof lab === 'string') {
-    if (dataDir !== undefined) throw invalidOption('--lab and --data-dir are mutually exclusive; remove one of them');
-    return parseLabUrl(lab);
-  }
-  const variable = readVariable(process.env, 'KVORUM_LAB');
-  if (dataDir === undefined && variable !== undefined) return parseLabUrl(variable);
-  const cluster = await requireRunningCluster(typeof dataDir === 'string' ? dataDir : undefined, 0, '--lab URL');
-  if (cluster.labUrl !== undefined) return parseLabUrl(cluster.labUrl);
-  throw new StartError('KVORUM_COMMAND_FAILED', `the cluster in ${cluster.dataDir} has no lab; restart it with --lab`);
+async function selectLab({ lab, 'data-dir': dataDir }: Readonly<Record<string, unknown>>): Promise<LabAddress> {
+  if (typeof lab !== 'string') return await findLab(dataDir as string | undefined, '--lab URL');
+  if (dataDir !== undefined) throw invalidOption('--lab and --data-dir are mutually exclusive; remove one of them');
+  return parseLabUrl(lab);
 }
 
 /** Runs an action. Returns a sentence if there is `paint`, and otherwise the response as one line of JSON. */

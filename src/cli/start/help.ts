@@ -5,11 +5,12 @@ import { type Row, sections, toRows, wrapped } from '../args/help.js';
 import { COMMON_START_FLAGS, KUBERNETES_FLAGS, START_FLAG_GROUPS, START_FLAGS } from '../args/start-flags.js';
 
 const COMMANDS: readonly Row[] = [
-  ['start', 'run a cluster until Ctrl-C; the default'],
-  ['status', 'show the members and the health of a cluster'],
+  ['start, stop', 'run a cluster until Ctrl-C (the default), and end it'],
+  ['status, console', "show a cluster's health, and the URL of its console"],
   ['exec', 'run a command against a temporary cluster'],
   ['get, put, del, txn', 'read and write keys, as etcdctl does'],
   ['watch, lease, lock', 'watch keys, manage leases and acquire locks'],
+  ['reclaim', 'free space; its steps are compact, defrag and alarm'],
   ['member', 'list, add, remove, promote, replace and recover members'],
   ['snapshot', 'save, check and restore snapshots of kvorum or etcd'],
   ['lab, trace', 'inject faults into a cluster, and print its requests'],

@@ -12,12 +12,14 @@ import { StartError } from '../../host/start-error.js';
 import type { LabKubernetes } from '../../lab/checkpoints.js';
 import { type LabServer, openLab } from '../../lab/server.js';
 import { listMembers } from '../../lab/state.js';
+import { writeGitIgnore } from './git-ignore.js';
 
 /** Whether the cluster has users, and whether it requires a login. Undefined if the cluster did not answer. */
 type Users = { readonly exist: boolean; readonly isEnabled: boolean } | undefined;
 
 /** Opens the lab and adds it to the cluster's record. Rejects with StartError. */
 export async function serveLab(cluster: Cluster, kubernetes?: LabKubernetes): Promise<LabServer> {
+  writeGitIgnore(cluster);
   const lab = (await reopenLab(cluster, kubernetes)) ?? (await openNewLab(cluster, kubernetes));
   await cluster.record(lab.url);
   return lab;

@@ -12,6 +12,7 @@ import type { FlagTexts } from '../args/parse.js';
 import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plane.js';
 import { watchNpm } from '../npm-parent.js';
 import { withServer } from './from.js';
+import { writeGitIgnore } from './git-ignore.js';
 import { prepareKubernetes } from './kubernetes-flags.js';
 
 /** Starts the cluster and reports that it is ready. `threads` are the initial members' threads, already loading. */
@@ -43,6 +44,7 @@ export async function start(
   stopOnSignals({ close, logger: cluster.logger }, stopWatchingNpm);
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
+  writeGitIgnore(cluster);
   // An ephemeral cluster has no record yet.
   await cluster.record();
   const kubernetes = controlPlane && (await startKubernetes(controlPlane, cluster, close));

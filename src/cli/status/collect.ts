@@ -2,11 +2,14 @@
 import type { Member } from '../../client/client.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { ClusterState, RuleState } from '../../lab/responses.js';
+import { createRoute } from '../../load/route.js';
+import { readVariable } from '../args/parse.js';
 import { LOGIN_REMEDY } from '../connect/credentials.js';
 import { parseLabUrl, requestLab } from '../connect/lab-client.js';
 import { isUnanswered, type Probe, probeEndpoint, requiresLogin } from '../connect/probe.js';
-import type { RunningCluster } from '../connect/running-cluster.js';
+import type { RunningCluster, Target } from '../connect/running-cluster.js';
 import type { Server } from '../connect/server.js';
+import { readMetrics } from '../connect/server-metrics.js';
 import { shortenEndpoint } from '../terminal/members.js';
 import { type ProbedMember, reportFromLab, reportFromProbes, reportUnavailable, type StatusReport } from './report.js';
 
@@ -14,8 +17,14 @@ import { type ProbedMember, reportFromLab, reportFromProbes, reportUnavailable, 
 const LAB_TIMEOUT_MS = 10_000;
 const PROBE_METHODS = ['Status', 'Authenticate'];
 
+/** Returns the status of a command's cluster. Rejects with StartError. */
+export function collectStatus({ server, cluster }: Target, timeoutMs: number): Promise<StatusReport> {
+  if (cluster !== undefined) return collectLocal(cluster, server, timeoutMs);
+  return collectRemote(server, readVariable(process.env, 'KVORUM_LAB'), timeoutMs);
+}
+
 /** Returns the status of a cluster on this machine. Rejects with StartError. */
-export async function collectLocal(cluster: RunningCluster, server: Server, timeoutMs: number): Promise<StatusReport> {
+async function collectLocal(cluster: RunningCluster, server: Server, timeoutMs: number): Promise<StatusReport> {
   if (cluster.labUrl !== undefined) {
     const state = await readLabState(cluster.labUrl);
     if (state === undefined) return reportUnavailable(`The cluster's process ${cluster.pid} does not respond.`);
@@ -37,15 +46,14 @@ export async function collectLocal(cluster: RunningCluster, server: Server, time
   const others = listed.filter(({ id }) => !recorded.some(each => each.id === id.toString(16)));
   const otherUrls = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const otherProbes = await probeAll(otherUrls, server, timeoutMs, true);
-  return reportFromProbes([...recorded, ...others.map(member => toProbedMember(member, otherProbes))]);
+  return reportFromProbes(
+    [...recorded, ...others.map(member => toProbedMember(member, otherProbes))],
+    await findQuota(probes, server, timeoutMs),
+  );
 }
 
 /** Returns the status of the cluster at the endpoints of `server`. `labUrl` may be its lab. Rejects with StartError. */
-export async function collectRemote(
-  server: Server,
-  labUrl: string | undefined,
-  timeoutMs: number,
-): Promise<StatusReport> {
+async function collectRemote(server: Server, labUrl: string | undefined, timeoutMs: number): Promise<StatusReport> {
   const state = labUrl === undefined ? undefined : await readLabState(labUrl);
   if (
     state !== undefined &&
@@ -66,7 +74,18 @@ export async function collectRemote(
   const others = listed.filter(member => !isAsked(member)).flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const probes = [...given, ...(await probeAll(others, server, timeoutMs, true))];
   const members = listed.map(member => toProbedMember(member, probes));
-  return reportFromProbes(members.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })));
+  const sorted = members.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  return reportFromProbes(sorted, await findQuota(probes, server, timeoutMs));
+}
+
+/** etcd before 3.6 reports its quota only as a metric. */
+async function findQuota(probes: readonly Probe[], { tls }: Server, timeoutMs: number): Promise<number | null> {
+  const { endpoint, status } = probes.find(probe => probe.status !== undefined) ?? {};
+  if (endpoint === undefined || status === undefined) return null;
+  const quotaBytes =
+    status.dbSizeQuotaBytes ||
+    (await readMetrics([createRoute(endpoint, tls)], timeoutMs)).get('etcd_server_quota_backend_bytes');
+  return quotaBytes !== undefined && quotaBytes > 0 ? quotaBytes : null;
 }
 
 /** Returns undefined if the lab does not respond. */

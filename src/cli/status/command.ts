@@ -1,8 +1,9 @@
 /** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
 import { invalidOption, StartError } from '../../host/start-error.js';
+import { formatQuotaUsage, measureQuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
-import { parseArguments, readVariable } from '../args/parse.js';
+import { parseArguments } from '../args/parse.js';
 import {
   type ConnectionValues,
   connectionFlags,
@@ -17,7 +18,7 @@ import { formatClientFaults } from '../terminal/client-faults.js';
 import { roleCell, shortenEndpoint } from '../terminal/members.js';
 import { megabytes, type Printer } from '../terminal/printer.js';
 import { type Cell, createPaint, formatHealth, formatTable, type Paint } from '../terminal/style.js';
-import { collectLocal, collectRemote } from './collect.js';
+import { collectStatus } from './collect.js';
 import { reportUnavailable, type StatusReport } from './report.js';
 
 const flags = {
@@ -60,15 +61,12 @@ export async function statusCommand(args: readonly string[], print: Printer): Pr
 
 async function collect(values: ConnectionValues, timeoutMs: number): Promise<StatusReport> {
   const dataDir = selectDataDir(values, process.env);
-  if (dataDir === undefined) {
-    const { server } = await findTarget(values, process.env);
-    return await collectRemote(server, readVariable(process.env, 'KVORUM_LAB'), timeoutMs);
-  }
+  if (dataDir === undefined) return await collectStatus(await findTarget(values, process.env), timeoutMs);
   // Unlike other commands, this one has a result if the cluster is not running or all of its members are down.
   const server = await readServer(values, process.env, '');
   try {
     const cluster = await requireRunningCluster(dataDir, 0);
-    return await collectLocal(cluster, withRecordedTls(server, cluster.tls), timeoutMs);
+    return await collectStatus({ server: withRecordedTls(server, cluster.tls), cluster }, timeoutMs);
   } catch (error) {
     if (!(error instanceof StartError && error.code === 'KVORUM_CLUSTER_NOT_RUNNING')) throw error;
     return reportUnavailable(`${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`);
@@ -86,6 +84,17 @@ function formatReport(report: StatusReport, paint: Paint): string {
     { text: member.faults.join('; '), color: 'yellow' },
     { text: member.alarms.join(','), color: 'red' },
   ]);
-  const table = rows.length === 0 ? [] : [...formatTable(TITLES, rows, paint), ''];
+  const table = rows.length === 0 ? [] : [...formatTable(TITLES, rows, paint), '', ...formatSpace(report, paint)];
   return [...table, ...formatClientFaults(report, paint), formatHealth(report, paint)].join('\n');
+}
+
+function formatSpace(report: StatusReport, paint: Paint): string[] {
+  const usage = measureQuotaUsage(report);
+  const checkpoints = report.checkpoints?.map(({ name, revision }) => `${name} (revision ${revision})`) ?? [];
+  return [
+    ...(usage === undefined
+      ? []
+      : [paint(usage.isNearlyFull ? 'yellow' : undefined, `quota: ${formatQuotaUsage(usage)}`)]),
+    ...(checkpoints.length === 0 ? [] : [paint(undefined, `checkpoints: ${checkpoints.join(', ')}`)]),
+  ];
 }

@@ -24,7 +24,10 @@ export interface MemberReport extends Pick<HealthMember, 'name' | 'state' | 'rol
 export interface StatusReport extends Pick<Health, 'level' | 'hasQuorum' | 'leader' | 'sentence'> {
   readonly alarms: readonly string[];
   readonly members: readonly MemberReport[];
-  /** Only a lab reports proxies and rules. */
+  /** Each member's quota. Null if it is disabled or unknown. */
+  readonly quotaBytes: number | null;
+  /** Only a lab reports checkpoints, proxies and rules. */
+  readonly checkpoints?: ClusterState['checkpoints'];
   readonly proxies?: ClusterState['proxies'];
   readonly rules?: ClusterState['rules'];
 }
@@ -47,30 +50,35 @@ interface Alarm {
 
 /** Returns the report for a cluster of which no member can be asked. */
 export function reportUnavailable(sentence: string): StatusReport {
-  return { level: 'unavailable', hasQuorum: false, leader: null, sentence, alarms: [], members: [] };
+  return { level: 'unavailable', hasQuorum: false, leader: null, sentence, alarms: [], members: [], quotaBytes: null };
 }
 
-/** The lab knows everything except the sizes, and which member has raised an alarm. */
+/** The lab knows everything except which member has raised an alarm. Its sizes may be a tick old. */
 export function reportFromLab(state: ClusterState, probes: readonly Probe[]): StatusReport {
   const alarms = listAlarms(probes);
   const unattributed = state.alarms.filter(name => !alarms.some(alarm => alarm.name === name));
-  const members = state.members.map(member => {
+  const current = state.members.map(member => {
     const status = probes.find(probe => probe.status?.memberId.toString(16) === member.id)?.status;
+    return { ...member, sizeBytes: status?.dbSizeBytes ?? member.sizeBytes ?? null };
+  });
+  const members = current.map(member => {
     const index = member.state === 'down' ? null : member.commitIndex;
     const row = describeMember(member, member, state.links, alarms);
     const term = member.state === 'down' ? null : member.term;
-    return { ...row, term, index, sizeBytes: status?.dbSizeBytes ?? null, alarms: [...row.alarms, ...unattributed] };
+    return { ...row, term, index, sizeBytes: member.sizeBytes, alarms: [...row.alarms, ...unattributed] };
   });
   return {
-    ...summarize(assessHealth(state)),
+    ...summarize(assessHealth({ ...state, members: current })),
     alarms: state.alarms,
     members,
+    quotaBytes: state.quotaBytes ?? null,
+    checkpoints: state.checkpoints,
     proxies: state.proxies,
     rules: state.rules,
   };
 }
 
-export function reportFromProbes(probed: readonly ProbedMember[]): StatusReport {
+export function reportFromProbes(probed: readonly ProbedMember[], quotaBytes: number | null = null): StatusReport {
   const probes = probed.flatMap(({ probe }) => probe ?? []);
   const alarms = listAlarms(probes);
   const alarmNames = [...new Set(alarms.map(({ name }) => name))];
@@ -80,9 +88,9 @@ export function reportFromProbes(probed: readonly ProbedMember[]): StatusReport 
     const row = describeMember(member, facts[at] as HealthMember, [], alarms);
     return { ...row, term: raftTerm, index: raftIndex, sizeBytes: dbSizeBytes };
   });
-  const health = summarize(assessHealth({ members: facts, alarms: alarmNames }));
+  const health = summarize(assessHealth({ members: facts, alarms: alarmNames, quotaBytes }));
   const reader = probed.find(({ probe }) => probe?.canRead === true);
-  if (health.hasQuorum || reader === undefined) return { ...health, alarms: alarmNames, members };
+  if (health.hasQuorum || reader === undefined) return { ...health, alarms: alarmNames, members, quotaBytes };
   // The members reach each other, but this machine does not reach their advertised URLs, as behind a port forward.
   const unknown = facts.filter(({ role }) => role === null).map(({ name }) => name);
   const clauses = [
@@ -97,6 +105,7 @@ export function reportFromProbes(probed: readonly ProbedMember[]): StatusReport 
     sentence: `${clauses.join('; ')}.`,
     alarms: alarmNames,
     members,
+    quotaBytes,
   };
 }
 
@@ -134,6 +143,7 @@ function toHealthMember({ name, isLearner, isDown, probe }: ProbedMember, all: r
     state: 'running',
     role: status.isLearner ? 'learner' : votingRole,
     term: status.raftTerm,
+    sizeBytes: status.dbSizeBytes,
     // A partitioned member names its leader until an election timeout has passed.
     leader: probe?.canRead === false ? null : nameLeader(status, all),
     disk: { full: status.errors.some(text => text.startsWith('no space left')) },

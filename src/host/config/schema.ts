@@ -82,7 +82,6 @@ const CLUSTER = {
     kind: 'list',
     flag: 'listen-client-urls',
     placeholder: 'U1,U2,…',
-    common: true,
     help: 'one URL per member; a single URL with port 0 gives each member a free port',
   },
   advertiseClientUrls: {

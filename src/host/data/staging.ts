@@ -18,7 +18,7 @@ import { StartError } from '../start-error.js';
 import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
 import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
-import { LOST_AND_FOUND, makeDirectories } from './files.js';
+import { GIT_IGNORE_FILE, LOST_AND_FOUND, makeDirectories } from './files.js';
 import { INITIAL_KEYS_MARKER } from './initial-keys-marker.js';
 import { DirectoryLock } from './lock.js';
 import { isAddressFile } from './running-record.js';
@@ -156,12 +156,11 @@ function checkEmpty(dataDir: string, isLocked = false): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
   if (!isLocked && names?.some(isStagingName) && !names.includes('cluster.json')) return;
-  if (
-    names?.every(
-      name => [LOST_AND_FOUND, INITIAL_KEYS_MARKER].includes(name) || DirectoryLock.isLock(name) || isAddressFile(name),
-    )
-  )
-    return;
+  const holdsNoData = (name: string): boolean =>
+    [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER].includes(name) ||
+    DirectoryLock.isLock(name) ||
+    isAddressFile(name);
+  if (names?.every(holdsNoData)) return;
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
     `data-dir "${dataDir}" not empty or could not be read; restore into a new or empty directory`,

@@ -31,7 +31,8 @@ export function publishApplied(cells: StatusCells, { state }: OpenMember, host: 
   cells.set(Cell.alarms, alarms);
   const isCausedByCheckpoint = types.includes(AlarmType.NoSpace) && Number.isFinite(checkpoints.holdsAbove);
   const cause = isCausedByCheckpoint ? { cause: HELD_COMPACTION_ADVICE } : {};
-  host.log('warn', alarms === 0 ? 'alarms disarmed' : 'alarms raised', { types: types.join(','), ...cause });
+  const names = types.map(type => (type === AlarmType.NoSpace ? 'NOSPACE' : 'CORRUPT'));
+  host.log('warn', alarms === 0 ? 'alarms disarmed' : 'alarms raised', { types: names.join(','), ...cause });
 }
 
 /** Number of entries of a newly opened log that the log summary covers. */

@@ -19,12 +19,12 @@ export interface Fsync {
 }
 
 /** Returns the metrics of the first endpoint that serves them, or none. */
-export async function readMetrics(routes: readonly Route[]): Promise<Metrics> {
+export async function readMetrics(routes: readonly Route[], timeoutMs = TIMEOUT_MS): Promise<Metrics> {
   for (const { address, tls } of routes) {
     const target = 'path' in address.target ? { socketPath: address.target.path } : address.target;
     const options = { ...tls, ...target, ALPNProtocols: ['http/1.1'], path: '/metrics', agent: false };
     try {
-      const request = (tls === undefined ? get : getSecure)({ ...options, signal: AbortSignal.timeout(TIMEOUT_MS) });
+      const request = (tls === undefined ? get : getSecure)({ ...options, signal: AbortSignal.timeout(timeoutMs) });
       const [response] = (await once(
         request.on('error', () => undefined),
         'response',

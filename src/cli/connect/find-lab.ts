@@ -1,0 +1,16 @@
+import { StartError } from '../../host/start-error.js';
+import { readVariable } from '../args/parse.js';
+import { type LabAddress, parseLabUrl } from './lab-client.js';
+import { requireRunningCluster } from './running-cluster.js';
+
+/**
+ * Returns the lab that `dataDir`, KVORUM_LAB or the folder selects, in that order. Rejects with StartError, whose
+ * message names `addressSetting` as the way to choose another lab.
+ */
+export async function findLab(dataDir: string | undefined, addressSetting: string): Promise<LabAddress> {
+  const variable = readVariable(process.env, 'KVORUM_LAB');
+  if (dataDir === undefined && variable !== undefined) return parseLabUrl(variable);
+  const cluster = await requireRunningCluster(dataDir, 0, addressSetting);
+  if (cluster.labUrl !== undefined) return parseLabUrl(cluster.labUrl);
+  throw new StartError('KVORUM_COMMAND_FAILED', `the cluster in ${cluster.dataDir} has no lab; restart it with --lab`);
+}

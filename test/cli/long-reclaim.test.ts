@@ -1,0 +1,57 @@
+/** `kvorum reclaim`, `status`, `alarm` and `compact` against a full etcd cluster that has TLS and users. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { connect } from 'kvorum';
+import { type ControlName, controlCommand } from '../../src/cli/control/subcommands.js';
+import { reclaimCommand } from '../../src/cli/reclaim/command.js';
+import { certificates } from '../support/certificates.js';
+import { runCommand, runKvorum } from '../support/command.js';
+import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { runSubcommand } from '../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
+import { fillQuota, LARGE_VALUE, QUOTA_BYTES } from './space-support.js';
+import { untilStatus } from './status-support.js';
+
+test('reclaim recovers every member of etcd from one endpoint, with TLS and users', async t => {
+  const binaries = await requireEtcd(t, '3.5');
+  if (binaries === undefined) return;
+  const { ca, of } = await certificates();
+  const etcd = await startEtcd({
+    members: 3,
+    version: '3.5',
+    flags: [`--quota-backend-bytes=${QUOTA_BYTES}`, '--bcrypt-cost=4'],
+    tls: [`--cert-file=${of.server.certFile}`, `--key-file=${of.server.keyFile}`],
+  });
+  t.after(() => etcd.stop());
+  const endpoint = `https://${etcd.members[0]?.endpoint}`;
+  const access = { endpoints: [endpoint], tls: { ca: readFileSync(ca.certFile, 'utf8') } };
+  await using setup = connect(access);
+  await setup.user.add('root', 'secret');
+  await setup.user.grantRole('root', 'root');
+  await setup.auth.enable();
+  await using client = connect({ ...access, username: 'root', password: 'secret' });
+  await fillQuota(client);
+
+  const anonymous = [`--endpoints=${endpoint}`, `--cacert=${ca.certFile}`];
+  const args = [...anonymous, '--user=root:secret'];
+  const full = await untilStatus(args, ({ members }) => members.every(({ sizeBytes }) => sizeBytes !== null));
+  assert.deepEqual([full.alarms, full.quotaBytes], [['NOSPACE'], QUOTA_BYTES]);
+  for (const line of ['alarm list', 'alarm list -w fields', 'compact 999999', 'compact x', 'compact']) {
+    const [name, ...rest] = [...line.split(' '), ...args, ...ETCDCTL_TIMEOUT_FLAGS];
+    const ours = await runSubcommand(controlCommand(name as ControlName), ...rest);
+    const theirs = await runCommand(binaries.control, [name as string, ...rest]);
+    // etcd lists the alarms of its members in any order.
+    assert.deepEqual([ours.code, ours.out.split('\n').sort()], [theirs.code, theirs.stdout.split('\n').sort()], line);
+  }
+  await assert.rejects(runSubcommand(reclaimCommand, ...anonymous), {
+    code: 'KVORUM_COMMAND_FAILED',
+    message: /--user/,
+  });
+
+  const { code, stdout, stderr } = await runKvorum([...args, 'reclaim']);
+  assert.equal(code, 0, stderr);
+  assert.equal(stdout.match(/^\S+ +\d+\.\d MB +0\.\d MB$/gm)?.length, 3, stdout);
+  await client.put('large', LARGE_VALUE);
+  assert.deepEqual(await client.alarms(), []);
+});
