@@ -11,6 +11,7 @@ export { connect } from './client/connect.js';
 export { orAborted } from './client/scope.js';
 export { checkNoArgument, checkOptionsArgument } from './host/cluster/arguments.js';
 export { MEMBER_DEFAULTS } from './host/config/defaults.js';
+export { optionOrFlag } from './host/config/option-names.js';
 export { DirectoryLock } from './host/data/lock.js';
 export { writePrivateFile } from './host/data/running-record.js';
 export { removeAbandoned } from './host/data/temporary.js';

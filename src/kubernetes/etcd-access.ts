@@ -4,14 +4,16 @@ import type { EtcdClient } from '../client/client.js';
 import { connect } from '../client/connect.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import { optionOrFlag } from '../host/config/option-names.js';
 import { explainFileError, invalidOption } from '../host/start-error.js';
 import { GrpcCode } from '../wire/errors.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
 import { waitFor } from './wait.js';
 
-const AUTH_REMEDY =
-  'kube-apiserver cannot send a password, so disable auth, or use tls: { autoTls: true, clientCertAuth: true } ' +
+const describeAuthRemedy = (): string =>
+  'kube-apiserver cannot send a password, so disable auth, or use ' +
+  `${optionOrFlag('tls: { autoTls: true, clientCertAuth: true }', '--auto-tls --client-cert-auth')} ` +
   'and give the user kvorum-client the role root';
 const DENIED_CODES: readonly unknown[] = [
   GrpcCode.InvalidArgument,
@@ -35,8 +37,8 @@ export async function resolveEtcdFlags(
   };
   if (/^(https|unixs):/.test(String(flags['etcd-servers'])) && flags['etcd-cafile'] === undefined) {
     throw invalidOption(
-      "kube-apiserver cannot verify the cluster's certificate; use tls: true, or set etcd-cafile, etcd-certfile and " +
-        'etcd-keyfile in apiServerFlags',
+      `kube-apiserver cannot verify the cluster's certificate; use ${optionOrFlag('tls: true', '--auto-tls')}, or set ` +
+        `etcd-cafile, etcd-certfile and etcd-keyfile in ${optionOrFlag('apiServerFlags', '--apiserver-flag')}`,
     );
   }
   const { enabled } = await waitFor('the store', () => store.auth.status(), { signal });
@@ -50,7 +52,8 @@ export function isEtcdAccessFlag(name: string): boolean {
 
 /** Without this check, a denied API server would retry until the timeout. */
 async function checkPermission(flags: Flags): Promise<void> {
-  if (flags['etcd-certfile'] === undefined) throw invalidOption(`the cluster has auth enabled; ${AUTH_REMEDY}`);
+  if (flags['etcd-certfile'] === undefined)
+    throw invalidOption(`the cluster has auth enabled; ${describeAuthRemedy()}`);
   const read = (name: string): string => {
     try {
       return readFileSync(String(flags[name]), 'utf8');
@@ -65,7 +68,8 @@ async function checkPermission(flags: Flags): Promise<void> {
     await client.txn({ compare: [], success: [{ get: REGISTRY }], failure: [{ delete: { prefix: REGISTRY } }] });
   } catch (error) {
     const { code, message } = error as Error & { readonly code?: unknown };
-    if (DENIED_CODES.includes(code)) throw invalidOption(`the cluster has auth enabled (${message}); ${AUTH_REMEDY}`);
+    if (DENIED_CODES.includes(code))
+      throw invalidOption(`the cluster has auth enabled (${message}); ${describeAuthRemedy()}`);
   } finally {
     client.close();
   }

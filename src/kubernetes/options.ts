@@ -1,5 +1,6 @@
 /** Validates the options of `startKubernetes` at run time, for callers without a type checker. */
 import { checkOptionsArgument } from '../host/cluster/arguments.js';
+import { optionOrFlag } from '../host/config/option-names.js';
 import { describeValue, type OptionTypes } from '../host/option-types.js';
 import { invalidOption } from '../host/start-error.js';
 import { TIMER_MS_MAX } from '../runtime/clock.js';
@@ -26,16 +27,16 @@ const OPTION_TYPES: OptionTypes<KubernetesOptions> = {
 const IN_ONE_PREFIX = 'a reset needs all objects below /registry/ in the one cluster';
 const GENERATED = 'kvorum generates the credentials; to act as another user, impersonate that user';
 
-/** The flags on which the kubeconfig or the reset depends, with the reason or the alternative. */
-const RESERVED_FLAGS: Readonly<Record<string, string>> = {
-  'secure-port': 'use the option port',
+/** Returns the flags on which the kubeconfig or the reset depends, with the reason or the alternative. */
+const listReservedFlags = (): Readonly<Record<string, string>> => ({
+  'secure-port': `use ${optionOrFlag('the option port', '--kubernetes-port')}`,
   'bind-address': 'the API server listens on 127.0.0.1 only',
   'etcd-prefix': IN_ONE_PREFIX,
   'etcd-servers-overrides': IN_ONE_PREFIX,
   'tls-cert-file': GENERATED,
   'tls-private-key-file': GENERATED,
   'token-auth-file': GENERATED,
-};
+});
 
 /** Throws StartError for an invalid option. Returns a copy without the options that are null. */
 export function checkKubernetesOptions(given: KubernetesOptions): KubernetesOptions {
@@ -59,15 +60,14 @@ export function checkKubernetesOptions(given: KubernetesOptions): KubernetesOpti
 }
 
 function checkFlag(name: string, value: unknown): void {
+  const setting = optionOrFlag('apiServerFlags', '--apiserver-flag');
   // kube-apiserver takes underscores for dashes, which would bypass the checks by name.
   if (!/^[a-z\d][a-z\d-]*$/.test(name)) {
-    throw invalidOption(
-      `invalid name ${JSON.stringify(name)} in apiServerFlags; write it as in { 'audit-log-path': '-' }`,
-    );
+    const example = optionOrFlag("{ 'audit-log-path': '-' }", 'audit-log-path=-');
+    throw invalidOption(`invalid name ${JSON.stringify(name)} in ${setting}; write it as in ${example}`);
   }
-  if (Object.hasOwn(RESERVED_FLAGS, name)) {
-    throw invalidOption(`apiServerFlags cannot set ${name}: ${RESERVED_FLAGS[name]}`);
-  }
+  const reserved = listReservedFlags();
+  if (Object.hasOwn(reserved, name)) throw invalidOption(`${setting} cannot set ${name}: ${reserved[name]}`);
   if (!['string', 'number', 'boolean'].includes(typeof value)) {
     throw invalidOption(
       `apiServerFlags.${name} must be a string, a number, true or false, not ${describeValue(value)}`,

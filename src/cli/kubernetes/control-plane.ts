@@ -1,7 +1,6 @@
 /** The Kubernetes that `--kubernetes` runs on the cluster of `kvorum start` or `kvorum exec`. */
 import { delimiter, dirname } from 'node:path';
 import type { Cluster } from '../../host/cluster/cluster.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { findBinary } from '../../kubernetes/binaries/find.js';
 import { startControlPlane } from '../../kubernetes/control-plane.js';
 import type { Kubernetes, KubernetesOptions } from '../../kubernetes/types.js';
@@ -25,14 +24,6 @@ export interface StartSettings {
   readonly endpoints?: readonly string[] | undefined;
 }
 
-/** The options that the library's errors name, and the flags that set them. */
-const FLAG_NAMES: readonly (readonly [option: string, flag: string])[] = [
-  ['apiServerFlags', '--apiserver-flag'],
-  ['the option port', '--kubernetes-port'],
-  ['tls: true', '--auto-tls'],
-  ['tls: { autoTls: true, clientCertAuth: true }', '--auto-tls --client-cert-auth'],
-];
-
 export class ControlPlane {
   readonly #options: KubernetesOptions;
   readonly #binaries: string;
@@ -49,7 +40,7 @@ export class ControlPlane {
 
   /** Rejects with StartError, or after `close`. */
   start(cluster: Cluster, settings: StartSettings): Promise<RunningKubernetes> {
-    const started = this.#start(cluster, settings).catch(rethrowWithFlagNames);
+    const started = this.#start(cluster, settings);
     this.#starting = started.catch(() => {});
     return started;
   }
@@ -100,11 +91,6 @@ export class ControlPlane {
       checkpoint: () => kubernetes.checkpoint(),
     };
   }
-}
-
-function rethrowWithFlagNames(error: unknown): never {
-  if (!(error instanceof StartError) || error.code !== 'KVORUM_INVALID_OPTION') throw error;
-  throw invalidOption(FLAG_NAMES.reduce((text, [option, flag]) => text.replaceAll(option, flag), error.message));
 }
 
 function describeEnvironment(kubeconfig: string, kubectl: string | undefined): NodeJS.ProcessEnv {

@@ -17,5 +17,10 @@ export function nameOf(option: keyof ClusterOptions | keyof ClusterTlsOptions | 
   // Only kvorum-etcd has a peer port.
   if (option === 'listenPeerUrls') return '--listen-peer-urls';
   const flag = SPECS[option]?.flag;
-  return usesFlagNames && flag !== undefined ? `--${flag}` : option;
+  return flag === undefined ? option : optionOrFlag(option, `--${flag}`);
+}
+
+/** Returns the spelling of a setting that the reader of a message has used. */
+export function optionOrFlag(option: string, flag: string): string {
+  return usesFlagNames ? flag : option;
 }
