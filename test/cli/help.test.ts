@@ -102,7 +102,7 @@ test('move-out is an alias of migrate, and the help lists only migrate', async (
   for (const command of [migrateCommand, moveOutCommand]) {
     assert.match((await runSubcommand(command, '--help')).out, /^usage: kvorum migrate /);
   }
-  assert.match(startHelp(false), /^ +migrate /m);
+  assert.match(startHelp(false), /^ +snapshot, migrate /m);
   assert.doesNotMatch(startHelp(true), /move-out/);
 });
 

@@ -47,7 +47,7 @@ test(
 
 test('kvorum start reports an invalid command line in one line and exits with code 1', async t => {
   const cwd = temporaryDirectory(t);
-  assert.match(await startupError(cwd, ['stop']), /unknown command stop/);
+  assert.match(await startupError(cwd, ['halt']), /unknown command halt/);
   assert.match(await startupError(cwd, ['--election-timeout=300']), /should be at least as 5 times/);
 
   assert.match(await startupError(cwd, [`--data-dir=${IMPOSSIBLE_PATH}`, ...SINGLE]), /--data-dir/);

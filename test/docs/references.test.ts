@@ -118,6 +118,7 @@ async function readCliFlags(): Promise<Set<string>> {
     help('status'),
     help('exec'),
     ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(subcommand => help(subcommand)),
+    ...['compact', 'defrag', 'reclaim', 'stop'].map(subcommand => help(subcommand)),
     help('member'),
     help('snapshot'),
     help('dashboards'),

@@ -2,7 +2,7 @@
 import { EtcdError } from '../../client/client.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { formatList } from '../../lab/prose.js';
-import { formatQuotaUsage, measureQuotaUsage } from '../../lab/space.js';
+import { measureQuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
@@ -12,6 +12,7 @@ import { requiresLogin } from '../connect/probe.js';
 import { findTarget, type Target, targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import { collectStatus } from '../status/collect.js';
+import { formatQuota } from '../status/quota.js';
 import type { MemberReport, StatusReport } from '../status/report.js';
 import { escapeLine } from '../terminal/escape.js';
 import { megabytes, type Printer } from '../terminal/printer.js';
@@ -89,13 +90,13 @@ function formatResult(before: StatusReport, after: StatusReport, result: Reclaim
     formatSize(member),
     formatSize(after.members.find(({ id }) => id === member.id)),
   ]);
-  const usage = measureQuotaUsage(after);
+  const paint = createPaint(print.isTerminal === true);
   return [
-    ...formatTable(['member', 'before', 'after'], rows, createPaint(print.isTerminal === true)),
+    ...formatTable(['member', 'before', 'after'], rows, paint),
     '',
     `discarded the history before revision ${result.revision}`,
     ...(result.hasClearedAlarm ? ['cleared the NOSPACE alarm'] : []),
-    ...(usage === undefined ? [] : [`quota: ${formatQuotaUsage(usage)}`]),
+    ...formatQuota(after, paint),
   ];
 }
 

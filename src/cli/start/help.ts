@@ -12,10 +12,9 @@ const COMMANDS: readonly Row[] = [
   ['watch, lease, lock', 'watch keys, manage leases and acquire locks'],
   ['reclaim', 'free space; its steps are compact, defrag and alarm'],
   ['member', 'list, add, remove, promote, replace and recover members'],
-  ['snapshot', 'save, check and restore snapshots of kvorum or etcd'],
+  ['snapshot, migrate', 'save, check and restore snapshots, and migrate to etcd'],
   ['lab, trace', 'inject faults into a cluster, and print its requests'],
   ['kubernetes', 'install the programs that --kubernetes runs'],
-  ['migrate', 'migrate to a multi-machine etcd cluster'],
   ['bench, dashboards', 'benchmark a cluster, and show it in Grafana'],
 ];
 

@@ -1,6 +1,5 @@
 /** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
 import { invalidOption, StartError } from '../../host/start-error.js';
-import { formatQuotaUsage, measureQuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
@@ -15,10 +14,12 @@ import {
 import { accessFlags, readServer } from '../connect/server.js';
 import { withRecordedTls } from '../connect/tls.js';
 import { formatClientFaults } from '../terminal/client-faults.js';
+import { escapeLine } from '../terminal/escape.js';
 import { roleCell, shortenEndpoint } from '../terminal/members.js';
 import { megabytes, type Printer } from '../terminal/printer.js';
 import { type Cell, createPaint, formatHealth, formatTable, type Paint } from '../terminal/style.js';
 import { collectStatus } from './collect.js';
+import { formatQuota } from './quota.js';
 import { reportUnavailable, type StatusReport } from './report.js';
 
 const flags = {
@@ -84,17 +85,14 @@ function formatReport(report: StatusReport, paint: Paint): string {
     { text: member.faults.join('; '), color: 'yellow' },
     { text: member.alarms.join(','), color: 'red' },
   ]);
-  const table = rows.length === 0 ? [] : [...formatTable(TITLES, rows, paint), '', ...formatSpace(report, paint)];
+  const table =
+    rows.length === 0
+      ? []
+      : [...formatTable(TITLES, rows, paint), '', ...formatQuota(report, paint), ...formatCheckpoints(report)];
   return [...table, ...formatClientFaults(report, paint), formatHealth(report, paint)].join('\n');
 }
 
-function formatSpace(report: StatusReport, paint: Paint): string[] {
-  const usage = measureQuotaUsage(report);
-  const checkpoints = report.checkpoints?.map(({ name, revision }) => `${name} (revision ${revision})`) ?? [];
-  return [
-    ...(usage === undefined
-      ? []
-      : [paint(usage.isNearlyFull ? 'yellow' : undefined, `quota: ${formatQuotaUsage(usage)}`)]),
-    ...(checkpoints.length === 0 ? [] : [paint(undefined, `checkpoints: ${checkpoints.join(', ')}`)]),
-  ];
+function formatCheckpoints({ checkpoints = [] }: StatusReport): string[] {
+  const names = checkpoints.map(({ name, revision }) => `${name} (revision ${revision})`);
+  return names.length === 0 ? [] : [escapeLine(`checkpoints: ${names.join(', ')}`)];
 }

@@ -82,7 +82,8 @@ const CLUSTER = {
     kind: 'list',
     flag: 'listen-client-urls',
     placeholder: 'U1,U2,…',
-    help: 'one URL per member; a single URL with port 0 gives each member a free port',
+    common: true,
+    help: 'one URL per member, or one with port 0 for free ports',
   },
   advertiseClientUrls: {
     kind: 'list',
