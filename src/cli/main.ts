@@ -31,6 +31,8 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   reclaim: async () => (await import('./reclaim/command.js')).reclaimCommand,
   exec: async () => (await import('./exec/command.js')).execCommand,
   member: async () => (await import('./member/command.js')).memberCommand,
+  export: async () => (await import('./key-file/export.js')).exportCommand,
+  import: async () => (await import('./key-file/import.js')).importCommand,
   snapshot: async () => (await import('./snapshot/command.js')).snapshotCommand,
   lab: async () => (await import('./lab/command.js')).labCommand,
   trace: async () => (await import('./trace/command.js')).traceCommand,

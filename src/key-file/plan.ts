@@ -4,12 +4,16 @@ import type { Bytes, EtcdClient } from '../client/client.js';
 import { forEachBatch, readBatch, type StepOptions } from './batches.js';
 import type { KeyEntry, KeyFile } from './format/entries.js';
 
+const PREVIOUS_BYTES_MAX = 128;
+
 /** One write of an import. */
 export interface KeyChange {
   readonly kind: 'create' | 'update' | 'delete';
   readonly key: Uint8Array;
   /** The new value. It is empty for a deletion. */
   readonly value: Uint8Array;
+  /** For an update, the first bytes of the current value, to show to the user. */
+  readonly previousStart?: Uint8Array;
   /** The key's `modRevision` when the plan was made; 0 if the key did not exist. */
   readonly modRevision: number;
   /** The line of the key in the file. */
@@ -46,7 +50,10 @@ export async function planImport(client: EtcdClient, file: KeyFile, options: Pla
       if (kv === undefined) changes.push({ kind: 'create', ...entry, modRevision: 0 });
       else if (kv.lease !== 0n) leased.push(entry.key);
       else if (equalBytes(kv.valueBytes, entry.value)) unchanged++;
-      else changes.push({ kind: 'update', ...entry, modRevision: kv.modRevision });
+      else {
+        const previousStart = Uint8Array.from(kv.valueBytes.subarray(0, PREVIOUS_BYTES_MAX));
+        changes.push({ kind: 'update', ...entry, previousStart, modRevision: kv.modRevision });
+      }
     }
   };
   await forEachBatch(file.entries, ({ key, value }) => key.length + value.length, compare, onProgress);

@@ -1,4 +1,4 @@
-/** Reads a key file from a path or a stream, and never more than its limit. */
+/** Reads a key file from a path, which may be a pipe or a device, and never more than its limit. */
 import { open } from 'node:fs/promises';
 import { KvorumError } from '../base/errors.js';
 import { escapeLine } from '../base/escape.js';
@@ -13,39 +13,30 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 /** Reads and validates the key file at `path`. Rejects with `KVORUM_FILE_ACCESS` or `KVORUM_INVALID_KEY_FILE`. */
-export function readKeyFile(path: string): Promise<KeyFile> {
-  return readKeyStream(readChunks(path), path);
-}
-
-/** Like {@link readKeyFile}, for a stream such as stdin. `name` is for messages. */
-export async function readKeyStream(stream: AsyncIterable<Uint8Array>, name: string): Promise<KeyFile> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of stream) {
-      bytes += chunk.length;
-      if (bytes > KEY_FILE_BYTES_MAX) throw keyFileTooLarge(name);
-      chunks.push(chunk);
-    }
-  } catch (cause) {
-    if (cause instanceof KvorumError) throw cause;
-    const { code = String(cause) } = cause as NodeJS.ErrnoException;
-    const message = `cannot read the key file ${name}: ${PROBLEMS[code] ?? `${code}; check the path`}`;
+export async function readKeyFile(path: string): Promise<KeyFile> {
+  const bytes = await readUpToLimit(path).catch(cause => {
+    const { code } = cause as NodeJS.ErrnoException;
+    const message = `cannot read the key file ${path}: ${PROBLEMS[code ?? ''] ?? `${code}; check the path`}`;
     throw new KvorumError('KVORUM_FILE_ACCESS', escapeLine(message), { cause });
-  }
-  return await parseKeyFile(Buffer.concat(chunks.splice(0)), name);
+  });
+  if (bytes === undefined) throw keyFileTooLarge(path);
+  return await parseKeyFile(bytes, path);
 }
 
-/** Not a read stream, which would stall under a test's fake timers. */
-async function* readChunks(path: string): AsyncGenerator<Uint8Array, void> {
+/** Returns undefined for a larger file. A read stream would stall under a test's fake timers. */
+async function readUpToLimit(path: string): Promise<Uint8Array | undefined> {
   const file = await open(path);
   try {
-    if ((await file.stat()).size > KEY_FILE_BYTES_MAX) throw keyFileTooLarge(path);
-    for (const buffer = new Uint8Array(CHUNK_BYTES); ; ) {
+    if ((await file.stat()).size > KEY_FILE_BYTES_MAX) return undefined;
+    const chunks: Uint8Array[] = [];
+    const buffer = new Uint8Array(CHUNK_BYTES);
+    for (let total = 0; total <= KEY_FILE_BYTES_MAX; ) {
       const { bytesRead } = await file.read(buffer, 0, buffer.length, null);
-      if (bytesRead === 0) return;
-      yield buffer.slice(0, bytesRead);
+      if (bytesRead === 0) return Buffer.concat(chunks);
+      chunks.push(buffer.slice(0, bytesRead));
+      total += bytesRead;
     }
+    return undefined;
   } finally {
     await file.close();
   }

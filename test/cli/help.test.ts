@@ -9,6 +9,8 @@ import { consoleCommand } from '../../src/cli/console/command.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
 import { execCommand } from '../../src/cli/exec/command.js';
+import { exportCommand } from '../../src/cli/key-file/export.js';
+import { importCommand } from '../../src/cli/key-file/import.js';
 import { kubernetesCommand } from '../../src/cli/kubernetes/command.js';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { memberCommand } from '../../src/cli/member/command.js';
@@ -34,6 +36,8 @@ const commands: Readonly<Record<string, Command>> = {
   exec: execCommand,
   member: memberCommand,
   snapshot: snapshotCommand,
+  export: exportCommand,
+  import: importCommand,
   bench: benchCommand,
   dashboards: dashboardsCommand,
   kubernetes: kubernetesCommand,

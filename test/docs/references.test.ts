@@ -121,6 +121,8 @@ async function readCliFlags(): Promise<Set<string>> {
     ...['compact', 'defrag', 'reclaim', 'stop'].map(subcommand => help(subcommand)),
     help('member'),
     help('snapshot'),
+    help('export'),
+    help('import'),
     help('dashboards'),
     help('migrate'),
     help('bench'),

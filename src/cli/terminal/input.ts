@@ -13,9 +13,13 @@ export function readInputLine(): Promise<Buffer> {
   return readUntil(chunk => chunk.indexOf(NEWLINE) + 1);
 }
 
-/** Returns the rest of the input. */
-export function readInput(): Promise<Buffer> {
-  return readUntil(() => 0);
+/** Returns the rest of the input. Stops once it has more than `bytesMax`, which the length of the result then shows. */
+export function readInput(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
+  let bytes = 0;
+  return readUntil(({ length }) => {
+    bytes += length;
+    return bytes > bytesMax ? length : 0;
+  });
 }
 
 /** `findEnd` returns the number of bytes of a chunk that complete the result, or 0 if more must follow. */

@@ -1,0 +1,33 @@
+/** The texts of an import. Keys and values in them are escaped, whatever the output is. */
+import { type ImportPlan, type ImportResult, type KeyChange, quoteKey } from '../../key-file/index.js';
+import { escapeBytes } from '../terminal/escape.js';
+
+const LISTED_KEYS_MAX = 5;
+
+/** Returns `1 key` or `2 leased keys`. */
+export function countKeys(count: number, adjective = ''): string {
+  return `${count} ${adjective && `${adjective} `}${count === 1 ? 'key' : 'keys'}`;
+}
+
+/** Quotes the first few keys. */
+export function listKeys(keys: readonly Uint8Array[]): string {
+  const rest = keys.length > LISTED_KEYS_MAX ? ` and ${keys.length - LISTED_KEYS_MAX} more` : '';
+  return keys.slice(0, LISTED_KEYS_MAX).map(quoteKey).join(', ') + rest;
+}
+
+/** Returns a line for each change, and a summary. */
+export function formatPlan({ changes, unchanged }: ImportPlan): string {
+  const count = (kind: KeyChange['kind']): number => changes.filter(change => change.kind === kind).length;
+  const summary = `${count('create')} to create, ${count('update')} to update, ${count('delete')} to delete`;
+  return `${changes.map(formatChange).join('')}dry run: ${summary}, ${unchanged} unchanged\n`;
+}
+
+export function formatResult({ created, updated, deleted }: ImportResult, unchanged: number): string {
+  return `${created} created, ${updated} updated, ${deleted} deleted, ${unchanged} unchanged\n`;
+}
+
+function formatChange({ kind, key, value, previousStart }: KeyChange): string {
+  if (kind === 'delete') return `- ${escapeBytes(key)}\n`;
+  if (previousStart === undefined) return `+ ${escapeBytes(key)}: ${quoteKey(value)}\n`;
+  return `~ ${escapeBytes(key)}: ${quoteKey(previousStart)} -> ${quoteKey(value)}\n`;
+}
