@@ -81,6 +81,8 @@ test('parseKeyFile rejects an invalid file with one line that names the line of 
     ['a: 1\nb:2\n', 2, /invalid YAML/],
     ['a:\n\tb: 1', 2, /indent with spaces/],
     ['a: "C:\\dir"', 1, /single quotes/],
+    [`a: 1\nb: "${'\\d'.repeat(2_000_000)}"`, 2, /single quotes/],
+    ['// note\n{"a": 1}', 1, /invalid JSON/],
     ['A=1\nB=2', 1, /expected a mapping/],
     ['- a', 1, /expected a mapping/],
     ['{a:1}', 1, /no value/],

@@ -1,5 +1,5 @@
 /** Reads a key file in JSON: a mapping from key to value, or the output of `etcdctl get -w json`. */
-import type { KeyFileBuilder } from './entries.js';
+import { KEY_FILE_KEYS_MAX, type KeyFileBuilder, keyFileTooLarge } from './entries.js';
 import { type JsonMember, JsonScanner } from './json-scanner.js';
 import { BINARY_MARK, parseBase64 } from './text.js';
 
@@ -7,7 +7,7 @@ const RANGE_RESPONSE_FIELDS = ['header', 'kvs', 'more', 'count'];
 
 /** Returns whether a text is meant as JSON. YAML would accept some of its mistakes, and give them another meaning. */
 export function isJson(text: string): boolean {
-  return /^[ \t\n]*\{[ \t\n]*("|\/[/*])/.test(text);
+  return /^[ \t\n]*(\/\/.*\n[ \t\n]*)?\{[ \t\n]*("|\/[/*])/.test(text);
 }
 
 /** Adds the entries of a JSON text to `file`. */
@@ -47,6 +47,9 @@ function isRangeResponse(members: readonly JsonMember[]): boolean {
 function readRangeResponse(members: readonly JsonMember[], file: KeyFileBuilder): void {
   const find = (field: string) => members.find(({ name }) => name === field);
   const { json = '[]', line = 1 } = find('kvs') ?? {};
+  // Bounds the memory of `JSON.parse`. Base64 has no brackets.
+  const brackets = /[[{]/g;
+  for (let count = 0; brackets.test(json); count++) if (count > KEY_FILE_KEYS_MAX) throw keyFileTooLarge(file.name);
   const kvs: unknown = JSON.parse(json);
   if (!Array.isArray(kvs)) file.fail(line, 'kvs must be a list; use the output of `etcdctl get -w json` unchanged');
   let [leased, hasValues] = [0, false];

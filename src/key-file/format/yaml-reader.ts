@@ -4,10 +4,10 @@
  * The library's syntax tree takes more than 50 times the memory of its text. The text is therefore parsed in pieces that
  * end between two top-level entries, and the size of a piece is limited.
  */
-import { Composer, type CST, type Document, isMap, isScalar, Lexer, Parser, type YAMLError } from 'yaml';
+import { Composer, CST, type Document, isMap, isScalar, Lexer, Parser, type YAMLError } from 'yaml';
 import type { KeyFileBuilder } from './entries.js';
 import { createLineFinder } from './text.js';
-import { YamlValues } from './yaml-values.js';
+import { type Fail, YamlValues } from './yaml-values.js';
 
 const PIECE_LENGTH = 32 * 1024;
 const PIECE_LENGTH_MAX = 16 * 1024 * 1024;
@@ -41,7 +41,7 @@ export function readYaml(text: string, file: KeyFileBuilder): void {
     let isFirst = true;
     for (const { contents, errors, directives } of parsePiece(piece, fail)) {
       const [error] = errors;
-      if (error) fail(error.pos[0], `invalid YAML (${error.message}); ${REMEDIES[error.code] ?? QUOTE_REMEDY}`);
+      if (error) fail(error.pos[0], describeError(error.code, error.message));
       hasEnded ||= hasContent && !isFirst;
       if (contents !== null && !(isScalar(contents) && contents.range[0] === contents.range[1])) {
         if (hasEnded) fail(contents.range[0], 'a second YAML document begins here; remove the --- or ... before it');
@@ -61,7 +61,7 @@ export function readYaml(text: string, file: KeyFileBuilder): void {
   if (!hasContent) file.fail(undefined, 'the file is empty; write one `key: value` on each line, or {} for no keys');
 }
 
-function parsePiece(piece: string, fail: (offset: number, problem: string) => never): Iterable<Document.Parsed> {
+function parsePiece(piece: string, fail: Fail): Iterable<Document.Parsed> {
   const parser = new Parser();
   function* parseTokens(): Generator<CST.Token, void> {
     let count = 0;
@@ -71,6 +71,7 @@ function parsePiece(piece: string, fail: (offset: number, problem: string) => ne
       }
       if (parser.stack.length > DEPTH_MAX)
         fail(parser.offset, `more than ${DEPTH_MAX} levels of nesting; quote the value`);
+      if (lexeme.startsWith('"') && lexeme.includes('\\')) checkEscapes(lexeme, parser.offset, fail);
       yield* parser.next(lexeme);
     }
     yield* parser.end();
@@ -78,4 +79,15 @@ function parsePiece(piece: string, fail: (offset: number, problem: string) => ne
   // The failsafe schema leaves every scalar as text. The library's check for duplicate keys takes quadratic time.
   const options = { schema: 'failsafe', uniqueKeys: false, merge: false, resolveKnownTags: false } as const;
   return new Composer(options).compose(parseTokens(), true, piece.length);
+}
+
+/** Stops at the first invalid escape. The composer would collect an error, with its stack, for each one. */
+function checkEscapes(source: string, offset: number, fail: Fail): void {
+  CST.resolveAsScalar({ type: 'double-quoted-scalar', source, offset, indent: 0 }, true, (at, code, message) =>
+    fail(at, describeError(code, message)),
+  );
+}
+
+function describeError(code: YAMLError['code'], message: string): string {
+  return `invalid YAML (${message.slice(0, 120)}); ${REMEDIES[code] ?? QUOTE_REMEDY}`;
 }

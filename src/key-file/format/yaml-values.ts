@@ -11,9 +11,12 @@ interface Value {
   readonly kind: 'literal' | 'string' | 'collection';
   /** The JSON of each field of a mapping, for merge keys. */
   readonly fields?: ReadonlyMap<string, string> | undefined;
-  /** The elements of a list, for merge keys. */
+  /** The elements of a list of mappings, for merge keys. */
   readonly elements?: readonly Value[];
 }
+
+/** Throws the error for a problem at an offset of the text. */
+export type Fail = (offset: number, problem: string) => never;
 
 type ParsedPair = Pair<ParsedNode, ParsedNode | null>;
 
@@ -28,11 +31,11 @@ const EMPTY: Value = { stored: '', kind: 'literal' };
 /** Converts the entries of one file. They must be passed in the file's order, because an alias follows its anchor. */
 export class YamlValues {
   readonly #anchors = new Map<string, Value>();
-  readonly #fail: (offset: number, problem: string) => never;
+  readonly #fail: Fail;
   /** The size of all that aliases have repeated. A few lines of them can expand exponentially. */
   #repeatedLength = 0;
 
-  constructor(fail: (offset: number, problem: string) => never) {
+  constructor(fail: Fail) {
     this.#fail = fail;
   }
 
@@ -70,7 +73,7 @@ export class YamlValues {
     else {
       const elements = node.items.map(item => this.#convert(item));
       const stored = `[${elements.map(element => this.#toJson(element, start)).join(',')}]`;
-      value = { stored, kind: 'collection', elements };
+      value = { stored, kind: 'collection', ...(elements.every(({ fields }) => fields) && { elements }) };
     }
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, value);
     return value;
