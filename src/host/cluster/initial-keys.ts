@@ -12,6 +12,7 @@ import type { EtcdClient } from '../../client/client.js';
 import type { KeyFile } from '../../key-file/index.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClusterOptions } from '../config/options.js';
+import { OPTIONS } from '../config/schema.js';
 import { peekDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
@@ -72,7 +73,9 @@ export function prepareInitialKeys(file: KeyFile | undefined, start: Start): Loa
     setAwaitsInitialKeys(directory.path, file !== undefined, isPermanent);
   if (!awaitsInitialKeys(directory.path)) {
     if (typeof options.initialKeys === 'string') {
-      const remedy = `to load the file, run: kvorum import ${shellQuote(options.initialKeys)}`;
+      const target =
+        directory.path === OPTIONS.dataDir.commandDefault ? '' : ` --data-dir ${shellQuote(directory.path)}`;
+      const remedy = `to load the file, run: kvorum import ${shellQuote(options.initialKeys)}${target}`;
       logger.warn(`${name} is only for a new cluster, and ${directory.path} has one; ${remedy}`);
     }
     return undefined;
