@@ -71,10 +71,12 @@ function sizeOf({ key, value }: KeyEntry): number {
   return key.length + value.length;
 }
 
-/** Moves the largest change to the front. If the server rejects any change for its size, it then rejects the first. */
+/** Moves the largest put to the front. If the server rejects any change for its size, it then rejects the first. */
 function withLargestFirst(changes: readonly KeyChange[]): readonly KeyChange[] {
   let largest: KeyChange | undefined;
-  for (const change of changes) if (sizeOf(change) > (largest ? sizeOf(largest) : SMALL_CHANGE_BYTES)) largest = change;
+  for (const change of changes) {
+    if (change.kind !== 'delete' && sizeOf(change) > (largest ? sizeOf(largest) : SMALL_CHANGE_BYTES)) largest = change;
+  }
   return largest ? [largest].concat(changes.filter(change => change !== largest)) : changes;
 }
 
