@@ -35,7 +35,7 @@ test(
   },
 );
 
-test('exec terminates the command and removes the data after kill -9', needsPosix('uses the guard shell'), async t => {
+test('exec terminates the command and removes the data after kill -9', needsPosix('sends signals'), async t => {
   const TMPDIR = temporaryDirectory(t);
   const { exec } = await startWaiting(t, { TMPDIR });
   assert.equal(listTemporaryFiles(TMPDIR).length, 1);

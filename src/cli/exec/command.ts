@@ -4,15 +4,13 @@
  *     kvorum exec -- go test ./...
  *
  * The command finds the cluster in ETCDCTL_ENDPOINTS and KVORUM_ENDPOINTS. This process forwards signals to it and
- * exits with its exit code. A guard shell that reads from a pipe survives a `kill -9` of this process; it then
- * terminates the command and removes the temporary data. On Windows, the system terminates the command, and the next
- * start removes the data.
+ * exits with its exit code. After a `kill -9` of this process, a watchdog terminates the command and removes the
+ * temporary data. On Windows, the system terminates the command.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
 import { Cluster } from '../../host/cluster/cluster.js';
-import { temporaryPathPrefix } from '../../host/data/temporary.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
 import { invalidOption } from '../../host/start-error.js';
+import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
@@ -67,22 +65,6 @@ const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 
 const EXIT_NOT_FOUND = 127;
 const EXIT_NOT_EXECUTABLE = 126;
 
-/**
- * Script of the guard. It reads `target PROCESS` from stdin. If stdin closes without `done`, this process was killed:
- * the script terminates the target and removes the temporary directories, whose path prefix is its argument.
- */
-const GUARD_SCRIPT = `
-trap '' INT TERM HUP QUIT
-while read -r word value; do
-  case $word in target) target=$value ;; done) exit ;; esac
-done
-if [ "$target" ]; then
-  kill -TERM "$target"
-  for _ in 1 2 3 4 5; do kill -0 "$target" || break; sleep 1; done
-  kill -KILL "$target"
-fi
-rm -rf -- "\${1:?}"*`;
-
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
 export async function execCommand(args: readonly string[], print: Printer): Promise<number> {
   const separator = args.indexOf('--');
@@ -104,33 +86,19 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const controlPlane = await prepareKubernetes(texts);
   // The command resets Kubernetes through the lab.
   const wantsLab = readLabFlags(texts) ?? controlPlane !== undefined;
-  const guard = startGuard();
-  try {
-    const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
-    await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
-    await using _closedFirst = controlPlane;
-    // Under chaos, the API server's connections drop like the command's.
-    const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
-    const kubernetes = await controlPlane?.start(cluster, { endpoints: proxy?.endpoints });
-    void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
-    const lab = wantsLab ? await (await import('../start/serve-lab.js')).serveLab(cluster, kubernetes) : undefined;
-    const runCommand = (endpoints: readonly string[]): Promise<number> =>
-      run(command, rest, { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment }, guard, print);
-    if (seed === undefined) return await runCommand(cluster.endpoints);
-    return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);
-  } finally {
-    guard?.stdin?.end('done\n');
-  }
-}
-
-/** Starts the shell that cleans up if this process is killed. Returns undefined on Windows. */
-function startGuard(): ChildProcess | undefined {
-  if (!platform.hasPosixShell) return undefined;
-  const args = ['-c', GUARD_SCRIPT, 'guard', temporaryPathPrefix()];
-  const guard = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
-  for (const part of [guard, guard.stdin]) part.on('error', () => undefined);
-  guard.unref();
-  return guard;
+  await using workspace = new Workspace('exec');
+  const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
+  await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
+  await using _closedFirst = controlPlane;
+  // Under chaos, the API server's connections drop like the command's.
+  const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
+  const kubernetes = await controlPlane?.start(cluster, { endpoints: proxy?.endpoints });
+  void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
+  const lab = wantsLab ? await (await import('../start/serve-lab.js')).serveLab(cluster, kubernetes) : undefined;
+  const runCommand = (endpoints: readonly string[]): Promise<number> =>
+    run(command, rest, { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment }, workspace, print);
+  if (seed === undefined) return await runCommand(cluster.endpoints);
+  return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);
 }
 
 /** Returns this process's environment with the cluster's variables set and those of any other cluster removed. */
@@ -156,16 +124,17 @@ async function run(
   command: string,
   args: readonly string[],
   env: NodeJS.ProcessEnv,
-  guard: ChildProcess | undefined,
+  workspace: Workspace,
   print: Printer,
 ): Promise<number> {
   // On a terminal, the command must stay in this process group to read input. The terminal signals both processes.
   const onTerminal = process.stdin.isTTY === true;
   const ownGroup = !onTerminal && platform.hasSignals;
   let target: number | undefined;
+  let unwatch: (() => void) | undefined;
   const onSpawn = (pid: number): void => {
     target = ownGroup ? -pid : pid;
-    guard?.stdin?.write(`target ${target}\n`);
+    unwatch = workspace.watch({ target, stopSignal: 'SIGTERM' });
   };
   const forward = (signal: NodeJS.Signals): void => {
     // A Windows console signals all of its processes, and process.kill would terminate the command at once.
@@ -187,6 +156,7 @@ async function run(
   } finally {
     // The command may have started a daemon on purpose.
     spareDescendants?.();
+    unwatch?.();
     for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   }
 }
