@@ -220,5 +220,8 @@ export function buildDashboard({
   // Grafana escapes only the values of multi-value variables, and an IPv6 address is not a valid regular expression.
   const matchExactly = (key: string, value: unknown) =>
     key === 'expr' ? String(value).replaceAll(SELECTED_MEMBERS, () => 'instance="$instance"') : value;
-  return JSON.stringify(builder.build(), selectsOneMember ? matchExactly : undefined);
+  const built = builder.build();
+  // The SDK's default placement hides links and annotation switches in a menu. The toolbar has those without one.
+  for (const control of [...(built.links ?? []), ...(built.annotations?.list ?? [])]) delete control.placement;
+  return JSON.stringify(built, selectsOneMember ? matchExactly : undefined);
 }

@@ -72,6 +72,16 @@ test('the dashboards keep their uids, which are part of their URLs', () => {
   );
 });
 
+test('every dashboard has its links to the others in the toolbar, which shows those without a placement', () => {
+  for (const [name, { links = [] }] of readDashboards()) {
+    assert.deepEqual(
+      links.map(({ type, placement }) => [type, placement]),
+      [['dashboards', undefined]],
+      name,
+    );
+  }
+});
+
 test('every tile has an instant query, and is gray without a value', () => {
   for (const panel of [...readDashboards().values()].flatMap(({ panels }) => panels)) {
     if (panel.type !== 'stat') continue;
