@@ -1,5 +1,5 @@
-# `npm test` and the tour on each supported system and Node.js release, and the soak once a week. .ci/run adds the tests
-# that need real peers, on Debian.
+# `npm test` and the tour on each supported system and Node.js release, the dashboards in a real Grafana, and the soak
+# once a week. .ci/run adds the tests that need real peers, on Debian.
 name: test
 
 on:
@@ -59,6 +59,21 @@ jobs:
           cache: npm
       - run: npm ci
       - run: npm run test:platform ${{ matrix.runtime }}
+
+  grafana:
+    name: dashboards --up with Docker
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: npm run build
+      - name: Query every panel through Grafana's API
+        run: node --test dist/test/cli/dashboards/real-engine.js
 
   soak:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -66,6 +66,8 @@ export const platform = {
   executableSuffix: isWindows ? '.exe' : '',
   /** Installers put programs below %ProgramFiles%, and not on the PATH. */
   hasProgramFiles: isWindows,
+  /** The system's package manager is winget. It is an app execution alias, which a search of the PATH can miss. */
+  hasWinget: isWindows,
   /** A container engine can run on this system's kernel, without a virtual machine. */
   runsContainersNatively: isLinux,
 

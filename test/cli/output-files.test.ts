@@ -222,7 +222,7 @@ test('dashboards rejects invalid arguments', async () => {
     [/^invalid endpoint somewhere: expected HOST:PORT$/, '--out=x', '--endpoints=somewhere'],
     [/--out must not be empty/, '--out='],
     [/--runtime requires --up/, '--out=x', '--runtime=docker'],
-    [/--runtime must be docker or binaries, got podman/, '--up', '--runtime=podman'],
+    [/--runtime must be docker, podman or binaries, got lxc/, '--up', '--runtime=lxc'],
     [/--overwrite requires --out/, '--overwrite'],
   ] as const) {
     await assert.rejects(runSubcommand(dashboardsCommand, ...args), { code: 'KVORUM_INVALID_OPTION', message });

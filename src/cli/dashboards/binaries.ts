@@ -2,13 +2,12 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { parse } from 'yaml';
+import type { Command } from '../../host/data/watchdog.js';
 import { platform } from '../../runtime/platform.js';
 import { findProgram } from '../../runtime/programs.js';
 import type { Printer } from '../terminal/printer.js';
-import type { Command } from './cleanup.js';
-import { connectServers, RETENTION_FLAG, type RunSettings, type Runtime } from './runtime.js';
+import { connectServers, type Program, RETENTION_FLAG, type RunSettings, type Runtime } from './runtime.js';
 import { COMPOSE, DASHBOARD_PROVIDER, editYaml, escapeVariables, PROMETHEUS_CONFIG, type Texts } from './templates.js';
-import type { Program } from './workspace.js';
 
 interface Grafana {
   readonly command: Command;

@@ -14,11 +14,12 @@ import {
   DEFAULT_ENDPOINTS,
   findRunningCluster,
   findTarget,
+  hasEndpoints,
   targetFlags,
 } from '../connect/running-cluster.js';
 import { accessFlags, readServer } from '../connect/server.js';
 import type { Printer } from '../terminal/printer.js';
-import { GUARD_ARGUMENT, runGuard } from './cleanup.js';
+import { chooseRuntime } from './choose-runtime.js';
 import {
   askForMembers,
   assumeMembers,
@@ -29,14 +30,14 @@ import {
 } from './discovery.js';
 import { type TlsFiles, writeDashboardFiles } from './files.js';
 import { COMPOSE, listFiles, readTemplates, type Texts } from './templates.js';
-import { checkTls, chooseRuntime, runServers } from './up.js';
+import { checkTls, runServers } from './up.js';
 
 const flags = {
   up: { kind: 'boolean', help: 'run Prometheus and Grafana until Ctrl-C' },
   runtime: {
     kind: 'text',
     placeholder: 'NAME',
-    help: 'for --up: docker, or binaries on the PATH (default: the first that is available)',
+    help: 'for --up: docker, podman, or binaries on the PATH (default: the first that is available)',
   },
   out: { kind: 'text', placeholder: 'DIR', help: 'write the configuration, rules and dashboards to DIR' },
   overwrite: { kind: 'boolean', help: 'also replace edited files and those of other programs' },
@@ -60,7 +61,6 @@ type Values = ConnectionValues & FlagValues<typeof flags>;
 
 /** Runs the command and returns its exit code. Rejects with StartError. */
 export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
-  if (args[0] === GUARD_ARGUMENT) return await runGuard();
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
   const helpText = askedHelp(values, help);
   if (helpText !== undefined) {
@@ -90,7 +90,7 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
 }
 
 async function runUp(values: Values, print: Printer): Promise<number> {
-  const runtime = await chooseRuntime(values.runtime, print);
+  const runtime = await chooseRuntime(values.runtime, findConsoleCommand(values), print);
   // The default endpoints may belong to the cluster of another project.
   const { server, cluster: running } = await findTarget(values, process.env, { requiresCluster: true });
   const finished = new AbortController();
@@ -110,6 +110,12 @@ async function runUp(values: Values, print: Printer): Promise<number> {
   } finally {
     finished.abort();
   }
+}
+
+/** Returns the command that prints the URL of the cluster's console. A cluster at given endpoints may have none. */
+function findConsoleCommand(values: Values): string | undefined {
+  if (hasEndpoints(values, process.env)) return undefined;
+  return `kvorum console${values['data-dir'] === undefined ? '' : ` --data-dir ${shellQuote(values['data-dir'])}`}`;
 }
 
 /** Files can be written before the cluster starts. Its members are then assumed to be at the endpoints. */

@@ -1,7 +1,14 @@
 /** What the two ways to run Prometheus and Grafana have in common. */
-import type { Command } from './cleanup.js';
+import type { Command } from '../../host/data/watchdog.js';
 import { DATA_SOURCE, editYaml, PROMETHEUS_CONFIG, SCRAPE_JOB, TARGETS, type Texts } from './templates.js';
-import type { Program } from './workspace.js';
+
+export interface Program {
+  /** The name in messages. */
+  readonly name: string;
+  readonly command: Command;
+  readonly env?: NodeJS.ProcessEnv;
+  readonly input?: string;
+}
 
 export interface RunSettings {
   /** The temporary directory, in which the programs run. */
@@ -24,10 +31,15 @@ export interface RunPlan {
   readonly removal?: Command;
 }
 
+/** A line of the output of `--up`. */
+export type Row = readonly [label: string, text: string];
+
 export interface Runtime {
   /** Completes "starting …". */
   readonly description: string;
   readonly hasGrafana: boolean;
+  /** For a runtime without Grafana: the rows that say what to do instead. */
+  readonly advice?: readonly Row[];
   /** May change `templates`. */
   plan(templates: Texts, settings: RunSettings): RunPlan;
 }

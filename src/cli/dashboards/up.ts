@@ -7,41 +7,26 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse } from 'yaml';
 import { freePorts } from '../../host/endpoint/ports.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { StartError } from '../../host/start-error.js';
+import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
+import { Workspace } from '../../host/workspace/workspace.js';
 import { watchNpm } from '../npm-parent.js';
 import type { Printer } from '../terminal/printer.js';
-import { findBinaries } from './binaries.js';
 import { type Discovery, instanceOf, type ScrapedCluster } from './discovery.js';
-import { findDocker } from './docker.js';
 import { describeRequestError, getText } from './http.js';
 import { Relay } from './relay.js';
-import type { RunPlan, RunSettings, Runtime } from './runtime.js';
+import type { Program, Row, RunPlan, RunSettings, Runtime } from './runtime.js';
 import { DATA_SOURCE, type Texts } from './templates.js';
-import { type Exit, type Program, Workspace } from './workspace.js';
 
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Grafana creates its database at every start, which can take a minute on a slow disk. */
 const READY_TIMEOUT_MS = 180_000;
+/** The time for an engine to forward the port of a Prometheus that has logged its readiness. */
+const FORWARDING_TIMEOUT_MS = 15_000;
+const PROMETHEUS_READY_LINE = /Server is ready to receive web requests/;
 const DATA_SOURCE_TIMEOUT_MS = 30_000;
 const TLS_CHECK_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 200;
-
-/** Chooses Docker, or else the installed programs. `wanted` is the value of --runtime. Rejects with StartError. */
-export async function chooseRuntime(wanted: string | undefined, print: Printer): Promise<Runtime> {
-  const finders = Object.entries({ docker: findDocker, binaries: () => findBinaries(print) });
-  const candidates = finders.filter(([name]) => wanted === undefined || name === wanted);
-  if (candidates.length === 0) throw invalidOption(`--runtime must be docker or binaries, got ${wanted}`);
-  const obstacles: string[] = [];
-  for (const [, find] of candidates) {
-    const found = await find();
-    if (typeof found !== 'string') return found;
-    obstacles.push(found);
-  }
-  throw new StartError(
-    'KVORUM_UNSUPPORTED_ENVIRONMENT',
-    `cannot start Prometheus: ${obstacles.join(', and ')}; run Docker with Compose, or install prometheus and grafana`,
-  );
-}
 
 /** Rejects with StartError if no running member can be scraped for a reason that lies in the TLS settings. */
 export async function checkTls({ targets, tls }: ScrapedCluster): Promise<void> {
@@ -70,15 +55,16 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
   for (const signal of STOP_SIGNALS) process.on(signal, interrupt);
   const stopWatchingNpm = watchNpm(interrupt);
   const relay = new Relay(discover, line => print.error(`${line}\n`));
-  let workspace: Workspace | undefined;
+  const workspace = new Workspace('dashboards');
   try {
-    workspace = new Workspace();
     const ports = { relay: relayPort, prometheus, grafana };
     const settings = { directory: workspace.directory, ports, password: randomBytes(8).toString('hex') };
     print.error(`starting ${runtime.description}\n`);
-    await startServers(runtime.plan(texts, settings), workspace, relay, ending, print);
-    await waitUntilReady(settings, runtime.hasGrafana, relay, ending.signal);
-    print.out(describeServers(await discover(), settings, runtime.hasGrafana));
+    const servers = await startServers(runtime.plan(texts, settings), workspace, relay, ending, print);
+    await waitForPrometheus(settings, servers, relay, ending.signal);
+    const isGrafanaReady = () => responds(grafana, '/api/health', ending.signal);
+    if (runtime.hasGrafana) await expect(isGrafanaReady, 'Grafana does not respond', ending.signal);
+    print.out(describeServers(await discover(), settings, runtime));
     const [{ uid }] = parse(texts.get(DATA_SOURCE) as string).datasources as [{ uid: string }];
     if (runtime.hasGrafana) await checkDataSource(settings, uid, ending.signal, print);
     await whenAborted(ending.signal);
@@ -87,7 +73,7 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
     ending.abort(error);
   }
   relay.close();
-  const problem = await workspace?.close();
+  const problem = await workspace.close().catch((error: Error) => error.message);
   for (const signal of STOP_SIGNALS) process.off(signal, interrupt);
   stopWatchingNpm();
   if (problem !== undefined) print.error(`kvorum: ${problem}\n`);
@@ -104,34 +90,56 @@ async function startServers(
   relay: Relay,
   ending: AbortController,
   print: Printer,
-): Promise<void> {
-  const fail = ({ name }: Program, { status, output }: Exit): void => {
+): Promise<Subprocess[]> {
+  const run = ({ command, env, input }: Program, onLine?: (line: string) => void): Subprocess =>
+    workspace.run(command, { cwd: workspace.directory, env, input, onLine });
+  const fail = ({ name }: Program, { description, lastLines }: Exit): void => {
     if (ending.signal.aborted) return;
-    if (output !== '') print.error(`${output}\n`);
+    for (const line of lastLines) print.error(`${line}\n`);
     const remedy = 'see its output above, or try another --runtime';
-    ending.abort(new StartError('KVORUM_COMMAND_FAILED', `${name} has exited (${status}); ${remedy}`));
+    ending.abort(new StartError('KVORUM_COMMAND_FAILED', `${name} ${description}; ${remedy}`));
   };
-  workspace.write(files);
+  for (const [name, text] of files) workspace.write(name, text);
   await relay.listen(address);
-  if (removal !== undefined) workspace.removeContainersWith(removal);
+  if (removal !== undefined) workspace.runOnClose(removal, 'remove the containers');
   if (preparation !== undefined) {
-    const exit = await Promise.race([workspace.run(preparation, print.error), whenAborted(ending.signal)]);
-    if (exit?.isSuccess === false) fail(preparation, { ...exit, output: '' });
+    const { exited } = run(preparation, line => print.error(`${line}\n`));
+    const exit = await Promise.race([exited, whenAborted(ending.signal)]);
+    if (exit !== undefined && exit.code !== 0) fail(preparation, { ...exit, lastLines: [] });
   }
   ending.signal.throwIfAborted();
-  for (const server of servers) void workspace.run(server).then(exit => fail(server, exit));
+  return servers.map(server => {
+    const subprocess = run(server);
+    void subprocess.exited.then(exit => fail(server, exit));
+    return subprocess;
+  });
 }
 
-/** Rejects with StartError after a timeout. */
-async function waitUntilReady({ ports }: RunSettings, hasGrafana: boolean, relay: Relay, signal: AbortSignal) {
-  const expect = async (check: () => Promise<boolean>, problem: string): Promise<void> => {
-    if (await poll(check, READY_TIMEOUT_MS, signal)) return;
-    const message = `${problem} after ${READY_TIMEOUT_MS / 1_000} s; try another --runtime`;
-    throw new StartError('KVORUM_COMMAND_FAILED', message);
+/** Resolves when Prometheus responds and scrapes. Rejects with StartError after a timeout. */
+async function waitForPrometheus({ ports }: RunSettings, servers: Subprocess[], relay: Relay, signal: AbortSignal) {
+  let readySinceMs = Number.POSITIVE_INFINITY;
+  const noteReadiness = (): void => {
+    readySinceMs = performance.now();
   };
-  await expect(() => responds(ports.prometheus, '/-/ready', signal), 'Prometheus does not respond');
-  await expect(async () => relay.wasScraped, 'Prometheus has not connected to this process');
-  if (hasGrafana) await expect(() => responds(ports.grafana, '/api/health', signal), 'Grafana does not respond');
+  for (const server of servers) server.waitForLine(PROMETHEUS_READY_LINE).then(noteReadiness, () => {});
+  const isReachable = async (): Promise<boolean> => {
+    const isOverdue = performance.now() - readySinceMs > FORWARDING_TIMEOUT_MS;
+    if (await responds(ports.prometheus, '/-/ready', signal)) return true;
+    if (!isOverdue) return false;
+    const cause = `Prometheus runs, but not at 127.0.0.1:${ports.prometheus}: the engine is on another machine or network`;
+    throw new StartError('KVORUM_COMMAND_FAILED', `${cause}; use an engine on this machine, or --runtime binaries`);
+  };
+  await expect(isReachable, 'Prometheus does not respond', signal);
+  await expect(async () => relay.wasScraped, 'Prometheus has not connected to this process', signal);
+}
+
+/** Rejects with StartError if `check` does not succeed in time. */
+async function expect(check: () => Promise<boolean>, problem: string, signal: AbortSignal): Promise<void> {
+  if (await poll(check, READY_TIMEOUT_MS, signal)) return;
+  throw new StartError(
+    'KVORUM_COMMAND_FAILED',
+    `${problem} after ${READY_TIMEOUT_MS / 1_000} s; try another --runtime`,
+  );
 }
 
 /** Only warns, because Grafana may still be downloading the plugin, and Prometheus is useful by itself. */
@@ -160,18 +168,14 @@ function responds(port: number, path: string, signal: AbortSignal, auth?: string
 function describeServers(
   { name, targets }: ScrapedCluster,
   { ports, password }: RunSettings,
-  hasGrafana: boolean,
+  runtime: Runtime,
 ): string {
-  const grafana = hasGrafana
-    ? `http://127.0.0.1:${ports.grafana}  (to edit: admin, ${password})`
-    : 'not found; start Docker or install https://grafana.com/get';
-  return [
-    `Grafana     ${grafana}`,
-    `Prometheus  http://127.0.0.1:${ports.prometheus}`,
-    `Cluster     ${name} (${targets.map(({ member }) => member).join(', ')}), scraped every second`,
-    'Press Ctrl-C to stop.',
-    '',
-  ].join('\n');
+  const rows: Row[] = [
+    ...(runtime.advice ?? [['Grafana', `http://127.0.0.1:${ports.grafana}  (to edit: admin, ${password})`]]),
+    ['Prometheus', `http://127.0.0.1:${ports.prometheus}`],
+    ['Cluster', `${name} (${targets.map(({ member }) => member).join(', ')}), scraped every second`],
+  ];
+  return `${rows.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')}Press Ctrl-C to stop.\n`;
 }
 
 async function whenAborted(signal: AbortSignal): Promise<undefined> {

@@ -7,7 +7,7 @@
  *     await server.waitForLine(/ready to serve client requests/);
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, parse, resolve } from 'node:path';
 import { platform } from '../../runtime/platform.js';
 import { makeDirectories, shellQuote } from '../data/files.js';
 import { DirectoryLock } from '../data/lock.js';
@@ -120,7 +120,9 @@ export class Workspace {
   async #runFinalStep(): Promise<void> {
     if (this.#finalStep === undefined) return;
     const { command, purpose } = this.#finalStep;
-    if ((await this.#start(command, { timeoutMs: COMMAND_TIMEOUT_MS }).exited).code === 0) return;
+    // As in the watchdog, the user's working directory has no effect on the command.
+    const options = { cwd: parse(this.#path).root, timeoutMs: COMMAND_TIMEOUT_MS };
+    if ((await this.#start(command, options).exited).code === 0) return;
     throw new StartError('KVORUM_COMMAND_FAILED', `cannot ${purpose}; run ${command.map(shellQuote).join(' ')}`);
   }
 

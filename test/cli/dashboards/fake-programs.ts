@@ -1,9 +1,10 @@
 /**
- * Fakes of `grafana` and `docker`: `node fake-programs.js PROGRAM ARGUMENT…`. Both append what they start to the file
- * in FAKE_LOG.
+ * Fakes of `grafana`, and of `docker` or `podman`: `node fake-programs.js PROGRAM ARGUMENT…`. They append what they
+ * start to the file in FAKE_LOG.
  *
- * Grafana reads its provisioning, and its data source check queries Prometheus. Docker runs each service as a process
- * that outlives `compose up`, as a container does. Its Prometheus is the real one, in FAKE_PROMETHEUS.
+ * Grafana reads its provisioning, serves its dashboards, and passes queries to Prometheus. Docker runs each service as a
+ * process that outlives `compose up`, as a container does. Its Prometheus is the real one, in FAKE_PROMETHEUS. Like a
+ * snap, it cannot read a Compose file from the temporary directory.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -12,8 +13,15 @@ import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream';
+import { json } from 'node:stream/consumers';
 import { parse } from 'yaml';
 import type { ComposeFile, LogEntry } from './support.js';
+
+interface Query {
+  readonly refId: string;
+  readonly expr: string;
+  readonly datasource: { readonly uid: string };
+}
 
 const [script, program, ...args] = process.argv.slice(1) as [string, string, ...string[]];
 const env = process.env as Record<string, string>;
@@ -33,7 +41,8 @@ function runGrafana(): void {
   const read = (name: string) => parse(readFileSync(join(env.GF_PATHS_PROVISIONING as string, name), 'utf8'));
   const inRoot = (path: string): string => `${env.FAKE_ROOT ?? ''}${path}`;
   const [source] = read('datasources/prometheus.yml').datasources;
-  const dashboards = readdirSync(inRoot(expand(read('dashboards/kvorum.yml').providers[0].options.path)));
+  const folder = inRoot(expand(read('dashboards/kvorum.yml').providers[0].options.path));
+  const dashboards = readdirSync(folder);
   JSON.parse(readFileSync(inRoot(env.GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH as string), 'utf8'));
   log({ program: 'grafana', pid: process.pid, args, settings, dashboards });
   if (env.FAKE_FAILURE === 'grafana') throw new Error('the database is locked');
@@ -41,8 +50,14 @@ function runGrafana(): void {
   // Like a plugin, this process is not stopped by its parent.
   if (env.FAKE_ROOT === undefined) log({ program: 'plugin', pid: spawn('/bin/sleep', ['3600']).pid as number });
   const admin = `Basic ${btoa(`admin:${env.GF_SECURITY_ADMIN_PASSWORD}`)}`;
-  createHttpServer(async ({ url, headers }, response) => {
+  createHttpServer(async (request, response) => {
+    const { url, headers } = request;
     if (url === '/api/health') return response.end();
+    if (url === '/api/ds/query') return response.end(JSON.stringify(await runQuery(source, await json(request))));
+    if (url?.startsWith('/api/dashboards/uid/')) {
+      const all = dashboards.map(name => JSON.parse(readFileSync(join(folder, name), 'utf8')) as { uid: string });
+      return response.end(JSON.stringify({ dashboard: all.find(({ uid }) => url.endsWith(`/${uid}`)) }));
+    }
     const isCheck = url === `/api/datasources/uid/${source.uid}/health` && headers.authorization === admin;
     const isHealthy = isCheck && (await fetch(`${source.url}/api/v1/query?query=1`).catch(() => undefined))?.ok;
     if (isHealthy) log({ program: 'data source check' });
@@ -50,14 +65,35 @@ function runGrafana(): void {
   }).listen(Number(env.GF_SERVER_HTTP_PORT), '127.0.0.1');
 }
 
+/** Runs the one query of a request to /api/ds/query as an instant query. */
+async function runQuery(source: { uid: string; url: string }, body: unknown): Promise<object> {
+  const [{ refId, expr, datasource }] = (body as { queries: [Query] }).queries;
+  assert.equal(datasource.uid, source.uid);
+  const response = await fetch(`${source.url}/api/v1/query?query=${encodeURIComponent(expr)}`);
+  const { error, data } = (await response.json()) as {
+    error?: string;
+    data?: { result: { value: [number, string] }[] };
+  };
+  const frames = data?.result.map(({ value: [time, value] }) => ({ data: { values: [[time], [Number(value)]] } }));
+  return { results: { [refId]: { error, frames } } };
+}
+
 function runDocker(): void {
   if (args[0] === 'info') return void console.log(env.FAKE_DOCKER_INFO);
+  if (args[0] === 'container') process.exit(args[2] === env.FAKE_CONTAINER ? 0 : 1);
   if (args[1] === 'version') return void console.log(env.FAKE_COMPOSE_VERSION ?? '2.40.0');
-  const [, , project, , file, action] = args as [string, string, string, string, string, string];
-  const text = readFileSync(file, 'utf8');
+  if (args[1] === 'ls') process.exit(env.FAKE_FAILURE === 'no socket' ? 1 : 0);
+  const [, , project, ...rest] = args as [string, string, string, ...string[]];
+  const [file, action] = (rest[0] === '--file' ? rest.slice(1) : [undefined, ...rest]) as [string | undefined, string];
+  assert.ok(file === undefined || file === '-', `open ${file}: no such file or directory`);
+  const text = file === undefined ? '' : readFileSync(0, 'utf8');
   log({ program: `compose ${action}`, pid: process.pid, args, text });
   if (env.FAKE_FAILURE?.split(' and ').includes(action)) throw new Error(`cannot ${action}`);
-  if (action === 'up') startContainers(parse(text), dirname(file), join(dirname(LOG), project), project);
+  if (action === 'up' && env.FAKE_FAILURE === 'remote engine') {
+    console.log('prometheus-1  | level=INFO msg="Server is ready to receive web requests."');
+  } else if (action === 'up') {
+    startContainers(parse(text), process.cwd(), join(dirname(LOG), project), project);
+  }
   if (action === 'up' || env.FAKE_FAILURE === 'slow download') setInterval(() => undefined, 60_000);
   if (action !== 'down') return;
   for (const line of readFileSync(LOG, 'utf8').trim().split('\n')) {

@@ -14,6 +14,7 @@ import { needsLinux } from '../../support/platform.js';
 import { Prometheus } from '../../support/prometheus.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventually } from '../../support/wait.js';
+import { checkPanels } from './panels.js';
 import { Machine, setUp, targetsOf, testWithCluster } from './support.js';
 
 test(
@@ -45,6 +46,7 @@ test(
     }
     assert.ok(run.out.includes(`admin, ${settings.GF_SECURITY_ADMIN_PASSWORD})`));
     await machine.logged('data source check');
+    await checkPanels(run, cluster);
 
     assert.equal(await run.stop('SIGINT'), 0);
     assert.deepEqual(machine.leftovers(), []);
@@ -109,6 +111,7 @@ testWithCluster(
     const files = Object.entries(cluster.tls?.files ?? {});
     const tls = files.map(([name, path]) => `--${name === 'ca' ? 'cacert' : name}=${path}`);
     const run = await elsewhere.up('--endpoints', first.endpoint, ...tls).ready();
+    assert.doesNotMatch(run.out, /kvorum console/);
     await run.untilTargets(targetsOf(cluster.members));
     await cluster.addMember();
     await first.kill();
@@ -145,7 +148,9 @@ testWithCluster(
     });
     const runs = [machine.up(), machine.up(), machine.up('--data-dir', 'b/kvorum.data')] as const;
     await Promise.all(runs.map(run => run.ready()));
-    assert.match(runs[0].out, /^Grafana +not found; .*https:\/\/grafana\.com/m);
+    assert.match(runs[0].out, /^Grafana +not found; .*https:\/\/grafana\.com.*\n +.*docker is not on the PATH\n/m);
+    assert.match(runs[0].out, /Metrics view.*kvorum console prints/);
+    assert.match(runs[2].out, /kvorum console --data-dir b\/kvorum\.data prints/);
     assert.equal(await runs[0].stop('SIGHUP'), 0);
     await runs[1].untilTargets(targetsOf(cluster.members));
     await runs[2].untilTargets(targetsOf(other.members));
@@ -208,7 +213,7 @@ testWithCluster(
     machine.env.FAKE_FAILURE = 'grafana';
     const run = machine.up();
     assert.equal(await run.waitForExit(), 1);
-    assert.match(run.error, /the database is locked[\s\S]*\nkvorum: Grafana has exited \(code 1\)/);
+    assert.match(run.error, /the database is locked[\s\S]*\nkvorum: Grafana exited with code 1/);
     assert.deepEqual([run.out, machine.leftovers()], ['', []]);
   },
 );

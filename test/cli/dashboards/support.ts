@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ClusterOptions } from 'kvorum';
 import { shellQuote } from '../../../src/host/data/files.js';
 import { startTestCluster } from '../../support/cluster.js';
-import { type RunningCommand, startKvorum } from '../../support/command.js';
+import { KVORUM, type RunningCommand, startCommand } from '../../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { requirePeer } from '../../support/peers.js';
 import { eventually } from '../../support/wait.js';
@@ -47,6 +47,8 @@ export class Machine {
   /** Its name has characters that shells, Compose, Grafana and Prometheus interpret. */
   readonly root: string;
   readonly env: NodeJS.ProcessEnv;
+  /** A command that runs `kvorum`, whose arguments follow it. */
+  wrapper: readonly string[] = [];
   readonly #runs: Run[] = [];
 
   constructor(t: TestContext) {
@@ -81,14 +83,15 @@ export class Machine {
   }
 
   /** `info` is the output of `docker info`. */
-  installDocker(info: object, prometheus = ''): void {
-    this.#installFake('bin/docker', 'docker');
+  installDocker(info: object, prometheus = '', name = 'docker'): void {
+    this.#installFake(`bin/${name}`, 'docker');
     Object.assign(this.env, { FAKE_DOCKER_INFO: JSON.stringify(info), FAKE_PROMETHEUS: prometheus });
   }
 
   up(...flags: string[]): Run {
     const options = { cwd: this.root, env: this.env, inheritsEnv: false, detached: true };
-    const run = new Run(startKvorum(undefined, ['dashboards', '--up', ...flags], options));
+    const [program, ...args] = [...this.wrapper, process.execPath, KVORUM, 'dashboards', '--up', ...flags];
+    const run = new Run(startCommand(undefined, program as string, args, options));
     this.#runs.push(run);
     return run;
   }

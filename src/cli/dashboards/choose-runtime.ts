@@ -1,0 +1,75 @@
+/** Chooses what runs Prometheus and Grafana, and tells the user what to do if one of them is missing. */
+import { invalidOption, StartError } from '../../host/start-error.js';
+import { platform } from '../../runtime/platform.js';
+import { findProgram } from '../../runtime/programs.js';
+import type { Printer } from '../terminal/printer.js';
+import { findBinaries } from './binaries.js';
+import { findContainerRuntime } from './compose.js';
+import type { Row, Runtime } from './runtime.js';
+
+const ENGINES = ['docker', 'podman'] as const;
+const PROMETHEUS_DOWNLOAD = 'see https://prometheus.io/download/';
+const GRAFANA_DOWNLOAD = 'see https://grafana.com/get';
+
+/** How to install each server, by the package manager that identifies the system. The first on the PATH applies. */
+const INSTALLATIONS: Readonly<Record<string, { readonly grafana: string; readonly prometheus?: string }>> = {
+  brew: { grafana: 'run brew install grafana', prometheus: 'run brew install prometheus' },
+  'apt-get': {
+    grafana: 'see https://grafana.com/docs/grafana/latest/setup-grafana/installation/debian/',
+    prometheus: 'run sudo apt-get install prometheus',
+  },
+  dnf: { grafana: 'run sudo dnf install grafana' },
+  zypper: { grafana: 'run sudo zypper install grafana' },
+  pacman: { grafana: 'run sudo pacman -S grafana', prometheus: 'run sudo pacman -S prometheus' },
+  apk: { grafana: 'run apk add grafana', prometheus: 'run apk add prometheus' },
+  winget: { grafana: 'run winget install GrafanaLabs.Grafana.OSS' },
+};
+
+/**
+ * Chooses Docker, Podman or the installed programs, in that order. `wanted` is the value of --runtime, and
+ * `consoleCommand` prints the URL of the cluster's console. Rejects with StartError.
+ */
+export async function chooseRuntime(
+  wanted: string | undefined,
+  consoleCommand: string | undefined,
+  print: Printer,
+): Promise<Runtime> {
+  const isWanted = (name: string): boolean => wanted === undefined || wanted === name;
+  if (![...ENGINES, 'binaries'].some(isWanted)) {
+    throw invalidOption(`--runtime must be docker, podman or binaries, got ${wanted}`);
+  }
+  // Podman is not mentioned to a user who has neither installed nor asked for it.
+  const engines = ENGINES.filter(
+    name => name === wanted || (isWanted(name) && (name === 'docker' || findProgram(name))),
+  );
+  const obstacles: string[] = [];
+  for (const engine of engines) {
+    const found = await findContainerRuntime(engine);
+    if (typeof found !== 'string') return found;
+    if (!obstacles.includes(found)) obstacles.push(found);
+  }
+  const { grafana, prometheus } = findInstallation();
+  const metricsView = consoleCommand && `the console's Metrics view needs no Grafana: ${consoleCommand} prints its URL`;
+  const remedies = metricsView ? [metricsView] : [];
+  if (isWanted('binaries')) {
+    const found = findBinaries(print);
+    if (typeof found !== 'string') {
+      const advice: Row[] = [
+        ['Grafana', `not found; to install it, ${grafana}`],
+        ...obstacles.map((obstacle): Row => ['', `no containers: ${obstacle}`]),
+        ...remedies.map((remedy): Row => ['', remedy]),
+      ];
+      return found.hasGrafana ? found : { ...found, advice };
+    }
+    obstacles.push(found);
+    remedies.push(`to install Grafana, ${grafana}`, `to install Prometheus, ${prometheus}`);
+  }
+  const message = [`cannot start Prometheus and Grafana: ${obstacles.join(', and ')}`, ...remedies].join('; ');
+  throw new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', message);
+}
+
+function findInstallation(): { grafana: string; prometheus: string } {
+  const isInstalled = (name: string) => (name === 'winget' ? platform.hasWinget : findProgram(name) !== undefined);
+  const [, found] = Object.entries(INSTALLATIONS).find(([manager]) => isInstalled(manager)) ?? [];
+  return { grafana: GRAFANA_DOWNLOAD, prometheus: PROMETHEUS_DOWNLOAD, ...found };
+}
