@@ -23,7 +23,8 @@ export async function bundleConsole() {
   const folder = join(LIB, 'console');
   const { metafile } = await build({
     absWorkingDir: ROOT,
-    entryPoints: ['src/console/main.tsx', 'src/console/style.css'],
+    // `kvorum bench --html` reads the tokens.
+    entryPoints: ['src/console/main.tsx', 'src/console/style.css', 'src/console/tokens.css'],
     outdir: folder,
     bundle: true,
     splitting: true,
