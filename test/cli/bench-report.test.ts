@@ -1,5 +1,7 @@
 /** The outputs of `kvorum bench` for given results: text, exit code, chart, HTML and the progress line. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { parseArguments } from '../../src/cli/args/parse.js';
 import { toThroughput } from '../../src/cli/bench/figures.js';
@@ -15,6 +17,7 @@ import { formatSummary } from '../../src/cli/bench/report/text.js';
 import { createPaint } from '../../src/cli/terminal/style.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { Schedule } from '../../src/load/schedule.js';
+import { packageRoot } from '../support/package-root.js';
 
 const OUTCOME: Outcome = {
   target: '<a>',
@@ -82,10 +85,23 @@ function render(
   };
   const report = createReport(program, results, { ...MACHINE, otherLoad }, []);
   const summary = summarize(program, report);
-  const [html, svg] = [formatHtml(report, summary), formatSvg(report, summary)];
+  // The embedded font can contain any word.
+  const html = formatHtml(report, summary).replace(/url\(data:font\/woff2;base64,[\w+/=]+\)/, 'FONT');
+  const svg = formatSvg(report, summary);
   assert.doesNotMatch(html + svg, /NaN|Infinity|undefined|<a>|<b>/);
   return { text: formatSummary(summary, createPaint(false, {})), code: exitCodeOf(report), html, svg };
 }
+
+test("the HTML report has the console's tokens and font, and replaces every color of its charts with one of them", () => {
+  const tokens = readFileSync(join(packageRoot, 'src', 'console', 'tokens.css'), 'utf8');
+  for (const args of [[], ['compare', '--vs', 'etcd']]) {
+    const { html } = render(args, () => ({}));
+    assert.match(html, /prefers-color-scheme: ?dark[\s\S]*font-family: Atkinson;.* FONT/);
+    for (const [, name] of html.matchAll(/var\((--(?!level|symbol)[\w-]+)\)/g))
+      assert.ok(tokens.includes(`${name}:`), name);
+    for (const [, color] of html.matchAll(/ ((?:fill|stroke)="#\w+")/g)) assert.ok(html.includes(`[${color}]`), color);
+  }
+});
 
 test('the summary of a reached goal has the criteria, percentiles, maximum and conditions, in 80 columns', () => {
   const { text, code } = render([], cell => ({ perSecond: [9_996, 30_000, 50_000, 45_000][cell]! }));

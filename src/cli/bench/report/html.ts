@@ -4,39 +4,10 @@ import { countErrors } from '../method.js';
 import { count } from '../numbers.js';
 import { listCharts } from './charts.js';
 import { describeSide, type Report } from './report.js';
+import { formatStyle } from './style.js';
 import type { Fact, Summary, VerdictSummary } from './summary.js';
 import { drawChart } from './svg.js';
 import { formatLatency, type Table } from './tables.js';
-
-const STYLE = `
-body { margin: 0; background: #f3f4f6; color: #111827; font: 15px/1.5 system-ui, sans-serif; }
-main { max-width: 960px; margin: 0 auto; padding: 24px 16px 48px; }
-header { display: flex; flex-wrap: wrap; justify-content: space-between; align-items: baseline; color: #4b5563; }
-h1 { margin: 0; font-size: 20px; color: #111827; }
-h2 { margin: 0 0 12px; font-size: 16px; }
-section { margin-top: 16px; padding: 20px 24px; background: #fff; border: 1px solid #e5e7eb; border-radius: 8px; }
-section:has(svg, table) { overflow-x: auto; }
-.verdict { border-left: 6px solid var(--color); }
-.verdict h2 { font-size: 22px; line-height: 1.3; color: var(--color); }
-.reached { --color: #15803d; }
-.warning { border-left: 6px solid #b45309; font-weight: 600; }
-.missed { --color: #b91c1c; }
-.tiles { display: grid; grid-template-columns: repeat(auto-fit, minmax(128px, 1fr)); gap: 8px; margin: 16px 0; }
-.tiles div { padding: 8px 12px; background: #f3f4f6; border-radius: 6px; }
-.tiles dt { font-size: 13px; }
-.tiles dd { font-size: 22px; font-weight: 600; }
-.facts { display: grid; grid-template-columns: max-content 1fr; gap: 2px 20px; margin: 0; }
-dt { color: #4b5563; }
-dd { margin: 0; overflow-wrap: anywhere; }
-ul { margin: 0; padding-left: 20px; }
-p { margin: 12px 0 0; color: #4b5563; white-space: pre-line; }
-table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums; }
-table + table { margin-top: 24px; }
-th, td { padding: 6px 8px; text-align: right; white-space: nowrap; border-bottom: 1px solid #e5e7eb; }
-th { color: #4b5563; font-weight: 600; }
-.text { text-align: left; white-space: normal; }
-svg { display: block; min-width: 640px; }
-`;
 
 export function formatHtml(report: Report, summary: Summary): string {
   const { subject, warning, verdicts, tables, captions, conditions, events, errors, notes } = summary;
@@ -47,9 +18,9 @@ export function formatHtml(report: Report, summary: Summary): string {
     '<html lang="en">',
     '<meta charset="utf-8">',
     '<meta name="viewport" content="width=device-width, initial-scale=1">',
-    `<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">`,
+    `<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; font-src data:">`,
     `<title>${title}</title>`,
-    `<style>${STYLE}</style>`,
+    `<style>${formatStyle()}</style>`,
     '<main>',
     `<header><h1>${title}</h1><time>${escapeHtml(report.at.slice(0, 16).replace('T', ' '))} UTC</time></header>`,
     warning === undefined ? '' : `<section class="warning">${escapeHtml(warning)}</section>`,

@@ -2,10 +2,14 @@
 import { escapeHtml } from '../../../host/endpoint/browser-page.js';
 
 export const WIDTH = 900;
+/** The colors of an SVG file. In the HTML report, a style sheet replaces each with one of the console. */
 export const Color = {
+  background: '#ffffff',
   text: '#111827',
   muted: '#4b5563',
   grid: '#e5e7eb',
+  divider: '#d1d5db',
+  neutral: '#64748b',
   first: '#2563eb',
   second: '#b45309',
   good: '#15803d',
@@ -39,7 +43,7 @@ export function drawChart({ title, height, elements }: Chart): string {
   const attributes = `viewBox="0 0 ${WIDTH} ${height}" font-family="sans-serif" font-size="12"`;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" ${attributes} role="img" aria-label="${escapeHtml(title)}">`,
-    `<rect width="${WIDTH}" height="${height}" fill="#ffffff"/>`,
+    `<rect width="${WIDTH}" height="${height}" fill="${Color.background}"/>`,
     ...elements,
     '</svg>\n',
   ].join('\n');

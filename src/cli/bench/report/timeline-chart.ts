@@ -27,7 +27,7 @@ const LANE_HEIGHT = 22;
 const MAX_POINTS = 400;
 const STATE_COLORS: Readonly<Record<MemberState, string>> = {
   leader: Color.good,
-  follower: '#64748b',
+  follower: Color.neutral,
   'no leader': Color.second,
   'no response': Color.bad,
 };
@@ -55,7 +55,7 @@ export function drawTimeline(report: Report, side: number, unit: string): Chart 
   const phases = outcomes.flatMap(({ row, fromMs, seconds }) => {
     const [from, to] = [x(fromMs), x(fromMs + seconds * 1000)];
     const label = fits(row, to - from) ? [text(from + 4, 16, row, { color: Color.text })] : [];
-    return [line([from, 4], [from, bottom], '#d1d5db'), ...label];
+    return [line([from, 4], [from, bottom], Color.divider), ...label];
   });
   const ticks = roundSteps(spanMs / 1000, 12).filter(seconds => seconds * 1000 <= spanMs);
   return {
@@ -99,7 +99,7 @@ function drawMember({ name, changes }: MemberHistory, top: number, x: Scale): st
     text(LEFT - 6, top + 14, name.slice(-9), { anchor: 'end' }),
     ...spans.flatMap(({ atMs, state }, at) => {
       const [left, right] = [x(atMs), x(spans[at + 1]?.atMs ?? Infinity)];
-      const label = fits(state, right - left - 8) ? [text(left + 6, top + 14, state, { color: '#ffffff' })] : [];
+      const label = fits(state, right - left - 8) ? [text(left + 6, top + 14, state, { color: Color.background })] : [];
       return [rect({ left, top, width: right - left, height: LANE_HEIGHT - 3 }, STATE_COLORS[state]), ...label];
     }),
   ];
