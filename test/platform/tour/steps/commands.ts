@@ -53,7 +53,7 @@ export const COMMAND_STEPS = {
     assert.match(await kvorum(['exec', '--members', '1', '--', 'npm', '--version']), /^\d+\.\d+/m);
   },
 
-  /** If `kvorum exec` is killed, its command ends too. Where there are signals, it gets time to clean up. */
+  /** If `kvorum exec` is killed, its command and its data go too. With signals, the command gets time to clean up. */
   async 'exec-killed'() {
     const listener = createServer().listen(0, '127.0.0.1');
     await once(listener, 'listening');
@@ -70,6 +70,10 @@ export const COMMAND_STEPS = {
     socket.on('data', chunk => (received += chunk)).on('error', () => {});
     await Promise.all([new Promise(resolve => socket.once('close', resolve)), exec.stop('SIGKILL')]);
     if (process.platform !== 'win32') assert.equal(received, 'cleaned up');
+    await eventually(
+      () => readdirSync(tmpdir()),
+      names => !names.some(name => /^kvorum-\d/.test(name)),
+    );
   },
 
   /** No shell interprets the arguments, even if the command is a batch file. */
