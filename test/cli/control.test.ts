@@ -228,6 +228,10 @@ test('txn stores the bytes that etcdctl stores, and a quote inside a word does n
   }
 });
 
+test('--dial-timeout=0 means no timeout, as in etcdctl', async () => {
+  assert.equal((await get('missing', '--dial-timeout=0')).code, 0);
+});
+
 test('a value may follow the password on standard input', async () => {
   const { user, auth } = etcd.client;
   await user.add('root', 'secret');

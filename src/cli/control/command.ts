@@ -81,7 +81,6 @@ const extraFlags = {
   'command-timeout': { kind: 'duration', default: 5_000, variable: 'ETCDCTL_COMMAND_TIMEOUT', help: 'request timeout' },
   'dial-timeout': {
     kind: 'duration',
-    min: 0,
     default: 2_000,
     variable: 'ETCDCTL_DIAL_TIMEOUT',
     help: 'connection timeout',
@@ -158,7 +157,8 @@ export async function runSubcommand(
 }
 
 async function findServerFor(values: SharedValues): Promise<Server> {
-  const connectTimeoutMs = values['dial-timeout'];
+  // As in etcdctl, only the request has a timeout if the connection has none.
+  const connectTimeoutMs = values['dial-timeout'] > 0 ? values['dial-timeout'] : Math.max(values['command-timeout'], 0);
   const target = await findTarget(values, process.env, {
     defaultEndpoints: DEFAULT_ENDPOINT,
     waitMs: connectTimeoutMs,
