@@ -55,6 +55,11 @@ export interface RequestInfo {
   readonly keys: readonly RequestKey[];
   /** The hexadecimal id of the lease that is granted, renewed, queried, revoked, or attached to a key. */
   readonly lease: string | undefined;
+  /**
+   * The address of the client's end of its connection, such as `127.0.0.1:51234`, also behind a proxy. It is `unix` for
+   * a unix socket, and undefined for a client without a connection, such as `cluster.client()`.
+   */
+  readonly client: string | undefined;
   /** The name of the proxy that the client uses; undefined if it connects directly. */
   readonly proxy: string | undefined;
   /** The user of the client's token or certificate; undefined for an anonymous client and for `cluster.client()`. */
@@ -98,12 +103,13 @@ const KEYS_MAX = 4;
  * Formats a record as one line that is safe to print on a terminal. The line begins with the UTC time of day, or with
  * the seconds since `originMs`.
  *
- *     10:32:09.120 worker-1 m2 Put jobs/1 rev 7 1.2 ms etcdserver: request timed out [rule 1: timeout after]
+ *     10:32:09.120 127.0.0.1:51234 worker-1 m2 Put jobs/1 rev 7 201.2 ms [rule 1: delay 200 ms]
  */
 export function formatTraceRecord(record: TraceRecord | PendingRequest, originMs?: number): string {
-  const { startMs, proxy, user, member, lease, revision, succeeded, durationMs, rule, fault } = record;
+  const { startMs, client, proxy, user, member, lease, revision, succeeded, durationMs, rule, fault } = record;
   const words = [
     originMs === undefined ? new Date(startMs).toISOString().slice(11, 23) : formatSeconds(startMs - originMs),
+    client,
     proxy,
     user === undefined ? member : `${truncate(user)}@${member}`,
     record.kind === 'event' ? 'Watch event' : record.method,

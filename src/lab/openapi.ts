@@ -107,7 +107,7 @@ const REQUEST_REQUIRED = {
   member: text,
   startMs: number,
 };
-const REQUEST_OPTIONAL = { key: text, lease: text, proxy: text, user: text };
+const REQUEST_OPTIONAL = { key: text, lease: text, client: text, proxy: text, user: text };
 const heldRequest = object({ rule: count, id: count, ...REQUEST_REQUIRED, isRedacted: flag }, REQUEST_OPTIONAL);
 const traceRecord = object(
   { ...REQUEST_REQUIRED, code: count, durationMs: number },

@@ -100,7 +100,7 @@ export interface RuleState {
   readonly heldCount: number;
 }
 
-/** Without permission for all of its keys, a request has no `key`, `keys`, `lease` or `user`. */
+/** Without permission for all of its keys, a request has no `key`, `keys`, `lease`, `client` or `user`. */
 export interface HeldRequestInfo extends RequestJson<RequestInfo> {
   readonly rule: number;
   readonly id: number;

@@ -176,7 +176,8 @@ async function describeRule(rule: Rule, access: ReadAccess): Promise<RuleInfo> {
 }
 
 function describeHeld(rule: Rule, { pending, release, ...request }: HeldRequest, isReadable: boolean): HeldRequestInfo {
-  const visible = isReadable ? request : { ...request, key: undefined, keys: [], lease: undefined, user: undefined };
+  const hidden = { key: undefined, keys: [], lease: undefined, client: undefined, user: undefined };
+  const visible = isReadable ? request : { ...request, ...hidden };
   return { rule: rule.id, ...toRequestJson(visible), isRedacted: !isReadable };
 }
 

@@ -3,6 +3,7 @@ import { compareBytes, equalBytes, isOpenEnded } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
+import { formatPeerAddress } from '../host/grpc/call.js';
 import type { WatcherView } from '../transport/control.js';
 import { Scalar } from '../transport/metric-cells.js';
 import { encodeField, formatLeaseId, parseLeaseId } from './encoding.js';
@@ -42,7 +43,7 @@ export async function listWatchers(
 function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): Watcher {
   const { streamId, startRevision, revision, behind } = view;
   const peer = handle.port.peerOf(streamId);
-  const client = peer === undefined ? 'this process' : `${peer.address}:${peer.port}`;
+  const client = peer === undefined ? 'this process' : formatPeerAddress(peer);
   return { client, proxy: peer?.proxy?.name, member: name, ...describeRange(view), startRevision, revision, behind };
 }
 

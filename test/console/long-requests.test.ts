@@ -1,6 +1,7 @@
 /** The Requests view, the proxies and rules of the Cluster view, and a server that is frozen, killed and restarted. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { connect } from 'kvorum';
 import { findRunningCluster } from '../../src/cli/connect/running-cluster.js';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { openConsole } from '../support/console.js';
@@ -70,7 +71,13 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
   await waitForTrace(() => true);
   cluster.inject({ error: 'timeout', when: 'after' });
   await assert.rejects(worker.put('jobs/<img src=x>\x1b', 'value'));
-  await row(/Putjobs\/<img src=x>\\x1betcdserver: request timed outrule 1: timeout afterworker-1m12/).waitFor();
+  await row(
+    /Putjobs\/<img src=x>\\x1betcdserver: request timed outrule 1: timeout afterthis process, worker-1m12/,
+  ).waitFor();
+  const remote = connect({ endpoints: cluster.endpoints });
+  t.after(() => remote.close());
+  await remote.put('remote', '');
+  await row(/^[\d:.]+PutremoteOK127\.0\.0\.1:\d+m13/).waitFor();
 
   await page.getByLabel('Key prefix').fill('locks/');
   await page.getByLabel('Watch events').check();

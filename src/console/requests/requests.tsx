@@ -132,7 +132,8 @@ class RequestRow extends Component<Row> {
   }
 
   render({ record }: Row) {
-    const { startMs, kind, method, lease, proxy, user: name, member, error, succeeded, revision, rule, fault } = record;
+    const { startMs, kind, method, lease, member, error, succeeded, revision, rule, fault } = record;
+    const { client = 'this process', proxy, user } = record;
     const keys = formatKeys(fromRequestJson(record)) || (lease === undefined ? '' : `lease ${lease}`);
     const success = succeeded === undefined ? 'OK' : `OK, ${succeeded ? 'then' : 'else'} branch`;
     return (
@@ -151,7 +152,7 @@ class RequestRow extends Component<Row> {
             </b>
           )}
         </td>
-        <td>{escapeLine([proxy, name].filter(part => part !== undefined).join(', ')) || '–'}</td>
+        <td>{escapeLine([client, proxy, user].filter(part => part !== undefined).join(', '))}</td>
         <td>{member}</td>
         <td class="number">{formatCount(revision)}</td>
         <td class="number">{formatMs(record.durationMs)}</td>

@@ -104,7 +104,7 @@ function withInterception(
   return interceptChannel(direct, interceptor, () => {
     const target = port();
     const route = routes.get(target) ?? {
-      origin: { member: memberName(target), proxy: proxy?.name, user: undefined, isLocal: true },
+      origin: { member: memberName(target), client: undefined, proxy: proxy?.name, user: undefined },
       channel: callsTo(() => target),
     };
     routes.set(target, route);

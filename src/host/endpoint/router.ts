@@ -30,7 +30,14 @@ import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import { type EncodedPrincipal, Principals } from '../auth/principals.js';
 import { PromisedCall } from '../auth/promised-call.js';
 import { type CheckingMember, ReadAccess } from '../auth/read-access.js';
-import { type Call, type CallListener, NOOP_LISTENER, type Peer, type Service } from '../grpc/call.js';
+import {
+  type Call,
+  type CallListener,
+  formatPeerAddress,
+  NOOP_LISTENER,
+  type Peer,
+  type Service,
+} from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import type { MemberHandle } from '../member/handle.js';
@@ -62,7 +69,8 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
     }
     if (cluster?.interceptor.intercepts(info.method) !== true) return open(call, info, port, auth, principal, replace);
     const user = auth.users?.userOf(principal);
-    const origin = { member: cluster.memberName, proxy: call.peer.proxy?.name, user, isLocal: false };
+    const { peer } = call;
+    const origin = { member: cluster.memberName, client: formatPeerAddress(peer), proxy: peer.proxy?.name, user };
     return cluster.interceptor.intercept(call, info, origin, inner =>
       open(inner, info, port, auth, principal, replace),
     );

@@ -16,9 +16,8 @@ import type { Duplex } from 'node:stream';
 import { DISCARD_BYTES_MAX, REQUEST_HEAD_BYTES_MAX } from '../../http2/limits.js';
 import { ThrottledSocket } from '../../http2/throttled-socket.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { remoteAddressOf } from '../../runtime/remote-address.js';
 import type { Peer } from '../grpc/call.js';
-import { findProxy } from '../grpc/proxy-ports.js';
+import { identifyClient } from '../grpc/proxy-ports.js';
 import { peerCommonName } from '../tls/peer-certificate.js';
 import { BodyBuffer } from './body-buffer.js';
 import { type BodyListener, DRAIN_BYTES, type Exchange, type HeaderPair } from './exchange.js';
@@ -115,8 +114,8 @@ export function socketOf(stream: Duplex): Socket {
 
 /** The client at the other end of a socket. */
 export function peerOf(socket: Socket): Peer {
-  const commonName = peerCommonName(socket);
-  return { address: remoteAddressOf(socket), port: socket.remotePort ?? 0, commonName, proxy: findProxy(socket) };
+  const { address, port, proxy } = identifyClient(socket);
+  return { address, port, commonName: peerCommonName(socket), proxy };
 }
 
 function retryWithoutUpgrade(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {

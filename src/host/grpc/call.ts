@@ -49,11 +49,20 @@ export interface CallProxy {
   readonly clientUrls: ReadonlyMap<bigint, string>;
 }
 
-/** The client of a call. */
-export interface Peer {
-  /** Address and port of the client's end of the connection. */
+/** The client's end of a connection. On a unix socket, the address is empty. */
+export interface PeerAddress {
   readonly address: string;
   readonly port: number;
+}
+
+/** Formats an address as `127.0.0.1:51234`, `[::1]:51234` or `unix`. */
+export function formatPeerAddress({ address, port }: PeerAddress): string {
+  if (address === '') return 'unix';
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+/** The client of a call. */
+export interface Peer extends PeerAddress {
   /** The number of the connection, unique among those that are open; undefined if it has none. */
   readonly source?: number | undefined;
   /** The common name of the client's certificate; undefined without a certificate. */

@@ -7,12 +7,11 @@ import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { remoteAddressOf } from '../../runtime/remote-address.js';
 import type { Peer, Service } from './call.js';
 import { GrpcCounts } from './counts.js';
 import { Deadlines } from './deadlines.js';
 import { MessageBuffers } from './message-buffers.js';
-import { findProxy } from './proxy-ports.js';
+import { findProxy, identifyClient } from './proxy-ports.js';
 import { acceptCall, type Client, type PlainAcceptor, type ServingContext } from './server-call.js';
 
 /** Allocates source numbers to connections, and is notified of their backpressure. */
@@ -101,9 +100,9 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
   const registerClient = (socket: Socket): Client => {
     const source = sources?.take();
     if (source !== undefined) socket.once('close', () => sources?.release(source));
-    const [address, port] = [remoteAddressOf(socket), socket.remotePort ?? 0];
+    const { address, port, proxy } = identifyClient(socket);
     const disconnect = (): void => void socket.destroy();
-    const peer = { address, port, source, commonName: commonNames.get(socket), proxy: findProxy(socket), disconnect };
+    const peer = { address, port, source, commonName: commonNames.get(socket), proxy, disconnect };
     const client = { peer, buffers: new MessageBuffers(receiveBytesMax) };
     clients.set(socket, client);
     return client;

@@ -12,10 +12,10 @@ import type { RequestInfo, ResolvedRuleOptions, TraceOptions, TraceRecord } from
 /** The client of a call, and the member that it calls. */
 export interface Origin {
   readonly member: string;
+  /** The client's address; undefined if the client is in this process and has no connection. */
+  readonly client: string | undefined;
   readonly proxy: string | undefined;
   readonly user: string | undefined;
-  /** Whether the client is in this process and has no connection. */
-  readonly isLocal: boolean;
 }
 
 /** A request, watch event or keep-alive on its way, with what has happened to it so far. */
@@ -85,8 +85,9 @@ export class Registry {
   }
 
   describe(passage: Passage): RequestInfo {
-    const { kind, method, key, keys, lease, proxy, user, member, startMs } = this.#createRecord(passage, undefined);
-    return { kind, method, key, keys, lease, proxy, user, member, startMs };
+    const record = this.#createRecord(passage, undefined);
+    const { kind, method, key, keys, lease, client, proxy, user, member, startMs } = record;
+    return { kind, method, key, keys, lease, client, proxy, user, member, startMs };
   }
 
   /** Records a request that has finished, with `failure` unless it succeeded. */
@@ -112,6 +113,7 @@ export class Registry {
       key: keys[0] === undefined ? undefined : escapeBytes(keys[0].key),
       keys,
       lease: lease === 0n ? undefined : BigInt.asUintN(64, lease).toString(16),
+      client: origin.client,
       proxy: origin.proxy,
       user: origin.user,
       member: origin.member,

@@ -110,7 +110,7 @@ export class InterceptedRequest extends OneRequest implements Responder {
     const { error } = rule.options;
     passage.rule = rule;
     this.#cancelWait = rule.fire({
-      isAwaited: this.#origin.isLocal,
+      isAwaited: this.#origin.client === undefined,
       describe: () => this.#registry.describe(passage),
       proceed: () => (error === undefined ? next() : this.#fail(injectedStatus(error, this.#method))),
       abort: () => this.#fail(etcdError(EtcdErrorCode.Stopped)),

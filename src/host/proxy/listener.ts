@@ -36,7 +36,10 @@ export class ProxyListener {
     try {
       await listener.#inner.open(endpoint.connectionsMax, serve);
       const { port } = listener.#inner.address;
-      listener.#unregister = registerProxyPort(port, link);
+      listener.#unregister = registerProxyPort(port, {
+        proxy: link,
+        findClient: relayPort => findRelay(link, relayPort, port)?.clientAddress,
+      });
       await listener.#public.open(endpoint.connectionsMax, socket => {
         keepNodeTicksRunning();
         new Relay(link, socket, port);
@@ -63,4 +66,9 @@ export class ProxyListener {
     this.#inner.close();
     this.#unregister();
   }
+}
+
+function findRelay({ connections }: ProxyLink, relayPort: number, serverPort: number): Relay | undefined {
+  for (const each of connections) if (each instanceof Relay && each.connects(relayPort, serverPort)) return each;
+  return undefined;
 }

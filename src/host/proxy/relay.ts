@@ -7,12 +7,16 @@
  */
 import { connect, type Socket } from 'node:net';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
+import { remoteAddressOf } from '../../runtime/remote-address.js';
+import type { PeerAddress } from '../grpc/call.js';
 import { Direction, type LinkConnection, type ProxyLink } from './link.js';
 
 export class Relay implements LinkConnection {
   readonly toServer: Direction;
   readonly toClient: Direction;
+  readonly clientAddress: PeerAddress;
   readonly #link: ProxyLink;
+  readonly #serverPort: number;
   readonly #client: Socket;
   /** Undefined while a connection that was opened during a cut waits for its end. */
   #server: Socket | undefined;
@@ -21,6 +25,8 @@ export class Relay implements LinkConnection {
   constructor(link: ProxyLink, client: Socket, serverPort: number) {
     this.#link = link;
     this.#client = client;
+    this.#serverPort = serverPort;
+    this.clientAddress = { address: remoteAddressOf(client), port: client.remotePort ?? 0 };
     this.toServer = new Direction(link, 'server', () => this.#updateFlow());
     this.toClient = new Direction(link, 'client', () => this.#updateFlow());
     link.connections.add(this);
@@ -34,6 +40,11 @@ export class Relay implements LinkConnection {
   /** Whether the client's end of the connection is open. */
   get isOpen(): boolean {
     return !this.#client.destroyed;
+  }
+
+  /** Returns whether the relay's connection to the member has these ports. */
+  connects(relayPort: number, serverPort: number): boolean {
+    return this.#serverPort === serverPort && this.#server?.localPort === relayPort;
   }
 
   reset(): void {

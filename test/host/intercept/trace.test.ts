@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { connect as connectHttp2 } from 'node:http2';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { connect, type TraceRecord } from 'kvorum';
 import { formatTraceRecord } from '../../../src/base/trace-record.js';
+import { formatPeerAddress } from '../../../src/host/grpc/call.js';
 import { take } from '../../client/targets.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { bytes, connectGrpc, findMethod, gatewayCaller, grpcCaller, startSharedCluster } from './support.js';
@@ -13,7 +17,9 @@ const client = cluster.client();
 
 /** Formats a record without the parts that vary. */
 const format = (record: TraceRecord): string =>
-  formatTraceRecord({ ...record, durationMs: 0 }, record.startMs).replace(/^0.000 s | 0.0 ms/g, '');
+  formatTraceRecord({ ...record, durationMs: 0 }, record.startMs)
+    .replace(/^0.000 s | 0.0 ms/g, '')
+    .replace(/^127\.0\.0\.1:\d+/, 'ADDRESS');
 
 test('a trace records the requests of every transport, with their outcome and the rule that fired', async t => {
   const worker = await cluster.proxy('worker');
@@ -30,11 +36,12 @@ test('a trace records the requests of every transport, with their outcome and th
   const records = trace.stop();
   assert.deepEqual(records.map(format), [
     `m1 Put jobs/1 rev ${revision}`,
-    `worker m1 Put jobs/2 rev ${revision + 2} etcdserver: request timed out [rule ${rule.id}: timeout after]`,
-    'm1 Range jobs/* etcdserver: mvcc: required revision is a future revision',
+    `ADDRESS worker m1 Put jobs/2 rev ${revision + 2} etcdserver: request timed out [rule ${rule.id}: timeout after]`,
+    'ADDRESS m1 Range jobs/* etcdserver: mvcc: required revision is a future revision',
     `m1 Txn compare a, delete jobs/1 else rev ${revision + 3}`,
   ]);
-  const { startMs, durationMs, ...failed } = records[1]!;
+  const { startMs, durationMs, client: address, ...failed } = records[1]!;
+  assert.match(address ?? '', /^127\.0\.0\.1:\d+$/);
   assert.ok(startMs >= beganMs - 1 && startMs <= Date.now() && durationMs > 0);
   assert.deepEqual(failed, {
     kind: 'request',
@@ -54,6 +61,41 @@ test('a trace records the requests of every transport, with their outcome and th
   });
   await client.put('jobs/3', '');
   assert.deepEqual(trace.stop(), []);
+});
+
+test("a record has the address of the client's own socket, also behind a proxy", async t => {
+  const worker = await cluster.proxy('addressed');
+  t.after(() => worker.close());
+  const trace = cluster.trace({ method: 'Put' });
+  const expected: (string | undefined)[] = [];
+  for (const url of [endpoint, worker.endpoints[0]!, worker.endpoints[0]!]) {
+    const session = connectHttp2(url);
+    t.after(() => session.destroy());
+    const put = session.request({
+      ':method': 'POST',
+      ':path': '/etcdserverpb.KV/Put',
+      'content-type': 'application/grpc',
+    });
+    // A gRPC frame with a PutRequest for the key `k`.
+    await once(put.end(Uint8Array.of(0, 0, 0, 0, 3, 0x0a, 1, 0x6b)).resume(), 'end');
+    const post = request(`${url}/v3/kv/put`, { method: 'POST', agent: false }).end('{"key":"aw=="}');
+    const [response] = (await once(post, 'response')) as [IncomingMessage];
+    expected.push(`127.0.0.1:${session.socket.localPort}`, `127.0.0.1:${response.socket.localPort}`);
+    await once(response.resume(), 'end');
+  }
+  await client.put('k', '');
+  assert.deepEqual(
+    trace.stop().map(record => record.client),
+    [...expected, undefined],
+  );
+});
+
+test('formatPeerAddress puts an IPv6 address in brackets, and names a unix socket', () => {
+  const peers = [
+    { address: '::1', port: 5 },
+    { address: '', port: 0 },
+  ];
+  assert.deepEqual(peers.map(formatPeerAddress), ['[::1]:5', 'unix']);
 });
 
 test('watch events and keep-alives are recorded on request, and a compacted watch always', async () => {
