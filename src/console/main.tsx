@@ -5,7 +5,7 @@
  *     format/       pure functions: status summary, the guided scenario, values, diffs, test generation
  *     components/   components that the views share
  *     clients/      the proxies and rules, in the Cluster view
- *     cluster/  log/  keys/  watches/  requests/  writes/     one folder per view
+ *     cluster/  log/  keys/  watches/  requests/  metrics/    one folder per view
  *
  * All views are in one bundle, because a page that outlives its server could not load another. Cluster data is never
  * interpreted as HTML; the page's Content Security Policy enforces this.
@@ -27,9 +27,9 @@ import { logOut, user } from './lab/api.js';
 import { connection } from './lab/connection.js';
 import { errorMessage, runAction, state } from './lab/store.js';
 import { Log } from './log/log.js';
+import { Metrics } from './metrics/metrics.js';
 import { Requests } from './requests/requests.js';
 import { Watches } from './watches/watches.js';
-import { Writes } from './writes/writes.js';
 
 const VIEWS = {
   '': { title: 'Cluster', View: Cluster },
@@ -37,11 +37,15 @@ const VIEWS = {
   keys: { title: 'Keys', View: Keys },
   watches: { title: 'Watches and leases', View: Watches },
   requests: { title: 'Requests', View: Requests },
-  writes: { title: 'Writes', View: Writes },
+  metrics: { title: 'Metrics', View: Metrics },
 } satisfies Record<string, { readonly title: string; readonly View: ComponentType<ClusterState> }>;
 type ViewName = keyof typeof VIEWS;
 
-const readViewName = (): ViewName => (Object.hasOwn(VIEWS, route.value.view) ? (route.value.view as ViewName) : '');
+function readViewName(): ViewName {
+  // Bookmarks may have the former name of the Metrics view.
+  const view = route.value.view === 'writes' ? 'metrics' : route.value.view;
+  return Object.hasOwn(VIEWS, view) ? (view as ViewName) : '';
+}
 
 effect(() => {
   document.title = `${VIEWS[readViewName()].title} · kvorum`;

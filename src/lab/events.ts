@@ -5,31 +5,35 @@
  *     raft     a vote or a role change, immediately
  *     lab      an action from any client: `begun`, then `done` or `failed`
  *     writes   write statistics, once per second; their absence shows that the process is frozen
+ *     metrics  the other statistics, after each `writes`
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
-import type { ClusterState, LabEventListener, LabEvents, MemberState, RaftEvent, WriteSample } from './responses.js';
+import type { ClusterState, LabEventListener, LabEvents, MemberState, RaftEvent } from './responses.js';
 
 /** Interval at which shared memory is polled. */
 const POLL_INTERVAL_MS = 50;
 /** Minimum interval between state events, except after a vote or a role change. */
 const STATE_INTERVAL_MS = 250;
-const WRITES_INTERVAL_MS = 1_000;
+const SAMPLE_INTERVAL_MS = 1_000;
+
+/** Returns the statistics since its previous call. */
+type Sampler = () => Pick<LabEvents, 'writes' | 'metrics'>;
 
 export class Events {
   readonly #state: () => ClusterState;
-  readonly #writes: () => WriteSample;
+  readonly #sample: Sampler;
   readonly #listeners = new Set<LabEventListener>();
   #timer: Timer | undefined;
   #lastState: ClusterState | undefined;
   #lastStateMs = 0;
-  #lastWritesMs = 0;
+  #lastSampleMs = 0;
   #members = new Map<string, MemberState>();
 
-  constructor(state: () => ClusterState, writes: () => WriteSample) {
+  constructor(state: () => ClusterState, sample: Sampler) {
     this.#state = state;
-    this.#writes = writes;
+    this.#sample = sample;
   }
 
   /** Sends the current state and all later events to `send`. Returns a function that unsubscribes. */
@@ -56,8 +60,8 @@ export class Events {
   #startPolling(state: ClusterState): void {
     this.#lastState = state;
     // Take a baseline sample, from which the first rates are computed.
-    this.#writes();
-    this.#lastWritesMs = realClock.nowMs();
+    this.#sample();
+    this.#lastSampleMs = realClock.nowMs();
     this.#members = new Map(state.members.map(member => [member.name, member]));
     this.#timer ??= realClock.setInterval(() => this.#poll(), POLL_INTERVAL_MS).unref();
   }
@@ -66,9 +70,11 @@ export class Events {
     const state = this.#state();
     const isUrgent = this.#emitRaftEvents(state);
     const nowMs = realClock.nowMs();
-    if (nowMs - this.#lastWritesMs >= WRITES_INTERVAL_MS) {
-      this.#lastWritesMs = nowMs;
-      this.emit('writes', this.#writes());
+    if (nowMs - this.#lastSampleMs >= SAMPLE_INTERVAL_MS) {
+      this.#lastSampleMs = nowMs;
+      const { writes, metrics } = this.#sample();
+      this.emit('writes', writes);
+      this.emit('metrics', metrics);
     }
     if (!isUrgent && nowMs - this.#lastStateMs < STATE_INTERVAL_MS) return;
     if (isDeepStrictEqual(state, this.#lastState)) return;

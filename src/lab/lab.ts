@@ -31,6 +31,7 @@ import { waitForLeader } from './leader.js';
 import { LoadGenerator } from './load.js';
 import { readLog } from './log.js';
 import { decodeMatcher } from './matcher.js';
+import { MetricsSampler } from './metrics.js';
 import { buildOpenApi } from './openapi.js';
 import { clampLimit } from './page-budget.js';
 import { findProxy, readProxies } from './proxies.js';
@@ -111,10 +112,10 @@ export class Lab {
       rules: new Rules(cluster),
       advancedSeconds: 0,
     };
-    const sampler = new WriteSampler();
+    const [writes, metrics] = [new WriteSampler(), new MetricsSampler()];
     this.#events = new Events(
       () => this.state(),
-      () => sampler.read(cluster),
+      () => ({ writes: writes.read(cluster), metrics: metrics.read(cluster) }),
     );
   }
 

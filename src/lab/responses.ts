@@ -285,6 +285,48 @@ export interface WriteSample {
   readonly stages: Readonly<Record<StageName | 'fsync', number>>;
 }
 
+/** The calls of one gRPC method on all members, since the previous sample. */
+export interface MethodSample {
+  /** The method's name, such as `Put`. */
+  readonly method: string;
+  /** Calls that have started, per second. */
+  readonly rate: number;
+  /** Calls that have failed, per second. A stream that its client cancels has not failed. */
+  readonly failureRate: number;
+  /** Number of failed calls, by the name of their gRPC status code. */
+  readonly failures: Readonly<Record<string, number>>;
+  /** Number of calls that have no response yet. Always 0 for streams. */
+  readonly pending: number;
+  /** Time at the endpoint of the calls that have finished. Null if none has, and for streams. */
+  readonly p99Ms: number | null;
+}
+
+export interface MemberSample {
+  readonly name: string;
+  /** Duration of the WAL's fsyncs. Null if there was none. */
+  readonly fsyncP99Ms: number | null;
+  /** Number of committed entries that the member has not applied. Null while it starts. */
+  readonly lag: number | null;
+  /** Null if the member is down. */
+  readonly sizeBytes: number | null;
+}
+
+/** The metrics of a cluster and its process. Rates and durations cover the time since the previous sample. */
+export interface MetricsSample {
+  readonly at: number;
+  /** The methods with a call that has started, finished or is pending. */
+  readonly methods: readonly MethodSample[];
+  readonly members: readonly MemberSample[];
+  /** Number of Raft terms that have begun. */
+  readonly elections: number;
+  readonly watchers: number;
+  /** Null if no member is running. */
+  readonly leases: number | null;
+  /** CPU time of the whole process. 100 is one core. */
+  readonly cpuPercent: number;
+  readonly residentBytes: number;
+}
+
 /** A change of a key, or `end` with the reason why no further changes follow. */
 export type ChangeEvent =
   | (KeyName & {
@@ -339,6 +381,7 @@ export interface LabEvents {
   raft: RaftEvent;
   lab: ActionEvent;
   writes: WriteSample;
+  metrics: MetricsSample;
   change: ChangeEvent;
   /** Number of events that were dropped because the reader was too slow. */
   dropped: { readonly count: number };

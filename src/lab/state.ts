@@ -126,6 +126,11 @@ function isLearner({ handle }: MemberSupervisor): boolean {
   return handle.metrics.get(Scalar.isLearner) === 1;
 }
 
+/** Returns a size of a member's store. It is unknown while the member is down, and until its first tick. */
+export function readSizeBytes({ handle, running }: MemberSupervisor, scalar: number): number | null {
+  return running && handle.metrics.get(Scalar.dbSizeBytes) > 0 ? handle.metrics.get(scalar) : null;
+}
+
 function readMemberState(member: MemberSupervisor, supervisors: readonly MemberSupervisor[]): MemberState {
   const { handle, running, paused } = member;
   const { cells, metrics, diskFaults } = handle;
@@ -141,8 +146,6 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
   const discarded = recent.flatMap(({ firstIndex, lastIndex: last, term }) =>
     Array.from({ length: Math.min(DISCARDED_MAX, last - firstIndex + 1) }, (_, at) => [firstIndex + at, term] as const),
   );
-  // A member publishes its sizes at its first tick.
-  const hasSizes = running && metrics.get(Scalar.dbSizeBytes) > 0;
   return {
     name: member.name,
     id: member.id,
@@ -163,8 +166,8 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
     isDamaged: member.damage !== undefined,
     disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },
-    sizeBytes: hasSizes ? metrics.get(Scalar.dbSizeBytes) : null,
-    sizeInUseBytes: hasSizes ? metrics.get(Scalar.dbSizeInUseBytes) : null,
+    sizeBytes: readSizeBytes(member, Scalar.dbSizeBytes),
+    sizeInUseBytes: readSizeBytes(member, Scalar.dbSizeInUseBytes),
   };
 }
 

@@ -114,6 +114,7 @@ export const SCALAR_METRICS = {
     'kvorum_leader_reachable',
   ),
   logEntries: gauge('The number of entries in the raft log.', 'kvorum_raft_log_entries'),
+  leases: gauge('The current number of leases.', 'kvorum_leases'),
   pausedReads: gauge(
     'The current number of reads paused because their client does not read its responses.',
     'kvorum_held_reads',

@@ -19,13 +19,7 @@ test('the console is at most 150 kB when compressed', () => {
 
 test('the console ships the licenses of its bundled packages', () => {
   const licenses = readFileSync(join(folder, 'licences.txt'), 'utf8');
-  for (const name of [
-    'preact',
-    '@preact/signals',
-    'uplot',
-    'diff',
-    '@fontsource-variable/atkinson-hyperlegible-next',
-  ]) {
+  for (const name of ['preact', '@preact/signals', 'diff', '@fontsource-variable/atkinson-hyperlegible-next']) {
     assert.match(licenses, new RegExp(`^${name}@\\d`, 'm'));
   }
 });

@@ -75,7 +75,7 @@ test('axe-core finds no violation in any view, dialog or error page', async t =>
   await button('Heal the partition').waitFor();
   await page.getByText('Disk faults', { exact: true }).click();
   await assertAccessible(page, 'the scenario');
-  await check('writes', 'Mean write latency by stage');
+  await check('metrics', 'Mean write latency by stage');
   await button('Abandon').click();
   await button('Generate load').waitFor();
 

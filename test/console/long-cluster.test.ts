@@ -60,7 +60,7 @@ test('the console works by keyboard, fits a narrow window and follows the system
   await page.getByText('cluster.heal();').first().waitFor();
 
   await page.setViewportSize({ width: 390, height: 800 });
-  for (const name of ['Log', 'Keys', 'Watches and leases', 'Requests', 'Writes', 'Cluster']) {
+  for (const name of ['Log', 'Keys', 'Watches and leases', 'Requests', 'Metrics', 'Cluster']) {
     await page.getByRole('link', { name, exact: true }).click();
     await page.locator('nav a[aria-current=page]', { hasText: name }).waitFor();
     await page.getByRole('heading', { level: 1 }).waitFor();

@@ -48,6 +48,25 @@ export function findLagging({ members, links, leader }: ClusterState, settledInd
   );
 }
 
+/** Describes logs that have not diverged: which members lack entries, and what they wait for. */
+export function describeReplication(state: ClusterState, settledIndex: number): string {
+  const { members, links } = state;
+  const { hasQuorum, leader } = assessHealth(state);
+  const committed = Math.max(...members.map(({ commitIndex }) => commitIndex));
+  const lagging = findLagging(state, settledIndex).filter(({ lastIndex }) => lastIndex < committed);
+  const names = formatList(lagging.map(({ name }) => name));
+  const missing = `${names} ${lagging.length === 1 ? 'is' : 'are'} missing the latest entries.`;
+  const leaderState = members.find(({ name }) => name === leader);
+  if (!hasQuorum || leaderState === undefined) {
+    const cause = leader === null ? 'There is no leader' : `${leader} has no quorum`;
+    return `${cause}, so no entry can be committed.${lagging.length === 0 ? '' : ` ${missing}`}`;
+  }
+  if (lagging.length === 0) return 'The members agree on the log. The newest entries may still be replicating.';
+  const following = findFollowers(leaderState, members, links);
+  const isSending = lagging.every(member => following.includes(member) && !member.isBlocked && !member.disk.full);
+  return `${missing} ${leader} ${isSending ? 'is sending them' : 'will send them once the fault has ended'}.`;
+}
+
 function describeElection({ leader, quorum, members }: ClusterState): string[] {
   const term = members.find(({ name }) => name === leader)?.term;
   const voters = members.filter(({ vote, voteTerm }) => vote === leader && voteTerm === term).map(({ name }) => name);

@@ -1,7 +1,7 @@
 /** The console's state, as signals. A component that reads a signal renders again when it changes. */
 import { computed, signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import type { ActionEvent, ClusterState, LabEvents, WriteSample } from '../../lab/responses.js';
+import type { ActionEvent, ClusterState, LabEvents, MetricsSample, WriteSample } from '../../lab/responses.js';
 import { appendEvent, type RecordedEvent } from '../format/recording.js';
 import { needsLogIn, request } from './api.js';
 
@@ -16,6 +16,8 @@ const commitIndexes = signal<readonly number[]>([]);
 export const settledIndex = computed(() => commitIndexes.value.at(-SETTLE_SAMPLES) ?? 0);
 /** Write statistics for the last minutes, one sample per second. */
 export const writes = signal<readonly WriteSample[]>([]);
+/** The other statistics of the same time. */
+export const metrics = signal<readonly MetricsSample[]>([]);
 /** Recorded actions and their outcomes, oldest first. */
 export const recording = signal<readonly RecordedEvent[]>([]);
 /** Actions and leader changes, as annotations for the charts. */
@@ -118,6 +120,9 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
     writes.value = [...writes.value.slice(1 - SAMPLES_MAX), sample];
     const committed = Math.max(0, ...(state.value?.members ?? []).map(({ commitIndex }) => commitIndex));
     commitIndexes.value = [...commitIndexes.value.slice(1 - SETTLE_SAMPLES), committed];
+  },
+  metrics(sample) {
+    metrics.value = [...metrics.value.slice(1 - SAMPLES_MAX), sample];
   },
 };
 

@@ -8,7 +8,7 @@ import { splitLog } from '../cluster/segments.js';
 import { LogIn } from '../components/log-in.js';
 import { WideTable } from '../components/table.js';
 import { formatCount, formatList, plural } from '../format/numbers.js';
-import { findLagging } from '../format/summary.js';
+import { describeReplication } from '../format/summary.js';
 import { needsLogIn } from '../lab/api.js';
 import { usePoll } from '../lab/poll.js';
 import { settledIndex } from '../lab/store.js';
@@ -138,13 +138,7 @@ function describeLogs(state: ClusterState): string {
       'the other is discarded when its member reconnects.'
     );
   }
-  const committed = Math.max(...state.members.map(({ commitIndex }) => commitIndex));
-  const lagging = findLagging(state, settledIndex.value)
-    .filter(({ commitIndex }) => commitIndex < committed)
-    .map(({ name }) => name);
-  if (lagging.length === 0) return 'The members agree on the log. The newest entries may still be replicating.';
-  const auxiliary = lagging.length === 1 ? 'is' : 'are';
-  return `${formatList(lagging)} ${auxiliary} missing the latest entries. The leader will send them when it can.`;
+  return describeReplication(state, settledIndex.value);
 }
 
 interface EntryRowProps {

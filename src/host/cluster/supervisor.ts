@@ -25,6 +25,7 @@ import type { ReplaceMember } from '../api/replace-member.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
+import type { GrpcCounts } from '../grpc/counts.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
@@ -198,6 +199,11 @@ export class MemberSupervisor implements ClusterMember {
   /** Serves etcd's JSON API for this member, on any of its ports. */
   get gateway(): GatewayContext {
     return this.#endpoint.gateway;
+  }
+
+  /** The counters of the calls at this member's endpoint. A restart of the member does not reset them. */
+  get grpcCounts(): GrpcCounts {
+    return this.#endpoint.counts;
   }
 
   get running(): boolean {

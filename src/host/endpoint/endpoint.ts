@@ -139,6 +139,10 @@ export class Endpoint {
     return this.#address;
   }
 
+  get counts(): GrpcCounts {
+    return this.#counts;
+  }
+
   get connectionsMax(): number {
     return this.#limits.connectionsMax ?? HTTP2_LIMITS_DEFAULT.connectionsMax;
   }
