@@ -27,6 +27,8 @@ export function toLabError(error: unknown): LabError {
   const { code } = error as Partial<KvorumError>;
   if (code === 'KVORUM_INVALID_ARGUMENT' || code === 'KVORUM_INVALID_OPTION')
     return new LabError(400, 'value', message);
+  if (code === 'KVORUM_INVALID_KEY_FILE' || code === 'KVORUM_KEY_FILE_TOO_LARGE')
+    return new LabError(400, 'file', message);
   if (code === 'KVORUM_UNKNOWN_MEMBER') return new LabError(404, 'member', message);
   return error instanceof StartError ? new LabError(409, 'state', message) : new LabError(500, 'internal', message);
 }

@@ -1,6 +1,6 @@
-/** Paginated key listings by folder, and key history. Response time does not depend on the total number of keys. */
+/** Paginated key listings, searches and key history. The work for a page has a bound, whatever the number of keys. */
 import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
-import type { EtcdClient } from '../client/client.js';
+import type { EtcdClient, KeyValue } from '../client/client.js';
 import { parseRange } from '../client/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import type { KeyRevision } from '../transport/control.js';
@@ -8,6 +8,7 @@ import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { decodeField, encodeField, formatLeaseId } from './encoding.js';
 import { LabError } from './error.js';
 import { clampLimit, PageBudget } from './page-budget.js';
+import { createPreview, findText } from './preview.js';
 import type { QueryParams } from './queries.js';
 import type { Folder, HistoryPage, KeyItem, KeyPage, Revision } from './responses.js';
 import { queryMember } from './state.js';
@@ -15,18 +16,49 @@ import { queryMember } from './state.js';
 /** A longer key is shortened for `next`, so that it fits in a URL. */
 const NEXT_BYTES_MAX = 1_000;
 const BATCH_KEYS_MAX = 64;
+/** A page of a search ends after reading this much, even if it has no item. */
+const SEARCH_KEYS_MAX = 100_000;
+const SEARCH_BYTES_MAX = 32 << 20;
 
-/** Lists the keys with a prefix. Keys that share a folder, up to the next delimiter, become one item with a count. */
-export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>): Promise<KeyPage> {
+/** The keys from which a page is taken. */
+interface Scope {
+  readonly prefix: Uint8Array;
+  readonly start: Uint8Array;
+  readonly revision: number;
+}
+
+type PageContents = Pick<KeyPage, 'items' | 'searched'> & { readonly next: Uint8Array | undefined };
+
+/** Returns a page of the keys with a prefix: those of its folder, or those that match a search. */
+export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>, signal: AbortSignal): Promise<KeyPage> {
   const prefix = decodeField('prefix', params.prefix, params.prefix64) ?? Buffer.alloc(0);
+  const from = decodeField('from', params.from, params.from64) ?? prefix;
+  const { count, revision } = await client.getAll({ prefix }, { countOnly: true, serializable: true });
+  const scope = { prefix, start: compareBytes(from, prefix) < 0 ? prefix : from, revision };
+  const { next, ...contents } =
+    params.search === undefined
+      ? await listFolder(client, scope, params)
+      : await searchKeys(client, scope, params.search, params, signal);
+  return { ...encodeField('prefix', prefix), count, revision, ...contents, ...(next && encodeField('next', next)) };
+}
+
+/** Keys that share a folder, up to the next delimiter, become one item with a count. */
+async function listFolder(
+  client: EtcdClient,
+  { prefix, start, revision }: Scope,
+  params: QueryParams<'keys'>,
+): Promise<PageContents> {
   const delimiter = Buffer.from(params.delimiter ?? '/');
   const limit = clampLimit(params.limit);
-  const { count, revision } = await client.getAll({ prefix }, { countOnly: true, serializable: true });
   const readOptions = { revision, serializable: true };
   const end = prefixEnd(prefix);
   const items: (KeyItem | Folder)[] = [];
-  const start = decodeField('from', params.from, params.from64) ?? prefix;
-  let from: Uint8Array | undefined = compareBytes(start, prefix) < 0 ? prefix : start;
+  // Values are read one at a time, because a batch of them could be as large as 64 requests.
+  const readPreview = async (key: Uint8Array) => {
+    const kv = params.previews === true ? await client.get(key, readOptions) : undefined;
+    return kv && createPreview(kv.valueBytes);
+  };
+  let from: Uint8Array | undefined = start;
   const budget = new PageBudget(encodeField('prefix', prefix));
   let previous: Uint8Array = from;
   let next: Uint8Array | undefined;
@@ -38,18 +70,13 @@ export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>):
     const last = kvs.at(-1);
     from = more && last !== undefined ? successorKey(last.keyBytes) : undefined;
     batch = Math.min(2 * batch, BATCH_KEYS_MAX);
-    for (const { keyBytes, version, modRevision, lease } of kvs) {
-      const key = Buffer.from(keyBytes);
+    for (const kv of kvs) {
+      const key = Buffer.from(kv.keyBytes);
       const cut = key.indexOf(delimiter, prefix.length);
       const folder = cut === -1 ? undefined : key.subarray(0, cut + delimiter.length);
       const item =
         folder === undefined
-          ? {
-              ...encodeField('key', key),
-              version,
-              modRevision,
-              ...(lease === 0n ? {} : { lease: formatLeaseId(lease) }),
-            }
+          ? { ...describeKey(kv), ...(await readPreview(key)) }
           : { ...encodeField('prefix', folder), count: await countKeys(client, folder, revision) };
       if (items.length === limit || !budget.take(item)) {
         next = cursorBetween(previous, key);
@@ -63,12 +90,45 @@ export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>):
       break;
     }
   }
+  return { items, next };
+}
+
+/** Lists the keys whose name or value contains `text`, in upper or lower case. */
+async function searchKeys(
+  client: EtcdClient,
+  { prefix, start, revision }: Scope,
+  text: string,
+  params: QueryParams<'keys'>,
+  signal: AbortSignal,
+): Promise<PageContents> {
+  const limit = clampLimit(params.limit);
+  const to = prefixEnd(prefix);
+  const budget = new PageBudget(encodeField('prefix', prefix));
+  const items: KeyItem[] = [];
+  let [previous, searched, bytes] = [start, 0, 0];
+  const options = { revision, serializable: true, limit: SEARCH_KEYS_MAX + 1, signal };
+  for await (const kv of client.stream({ from: start, ...(to && { to }) }, options)) {
+    const { keyBytes: key, valueBytes: value } = kv;
+    const offset = findText(key, text) === undefined ? findText(value, text) : 0;
+    const item = offset !== undefined && { ...describeKey(kv), ...(params.previews && createPreview(value, offset)) };
+    const isSpent = searched === SEARCH_KEYS_MAX || bytes >= SEARCH_BYTES_MAX;
+    if (isSpent || (item && (items.length === limit || !budget.take(item)))) {
+      return { items, searched, next: cursorBetween(previous, key) };
+    }
+    if (item) items.push(item);
+    previous = key;
+    searched += 1;
+    bytes += key.length + value.length;
+  }
+  return { items, searched, next: undefined };
+}
+
+function describeKey({ keyBytes, version, modRevision, lease }: KeyValue): KeyItem {
   return {
-    ...encodeField('prefix', prefix),
-    count,
-    revision,
-    items,
-    ...(next === undefined ? {} : encodeField('next', next)),
+    ...encodeField('key', keyBytes),
+    version,
+    modRevision,
+    ...(lease !== 0n && { lease: formatLeaseId(lease) }),
   };
 }
 

@@ -26,6 +26,7 @@ import { LabError, toLabError } from './error.js';
 import { Events } from './events.js';
 import { type AnyBody, mapMembers, resolveRateAliases, validateBody } from './fields.js';
 import { HistogramWindows } from './histogram-windows.js';
+import { type ExportedFile, exportKeyFile, importKeyFile } from './key-files.js';
 import { listKeys, readHistory } from './keys.js';
 import { waitForLeader } from './leader.js';
 import { LoadGenerator } from './load.js';
@@ -44,7 +45,7 @@ import {
   TRACE_FIELDS,
   type TraceParams,
 } from './queries.js';
-import type { ClusterState, LabEventListener } from './responses.js';
+import type { ClusterState, ImportReport, LabEventListener } from './responses.js';
 import { Rules } from './rules.js';
 import { findMember, findServingMember, type LabContext, listMembers, readState } from './state.js';
 import { listLeases, listWatchers } from './watchers.js';
@@ -83,7 +84,7 @@ export class Lab {
       await this.#checkFullReadAccess(requester);
       return await readLog(listMembers(this.cluster), clampLimit(limit), before);
     },
-    keys: async (params, requester) => listKeys(await this.#clientFor(requester), params),
+    keys: async (params, requester) => listKeys(await this.#clientFor(requester), params, requester.signal),
     history: async (params, requester) =>
       readHistory(
         await this.#clientFor(requester),
@@ -126,7 +127,7 @@ export class Lab {
   /** Returns the response to `GET /lab/NAME`. Rejects with LabError or EtcdError. */
   async runQuery(name: string, query: URLSearchParams, requester: RequestContext): Promise<unknown> {
     if (!isQuery(name)) {
-      const others = `available queries: ${Object.keys(QUERIES).join(', ')}, events, trace`;
+      const others = `available queries: ${Object.keys(QUERIES).join(', ')}, events, trace, export`;
       const hint = isAction(name) ? `${name} is an action, use POST` : others;
       throw new LabError(404, 'path', `unknown route GET /lab/${name}; ${hint}`);
     }
@@ -189,6 +190,14 @@ export class Lab {
     if (options.proxy !== undefined) findProxy(this.cluster, options.proxy);
     const reader = { access, client: await this.#clientFor(requester) };
     yield* followTrace(given => this.cluster.trace(given), options, reader, requester.signal);
+  }
+
+  async exportKeys(query: URLSearchParams, requester: RequestContext): Promise<ExportedFile> {
+    return await exportKeyFile(await this.#clientFor(requester), query, requester.signal);
+  }
+
+  async importKeys(query: URLSearchParams, contents: Uint8Array, requester: RequestContext): Promise<ImportReport> {
+    return await importKeyFile(await this.#clientFor(requester), query, contents, requester.signal);
   }
 
   async close(): Promise<void> {

@@ -117,9 +117,11 @@ function sampleMethod(
 
 function sampleMember(member: MemberSupervisor, { now, before }: Interval, committed: number): MemberSample {
   const applied = readApplied(member);
+  // With fsync off, the histogram has the durations of the skipped calls.
+  const fsyncs = member.handle.bootConfig.settings.durable ? [subtractHistogram(now.fsyncs, before?.fsyncs)] : [];
   return {
     name: member.name,
-    fsyncP99Ms: computeStats([subtractHistogram(now.fsyncs, before?.fsyncs)])?.p99Ms ?? null,
+    fsyncP99Ms: computeStats(fsyncs)?.p99Ms ?? null,
     lag: applied === 0 ? null : Math.max(0, committed - applied),
     sizeBytes: readSizeBytes(member, Scalar.dbSizeBytes),
   };

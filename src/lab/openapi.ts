@@ -7,7 +7,7 @@ import { REQUEST_METHODS } from '../host/intercept/options.js';
 import { ACTIONS } from './actions.js';
 import { CLIENT_ACTIONS } from './client-actions.js';
 import { type Field, type FieldKind, type Fields, LIST_ITEMS_MAX } from './fields.js';
-import { QUERIES, type QueryName, TRACE_FIELDS } from './queries.js';
+import { EXPORT_FIELDS, IMPORT_FIELDS, QUERIES, type QueryName, TRACE_FIELDS } from './queries.js';
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -157,11 +157,21 @@ const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
       items: list(
         object(
           {},
-          { ...bytesField('key'), ...bytesField('prefix'), version: count, modRevision: count, lease: text, count },
+          {
+            ...bytesField('key'),
+            ...bytesField('prefix'),
+            version: count,
+            modRevision: count,
+            lease: text,
+            count,
+            sizeBytes: count,
+            ...bytesField('preview'),
+            previewOffset: count,
+          },
         ),
       ),
     },
-    { ...bytesField('prefix'), ...bytesField('next') },
+    { ...bytesField('prefix'), ...bytesField('next'), searched: count },
   ),
   history: object(
     {
@@ -237,6 +247,27 @@ const STREAM_RESPONSES = {
   default: ERROR_RESPONSE,
 };
 
+const KEY_FILE_CONTENT = { 'application/yaml': { schema: {} }, 'application/json': { schema: {} } };
+const EXPORT_RESPONSE = {
+  description: 'a key file',
+  headers: {
+    'Kvorum-Exported': { description: 'number of keys in the file', schema: count },
+    'Kvorum-Leased': { description: 'number of leased keys, which are left out', schema: count },
+  },
+  content: KEY_FILE_CONTENT,
+};
+const IMPORT_REPORT = object({
+  created: count,
+  updated: count,
+  deleted: count,
+  unchanged: count,
+  leased: count,
+  conflicts: count,
+  changes: list(object({ kind: oneOf('create', 'update', 'delete') }, bytesField('key'))),
+  warnings: list(text),
+  plan: text,
+});
+
 /** Returns the OpenAPI document. */
 export function buildOpenApi(): object {
   const queryPaths = Object.entries(QUERIES).map(([name, { description, fields }]) => [
@@ -262,6 +293,16 @@ export function buildOpenApi(): object {
     parameters: parametersOf(TRACE_FIELDS),
     responses: STREAM_RESPONSES,
   };
+  const exportKeys = {
+    summary: 'export the unleased keys as a key file',
+    operationId: 'export',
+    parameters: parametersOf(EXPORT_FIELDS),
+    responses: { 200: EXPORT_RESPONSE, default: ERROR_RESPONSE },
+  };
+  const importKeys = operation('import', 'import a key file', IMPORT_REPORT, {
+    parameters: parametersOf(IMPORT_FIELDS),
+    requestBody: { required: true, content: KEY_FILE_CONTENT },
+  });
   return {
     openapi: '3.1.0',
     info: {
@@ -280,6 +321,8 @@ export function buildOpenApi(): object {
       ...Object.fromEntries([...queryPaths, ...actionPaths]),
       '/lab/events': { get: events },
       '/lab/trace': { get: trace },
+      '/lab/export': { get: exportKeys },
+      '/lab/import': { post: importKeys },
     },
   };
 }

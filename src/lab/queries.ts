@@ -43,6 +43,29 @@ export const TRACE_FIELDS = {
 
 export type TraceParams = BodyOf<typeof TRACE_FIELDS>;
 
+const PREFIX_FIELDS = {
+  prefix: { kind: 'text', description: 'key prefix', isOptional: true },
+  prefix64: { kind: 'text', description: 'key prefix in base64, if not UTF-8', isOptional: true, flag: 'prefix64' },
+} as const;
+
+/** The parameters of `GET /lab/export`. */
+export const EXPORT_FIELDS = {
+  ...PREFIX_FIELDS,
+  format: { kind: 'text', description: 'yaml (default) or json', isOptional: true },
+} as const;
+
+/** The parameters of `POST /lab/import`, whose body is a key file. */
+export const IMPORT_FIELDS = {
+  name: { kind: 'text', description: 'name of the file, for messages', isOptional: true },
+  dryRun: { kind: 'boolean', description: 'list the changes, and write nothing', isOptional: true },
+  replace: { kind: 'boolean', description: 'also delete the other unleased keys with the prefix', isOptional: true },
+  ...PREFIX_FIELDS,
+  plan: { kind: 'text', description: 'write only if the changes are those of this dry run', isOptional: true },
+} as const;
+
+/** Maximum size of an imported file. It is parsed on the main thread, which serves no client meanwhile. */
+export const IMPORT_BYTES_MAX = 4 * 1024 * 1024;
+
 export const QUERIES = {
   state: { description: 'show the cluster state, even if no member responds', fields: {} },
   leader: {
@@ -63,11 +86,22 @@ export const QUERIES = {
   keys: {
     description: 'list keys by folder',
     fields: {
-      prefix: { kind: 'text', description: 'key prefix', isOptional: true },
-      prefix64: { kind: 'text', description: 'key prefix in base64, if not UTF-8', isOptional: true, flag: 'prefix64' },
+      ...PREFIX_FIELDS,
       delimiter: { kind: 'text', description: 'folder delimiter (default /)', isOptional: true, flag: 'delimiter' },
       from: { kind: 'text', description: NEXT_PAGE, isOptional: true, flag: 'from' },
       from64: { kind: 'text', description: 'start of the page in base64', isOptional: true, flag: 'from64' },
+      search: {
+        kind: 'text',
+        description: 'only keys whose name or value contains this text, from all subfolders',
+        isOptional: true,
+        flag: 'search',
+      },
+      previews: {
+        kind: 'boolean',
+        description: 'include the size and the beginning of each value',
+        isOptional: true,
+        flag: 'previews',
+      },
       limit,
     },
   },

@@ -184,6 +184,12 @@ export interface KeyItem extends KeyName {
   readonly modRevision: number;
   /** ID of the attached lease, in hexadecimal. */
   readonly lease?: string;
+  /** With `previews`: the size of the value, and a part of it. */
+  readonly sizeBytes?: number;
+  readonly preview?: string;
+  readonly preview64?: string;
+  /** The position of the preview in the value. Present if it begins near a match, and not at the start. */
+  readonly previewOffset?: number;
 }
 
 /** All keys that share a prefix up to the next delimiter, as one item. */
@@ -196,9 +202,28 @@ export interface KeyPage extends PrefixName {
   readonly count: number;
   readonly revision: number;
   readonly items: readonly (KeyItem | Folder)[];
+  /** With `search`: the number of keys that this page has searched. */
+  readonly searched?: number;
   /** The `from` of the next page. */
   readonly next?: string;
   readonly next64?: string;
+}
+
+/** The response of `POST /lab/import`. For a dry run, the numbers are those that an import would have. */
+export interface ImportReport {
+  readonly created: number;
+  readonly updated: number;
+  readonly deleted: number;
+  readonly unchanged: number;
+  /** Number of keys that are not written, because they have a lease in the cluster. */
+  readonly leased: number;
+  /** Number of keys that are not written, because another client has changed them during the import. */
+  readonly conflicts: number;
+  /** The first changes of each kind. */
+  readonly changes: readonly (KeyName & { readonly kind: 'create' | 'update' | 'delete' })[];
+  readonly warnings: readonly string[];
+  /** Identifies the changes, for the parameter `plan`. */
+  readonly plan: string;
 }
 
 export interface Revision {

@@ -4,6 +4,7 @@
  *     GET /lab/state …   queries              POST /lab/kill …   actions
  *     /lab/events        server-sent events   /v3/…              etcd's JSON gateway, served by the leader
  *     /lab/trace         the request trace    any other path     the console's static files
+ *     GET /lab/export    a key file           POST /lab/import   loads a key file
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -19,7 +20,9 @@ import type { LabKubernetes } from './checkpoints.js';
 import { LabError, toLabError } from './error.js';
 import { formatEvent } from './event-stream.js';
 import type { AnyBody } from './fields.js';
+import type { ExportedFile } from './key-files.js';
 import { Lab, type RequestContext } from './lab.js';
+import { IMPORT_BYTES_MAX } from './queries.js';
 import type { LabEventListener } from './responses.js';
 import { findServingMember } from './state.js';
 import { serveStaticFile } from './static-files.js';
@@ -85,12 +88,17 @@ export async function openLab(
     response.once('close', () => disconnected.abort());
     const { 'etcd-token': etcdToken } = request.headers;
     const requester = { etcdToken: etcdToken?.toString(), signal: disconnected.signal };
+    if (request.method === 'POST' && name === 'import') {
+      const contents = await readBytes(request, IMPORT_BYTES_MAX, '; use kvorum import for a larger file');
+      return send(response, 200, await lab.importKeys(url.searchParams, contents, requester));
+    }
     if (request.method === 'POST') {
       const body = await readBody(request);
       notifyAction();
       return send(response, 200, await lab.runAction(name, body, requester).finally(notifyAction));
     }
     if (name === 'events') return await serveEvents(lab, url.searchParams.get('changes'), requester, response);
+    if (name === 'export') return sendFile(response, await lab.exportKeys(url.searchParams, requester));
     if (name === 'trace') return await serveTrace(lab.trace(url.searchParams, requester), requester, response);
     send(response, 200, await lab.runQuery(name, url.searchParams, requester));
   }
@@ -179,16 +187,20 @@ async function serveTrace(
   }
 }
 
-async function readBody(request: IncomingMessage): Promise<AnyBody> {
+async function readBytes(request: IncomingMessage, bytesMax: number, remedy = ''): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   // Keep the connection open, so that the client receives the error for an oversized body.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length;
-    if (bytes > BODY_BYTES_MAX) throw new LabError(413, 'size', `request body must be at most ${BODY_BYTES_MAX} bytes`);
+    if (bytes > bytesMax) throw new LabError(413, 'size', `request body must be at most ${bytesMax} bytes${remedy}`);
     chunks.push(chunk);
   }
-  const text = Buffer.concat(chunks).toString();
+  return Buffer.concat(chunks);
+}
+
+async function readBody(request: IncomingMessage): Promise<AnyBody> {
+  const text = (await readBytes(request, BODY_BYTES_MAX)).toString();
   if (text.trim() === '') return {};
   let body: unknown;
   try {
@@ -207,12 +219,20 @@ function sendError(response: ServerResponse, error: unknown): void {
 }
 
 function send(response: ServerResponse, status: number, value: unknown): void {
-  const text = `${JSON.stringify(value)}\n`;
+  sendBody(response, status, `${JSON.stringify(value)}\n`, { 'Content-Type': 'application/json' });
+}
+
+function sendFile(response: ServerResponse, { contentType, contents, exported, leased }: ExportedFile): void {
+  const headers = { 'Content-Type': contentType, 'Kvorum-Exported': exported, 'Kvorum-Leased': leased };
+  sendBody(response, 200, contents, headers);
+}
+
+function sendBody(response: ServerResponse, status: number, body: string | Uint8Array, headers: object): void {
   response.writeHead(status, {
-    'Content-Type': 'application/json',
-    'Content-Length': Buffer.byteLength(text),
+    ...headers,
+    'Content-Length': Buffer.byteLength(body),
     'Cache-Control': 'no-store',
     'X-Content-Type-Options': 'nosniff',
   });
-  response.end(text);
+  response.end(body);
 }

@@ -139,6 +139,7 @@ test("lab and get print readable, escaped text on a terminal, and a pipe gets JS
     assert.doesNotMatch(text, /[^\P{Cc}\n]/u);
   }
   assert.match(await show('history', key), /^REVISION +VERSION +VALUE\n +3 +2 +\\xff\\x1b\n +2 +1 +plain text\n$/);
+  assert.match(await show('keys', '--search', 'TITLE', '--previews'), /BYTES +PREVIEW\n.*title.* 2 +\\xff\\x1b\n$/);
   assert.match(await show('state'), /^m1 .* leader .*^healthy: m1 leads/ms);
   assert.match(await show('log', '--limit', '1'), /^next page: --before=\d+$/m);
   assert.equal(JSON.parse(await show('leader', '--json')).leader, 'm1');

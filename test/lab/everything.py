@@ -127,5 +127,10 @@ assert act('remove-rule', rule=rule)['count'] == 1
 assert act('clear-rules')['count'] == 0
 act('close-proxy', name='worker')
 
+exported = requests.get(f'{lab}/lab/export')
+report = requests.post(f'{lab}/lab/import', data=exported.content).json()
+assert report['unchanged'] == int(exported.headers['Kvorum-Exported']) > 0
+done.update(['export', 'import'])
+
 missing = {path.rpartition('/')[2] for path in description['paths']} - done
 assert not missing, f'not tried: {missing}'

@@ -46,6 +46,8 @@ async function checkStatus(expected: readonly number[], path: string, body?: str
 
 test('every action rejects an invalid value of each field with 400 or 404', async () => {
   for (const [path, { post }] of Object.entries(paths)) {
+    // Not an action: any JSON object is a valid key file.
+    if (path === '/lab/import') continue;
     const fields = Object.keys(post?.requestBody?.content['application/json']?.schema.properties ?? {});
     for (const field of post === undefined ? [] : [...fields, long]) {
       const others = fields.filter(name => name !== field && name in VALID);
@@ -74,6 +76,15 @@ test('every query responds to an unusual value of each parameter with 200, 400 o
     }
   }
   for (const path of [`/lab/${long}`, `/${long}.js`, '/%00.js']) await checkStatus([404], path);
+});
+
+test('import responds to an unusual value of each parameter, and to any body, without an internal error', async () => {
+  for (const { name } of paths['/lab/import']?.post?.parameters ?? assert.fail('no parameters')) {
+    for (const value of ['', '-1', '=', '%00', '%ff', long]) {
+      await checkStatus([200, 400, 409], `/lab/import?dryRun=true&replace=true&${name}=${value}`, 'k: v');
+    }
+  }
+  for (const body of INVALID) await checkStatus([200, 400], '/lab/import?dryRun=true', body);
 });
 
 test('values that are invalid for this cluster get 400 or 404, and conflicts with its state keep 409', async () => {

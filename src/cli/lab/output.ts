@@ -11,6 +11,7 @@ import type {
   ClusterState,
   HeldRequestInfo,
   HistoryPage,
+  KeyItem,
   KeyPage,
   Leader,
   LeasePage,
@@ -194,12 +195,18 @@ function formatKeys({ items, next, next64 }: KeyPage, paint: Paint): string[] {
           '',
           { text: `${decodeField(item.prefix, item.prefix64)} (${plural(item.count, 'key')})`, color: 'cyan' },
         ]
-      : [item.version, item.modRevision, item.lease ?? '', decodeField(item.key, item.key64)],
+      : [item.version, item.modRevision, item.lease ?? '', decodeField(item.key, item.key64), ...formatPreview(item)],
   );
+  const titles = ['version', 'revision', 'lease', 'key'];
+  if (rows.some(row => row.length > titles.length)) titles.push('bytes', 'preview');
   // An escaped key cannot be pasted into a command, but its base64 form can.
   const isPlain = next === undefined || escapeBytes(Buffer.from(next)) === next;
   const more = isPlain ? nextFlag('from', next) : nextFlag('from64', Buffer.from(next).toString('base64'));
-  return formatPage('keys', ['version', 'revision', 'lease', 'key'], rows, more ?? nextFlag('from64', next64), paint);
+  return formatPage('keys', titles, rows, more ?? nextFlag('from64', next64), paint);
+}
+
+function formatPreview({ sizeBytes, preview, preview64 }: KeyItem): Cell[] {
+  return sizeBytes === undefined ? [] : [sizeBytes, decodeField(preview, preview64)];
 }
 
 function formatHistory({ revisions, next }: HistoryPage, paint: Paint): string[] {

@@ -1,0 +1,83 @@
+/** Exports and imports key files for the console, with the code of `kvorum export` and `kvorum import`. */
+import { createHash } from 'node:crypto';
+import type { EtcdClient } from '../client/client.js';
+import { applyImport, exportKeys, type KeyChange, parseKeyFile, planImport } from '../key-file/index.js';
+import { decodeField, encodeField } from './encoding.js';
+import { LabError } from './error.js';
+import type { BodyOf } from './fields.js';
+import { PageBudget } from './page-budget.js';
+import { EXPORT_FIELDS, IMPORT_FIELDS, parseQuery } from './queries.js';
+import type { ImportReport } from './responses.js';
+
+/** Maximum number of changes of each kind in a report. */
+const LISTED_MAX = 100;
+
+export interface ExportedFile {
+  readonly contentType: string;
+  readonly contents: Uint8Array;
+  readonly exported: number;
+  readonly leased: number;
+}
+
+/** Returns the response to `GET /lab/export`. */
+export async function exportKeyFile(
+  client: EtcdClient,
+  query: URLSearchParams,
+  signal: AbortSignal,
+): Promise<ExportedFile> {
+  const params = parseQuery('export', EXPORT_FIELDS, query) as BodyOf<typeof EXPORT_FIELDS> | string;
+  if (typeof params === 'string') throw new LabError(400, 'query', params);
+  const { format = 'yaml' } = params;
+  if (format !== 'yaml' && format !== 'json') {
+    throw new LabError(400, 'query', `export: format must be yaml or json, got ${format}`);
+  }
+  const prefix = decodeField('prefix', params.prefix, params.prefix64);
+  return { contentType: `application/${format}`, ...(await exportKeys(client, { prefix, format, signal })) };
+}
+
+/** Returns the response to `POST /lab/import`. */
+export async function importKeyFile(
+  client: EtcdClient,
+  query: URLSearchParams,
+  contents: Uint8Array,
+  signal: AbortSignal,
+): Promise<ImportReport> {
+  const params = parseQuery('import', IMPORT_FIELDS, query) as BodyOf<typeof IMPORT_FIELDS> | string;
+  if (typeof params === 'string') throw new LabError(400, 'query', params);
+  const prefix = decodeField('prefix', params.prefix, params.prefix64);
+  if (prefix !== undefined && params.replace !== true) {
+    throw new LabError(400, 'query', 'import: a prefix only limits what replace deletes; add replace=true, or omit it');
+  }
+  const file = await parseKeyFile(contents, params.name ?? 'file');
+  const replacePrefix = params.replace === true ? (prefix ?? '') : undefined;
+  const plan = await planImport(client, file, { replacePrefix, signal });
+  const digest = hashChanges(plan.changes);
+  if (params.plan !== undefined && params.plan !== digest) {
+    throw new LabError(
+      409,
+      'plan',
+      'nothing was imported: keys have changed since the dry run; review the changes again',
+    );
+  }
+  const filter = (wanted: KeyChange['kind']): KeyChange[] => plan.changes.filter(({ kind }) => kind === wanted);
+  const [creates, updates, deletes] = [filter('create'), filter('update'), filter('delete')];
+  const planned = { created: creates.length, updated: updates.length, deleted: deletes.length, conflicts: [] };
+  const { conflicts, ...counts } = params.dryRun === true ? planned : await applyImport(client, plan, { signal });
+  const listed = [deletes, updates, creates].flatMap(changes => changes.slice(0, LISTED_MAX));
+  return {
+    ...counts,
+    unchanged: plan.unchanged,
+    leased: plan.leased.length,
+    conflicts: conflicts.length,
+    changes: new PageBudget().takeFrom(listed.map(({ kind, key }) => ({ kind, ...encodeField('key', key) }))),
+    warnings: file.warnings,
+    plan: digest,
+  };
+}
+
+/** Leaves out the revisions: the update of a key that an application keeps writing is still the confirmed one. */
+function hashChanges(changes: readonly KeyChange[]): string {
+  const hash = createHash('sha256');
+  for (const { kind, key } of changes) hash.update(`${kind} ${key.length} `).update(key);
+  return hash.digest('hex');
+}

@@ -1,0 +1,138 @@
+/** The lab's previews and search, and its import and export of key files. */
+import assert from 'node:assert/strict';
+import { after, afterEach, test } from 'node:test';
+import { Cluster } from '../../src/host/cluster/cluster.js';
+import { IMPORT_BYTES_MAX } from '../../src/lab/queries.js';
+import type { ImportReport, KeyItem, KeyPage } from '../../src/lab/responses.js';
+import { openLab } from '../../src/lab/server.js';
+import { withTestDefaults } from '../support/cluster.js';
+
+const cluster = await Cluster.start(withTestDefaults({ members: 1, logLevel: 'silent', bcryptCost: 4 }));
+const lab = await openLab(cluster);
+const client = cluster.client();
+afterEach(() => client.delete({ prefix: '' }));
+after(async () => {
+  await lab.close();
+  await cluster.close();
+});
+
+function call(path: string, body?: string | Uint8Array, headers: Record<string, string> = {}): Promise<Response> {
+  const { origin, hash } = new URL(lab.url);
+  const request = { headers: { authorization: `Bearer ${hash.slice(1)}`, ...headers } };
+  return fetch(`${origin}/lab/${path}`, body === undefined ? request : { ...request, method: 'POST', body });
+}
+
+async function read<Body>(path: string, body?: string | Uint8Array): Promise<Body> {
+  const response = await call(path, body);
+  assert.equal(response.status, 200);
+  return (await response.json()) as Body;
+}
+
+async function fail(...request: Parameters<typeof call>): Promise<string> {
+  const response = await call(...request);
+  return `${response.status} ${((await response.json()) as { error: { code: string } }).error.code}`;
+}
+
+const readAll = async () => (await client.getAll({ prefix: '' })).kvs.map(kv => [kv.keyBytes, kv.valueBytes]);
+
+test('keys has sizes and previews only on request, and a preview splits no character', async () => {
+  await client.put('a', '€'.repeat(100));
+  await client.put('b', Uint8Array.of(0xff));
+  const describe = async (query: string) =>
+    ((await read<KeyPage>(`keys?${query}`)).items as KeyItem[]).map(item => [
+      item.sizeBytes,
+      item.preview ?? item.preview64,
+    ]);
+  assert.deepEqual(await describe('previews=true'), [
+    [300, '€'.repeat(53)],
+    [1, '/w=='],
+  ]);
+  assert.deepEqual((await describe('')).flat(), new Array(4).fill(undefined));
+});
+
+test('a search finds a text in the keys and values of all subfolders, in either case and for every page size', async () => {
+  const pairs = {
+    'a/1': 'GRÜN',
+    'a/2': 'red',
+    'a/b/grün': '',
+    'a/c': `${'é'.repeat(500)}grün`,
+    'a/d': '.*',
+    'b/grün': '',
+  };
+  await client.txn({ success: Object.entries(pairs).map(([put, value]) => ({ put, value })) });
+  for (const limit of [1, 2, 100]) {
+    const found: KeyItem[] = [];
+    let searched = 0;
+    for (let from: string | undefined = ''; from !== undefined; ) {
+      const page: KeyPage = await read(`keys?prefix=a/&search=Grün&previews=true&limit=${limit}&from=${from}`);
+      found.push(...(page.items as KeyItem[]));
+      searched += page.searched ?? 0;
+      from = page.next;
+    }
+    assert.deepEqual([found.map(({ key }) => key), searched], [['a/1', 'a/b/grün', 'a/c'], 5]);
+    assert.equal(found[2]?.preview, `${'é'.repeat(8)}grün`);
+  }
+  assert.equal((await read<KeyPage>('keys?search=.*')).items.length, 1, 'the text is no pattern');
+});
+
+test('an export followed by an import restores every byte, in both formats', async () => {
+  await client.put(Uint8Array.of(0xff, 0), Uint8Array.of(0xfe));
+  await client.put('number', '007');
+  const original = await readAll();
+  for (const format of ['yaml', 'json']) {
+    await client.put('leased', '', { lease: await client.leaseGrant({ ttlSeconds: 3_600 }) });
+    const response = await call(`export?format=${format}`);
+    assert.deepEqual(
+      ['kvorum-exported', 'kvorum-leased'].map(name => response.headers.get(name)),
+      ['2', '1'],
+    );
+    const file = new Uint8Array(await response.arrayBuffer());
+    await client.delete({ prefix: '' });
+    assert.equal((await read<ImportReport>('import', file)).created, 2);
+    assert.deepEqual(await readAll(), original);
+  }
+});
+
+test('an import with the plan of a dry run writes nothing if it would make other changes', async () => {
+  await client.put('app/old', '');
+  await client.put('outside', '');
+  const path = 'import?replace=true&prefix=app/';
+  const { plan, changes } = await read<ImportReport>(`${path}&dryRun=true`, 'app/new: 1');
+  assert.deepEqual(changes, [
+    { kind: 'delete', key: 'app/old' },
+    { kind: 'create', key: 'app/new' },
+  ]);
+  await client.put('app/unseen', '');
+  const before = await readAll();
+  assert.equal(await fail(`${path}&plan=${plan}`, 'app/new: 1'), '409 plan');
+  assert.deepEqual(await readAll(), before);
+  await client.delete('app/unseen');
+  await read(`${path}&plan=${plan}`, 'app/new: 1');
+  assert.deepEqual(
+    (await client.getAll({ prefix: '' })).kvs.map(({ key }) => key),
+    ['app/new', 'outside'],
+  );
+});
+
+test('an invalid file or parameter is rejected, and nothing is written', async () => {
+  assert.equal(await fail('import', 'a: 1\na: 2'), '400 file');
+  assert.equal(await fail('import?dryRun=yes', 'a: 1'), '400 query');
+  assert.equal(await fail('import?prefix=a', 'a: 1'), '400 query');
+  assert.equal(await fail('import', new Uint8Array(IMPORT_BYTES_MAX + 1)), '413 size');
+  assert.equal(await fail('export?format=xml'), '400 query');
+  assert.deepEqual(await readAll(), []);
+});
+
+test("with auth enabled, a search, an export and an import have only the permissions of the request's user", async t => {
+  await client.user.add('root', 'secret');
+  await client.user.grantRole('root', 'root');
+  await client.user.add('guest', 'secret');
+  await client.auth.enable();
+  t.after(() => client.auth.disable());
+  const login = await call('../v3/auth/authenticate', '{"name":"guest","password":"secret"}');
+  const headers = { 'etcd-token': ((await login.json()) as { token: string }).token };
+  for (const [path, body] of [['keys?search=a'], ['export'], ['import?dryRun=true', 'a: 1']] as const) {
+    assert.equal(await fail(path, body), '401 login', path);
+    assert.equal(await fail(path, body, headers), '403 permission', path);
+  }
+});
