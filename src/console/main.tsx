@@ -98,7 +98,8 @@ function Header({ name, current }: { name: ViewName; current: ClusterState | nul
       <nav aria-label="Views">
         {Object.entries(VIEWS).map(([view, { title }]) => (
           <a key={view} href={linkTo(view)} aria-current={view === name ? 'page' : undefined}>
-            {title}
+            {title.split(' ')[0]}
+            <span>{title.replace(/^\S+/, '')}</span>
           </a>
         ))}
       </nav>

@@ -48,6 +48,13 @@ test('axe-core finds no violation in any view, dialog or error page', async t =>
   await button('Cancel').click();
   await button('Edit').click();
   await assertAccessible(page, 'the editor');
+  await check('keys?search=flags', '1 match');
+  await check('keys?export=', 'Download');
+  await show('keys?import=');
+  await page
+    .locator('[type=file]')
+    .setInputFiles({ name: 'a.yaml', mimeType: 'text/yaml', buffer: Buffer.from('a: 1') });
+  await check('keys?import=', 'Apply 1 change');
   await check('watches', 'Remaining TTL');
 
   await check('requests', 'Waiting for requests');

@@ -1,6 +1,7 @@
 /** The Keys view: pagination, history, conflicting edits and HTML escaping. Kubernetes objects in every view. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Page } from 'playwright-core';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { openLab } from '../../src/lab/server.js';
 import { samplePod } from '../kubernetes/values/samples.js';
@@ -17,6 +18,8 @@ after(async () => {
   await cluster.close();
 });
 
+const findValue = (page: Page, text: string) => page.locator('pre').getByText(text, { exact: true });
+
 test('the Keys view edits a key, shows its history and does not overwrite a concurrent change', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
@@ -31,6 +34,9 @@ test('the Keys view edits a key, shows its history and does not overwrite a conc
   assert.equal(await field.inputValue(), '{\n  "shards": 3,\n  "banner": null\n}');
   await field.fill('{\n  "shards": 4,\n  "banner": null\n}');
   await page.getByRole('button', { name: 'Save' }).click();
+  await page.getByRole('button', { name: 'version 2', pressed: true }).waitFor();
+  assert.equal(await page.locator('pre').textContent(), '{\n  "shards": 4,\n  "banner": null\n}', 'no diff by default');
+  await page.getByLabel('Compare with').selectOption({ index: 1 });
   await page.getByText('+ "shards": 4,').waitFor();
   assert.equal((await client.get('config/flags'))?.value, '{"shards":4,"banner":null}');
 
@@ -59,14 +65,14 @@ test('the Keys view follows puts and deletes, and asks before it deletes a key',
   await page.getByText('No key starts with').waitFor();
   await client.put('live/a', 'first');
   await page.getByRole('link', { name: 'a', exact: true }).click();
-  await page.getByText('first', { exact: true }).waitFor();
+  await findValue(page, 'first').waitFor();
   await client.put('live/a', 'second');
-  await page.getByText('+ second').waitFor();
+  await findValue(page, 'second').waitFor();
 
   await page.getByRole('button', { name: 'created' }).click();
   await client.put('live/a', 'third');
   await page.getByRole('button', { name: 'Show the latest revision' }).click();
-  await page.getByText('+ third').waitFor();
+  await findValue(page, 'third').waitFor();
 
   await page.getByRole('button', { name: 'Delete' }).click();
   await page.getByRole('dialog', { name: 'Delete live/a?' }).getByRole('button', { name: 'Delete' }).click();
@@ -84,7 +90,7 @@ test('older revisions of a key are loaded on request', async t => {
   await page.getByRole('link', { name: 'counter' }).click();
   await page.getByRole('button', { name: 'Older revisions' }).click();
   await page.getByRole('button', { name: `${revision} created` }).click();
-  await page.getByText('first', { exact: true }).waitFor();
+  await findValue(page, 'first').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Older revisions' }).count(), 0);
   assert.deepEqual(complaints, []);
 });
@@ -162,6 +168,7 @@ test('the console loads the decoder for the first Kubernetes object, and decodes
   assert.equal(await hasLoadedDecoder(), false);
 
   await show(`keys?key=${KEY}`);
+  await page.getByLabel('Compare with').selectOption({ index: 1 });
   await page.getByText('+ - image: nginx:2').waitFor();
   assert.deepEqual(await page.locator('pre .old').allTextContents(), [
     '-   resourceVersion: "3"',

@@ -3,12 +3,13 @@ import { useSignal } from '@preact/signals';
 import type { ClusterState } from '../../lab/responses.js';
 import { ActionButton, AmountPicker, language, setLanguage } from '../components/action.js';
 import { askFirst } from '../components/confirm.js';
+import { CopyButton } from '../components/copy-button.js';
 import { HealButton } from '../components/heal-button.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
 import { generateTest } from '../format/test-file.js';
-import { errorMessage, recording } from '../lab/store.js';
+import { recording } from '../lab/store.js';
 import { Storage } from './storage.js';
 
 const MEMBERS_MAX = 7;
@@ -64,11 +65,7 @@ function ClusterActions(state: ClusterState) {
   );
 }
 
-/** How long the button shows "Copied". */
-const COPIED_MS = 1500;
-
 function Recording({ members }: ClusterState) {
-  const copied = useSignal(false);
   const events = recording.value;
   if (events.length === 0) {
     return (
@@ -77,22 +74,7 @@ function Recording({ members }: ClusterState) {
       </p>
     );
   }
-  const copy = async (): Promise<void> => {
-    try {
-      await navigator.clipboard.writeText(
-        generateTest(
-          language.value,
-          events,
-          members.map(({ name }) => name),
-        ),
-      );
-    } catch {
-      errorMessage.value = 'The browser denied access to the clipboard. Select the lines and copy them manually.';
-      return;
-    }
-    copied.value = true;
-    setTimeout(() => (copied.value = false), COPIED_MS);
-  };
+  const names = members.map(({ name }) => name);
   const clear = async (): Promise<void> => {
     const question = { title: 'Clear the recording', verb: 'Clear', consequence: 'The recorded actions are lost.' };
     if (await askFirst(question)) recording.value = [];
@@ -113,9 +95,7 @@ function Recording({ members }: ClusterState) {
         )}
       </ol>
       <div class="row">
-        <button type="button" onClick={() => void copy()}>
-          {copied.value ? 'Copied' : 'Copy the test'}
-        </button>
+        <CopyButton label="Copy the test" read={() => generateTest(language.value, events, names)} />
         <button type="button" onClick={() => void clear()}>
           Clear
         </button>

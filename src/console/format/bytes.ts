@@ -2,7 +2,7 @@
 
 export { decodeBase64, encodeBase64 } from '../../base/json-bytes.js';
 
-const strictDecoder = new TextDecoder('utf-8', { fatal: true });
+const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Decodes UTF-8. Returns undefined for invalid UTF-8, or for control characters other than tab, LF and CR. */
 export function decodeText(bytes: Uint8Array): string | undefined {

@@ -1,5 +1,8 @@
 /** The formats in which a value can be displayed: Kubernetes object, JSON, text and hex. */
-import { decodeText } from './bytes.js';
+import { readField } from '../../base/json-bytes.js';
+import { isBinaryObject } from '../../kubernetes/values/detect.js';
+import type { KeyItem } from '../../lab/responses.js';
+import { decodeText, escapeBytes } from './bytes.js';
 
 export interface ValueFormat {
   readonly name: 'Object' | 'JSON' | 'Text' | 'Hex';
@@ -19,6 +22,14 @@ export function formatValue(bytes: Uint8Array, object?: string): readonly ValueF
     { name: 'Hex', text: formatHex(bytes) },
   ] as const;
   return found.filter((form): form is (typeof found)[number] & ValueFormat => form.text !== undefined);
+}
+
+/** Returns the preview of a value as one line. Binary data are escaped. */
+export function formatPreview({ preview, preview64, previewOffset = 0, sizeBytes = 0 }: KeyItem): string {
+  const bytes = readField(preview, preview64);
+  if (previewOffset === 0 && isBinaryObject(bytes)) return 'Kubernetes object';
+  const text = decodeText(bytes)?.replace(/\s+/g, ' ') ?? escapeBytes(bytes);
+  return `${previewOffset > 0 ? '…' : ''}${text}${previewOffset + bytes.length < sizeBytes ? '…' : ''}`;
 }
 
 function formatJson(text: string | undefined): string | undefined {

@@ -1,8 +1,9 @@
-/** One key and its history: every revision since the last compaction, including deletions, with a diff. */
+/** One key and its history: every revision since the last compaction, including deletions. A diff is optional. */
 import { useSignal } from '@preact/signals';
 import { useCallback, useEffect, useRef } from 'preact/hooks';
 import type { HistoryPage, KeyName, Revision } from '../../lab/responses.js';
 import { askFirst } from '../components/confirm.js';
+import { CopyButton } from '../components/copy-button.js';
 import { showObject } from '../components/decoder.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { decodeBase64 } from '../format/bytes.js';
@@ -17,13 +18,15 @@ import { save } from './save.js';
 
 interface KeyProps {
   readonly name: KeyName;
+  /** The link to the list without this key. */
+  readonly listLink: string;
   readonly onSaved: () => void;
 }
 
-export function Key({ name, onSaved }: KeyProps) {
+export function Key({ name, listLink, onSaved }: KeyProps) {
   const history = useSignal<HistoryPage | null>(null);
   const errorMessage = useSignal<string | null>(null);
-  /** The displayed revision and the base of the diff. By default, the newest revision and its predecessor. */
+  /** The displayed revision and the base of the diff. By default, the newest revision and no diff. */
   const selected = useSignal<number | undefined>(undefined);
   const base = useSignal<number | undefined>(undefined);
   const isEditing = useSignal(false);
@@ -104,17 +107,28 @@ export function Key({ name, onSaved }: KeyProps) {
     revisions.findIndex(({ revision }) => revision === selected.value),
   );
   const current = revisions[at];
-  const baseRevision = revisions.find(({ revision }) => revision === base.value) ?? revisions[at + 1];
-  /** The base of the diff. Undefined for a deletion, which has no value. */
-  const before = baseRevision?.type === 'put' ? baseRevision : undefined;
+  const others = revisions.filter(other => other.type === 'put' && other !== current);
+  const before = others.find(({ revision }) => revision === base.value);
   const formats = formatRevision(current, showsManagedFields.value);
   const shown = formats.find(({ name: title }) => title === formatName.value) ?? formats[0];
   const text = formats.find(({ name: title }) => title === 'Text')?.text;
+  const copied =
+    shown?.name === 'Object'
+      ? { what: 'as YAML', text: shown.text }
+      : { what: text === undefined ? 'as base64' : 'value', text: text ?? current?.value ?? '' };
   return (
     <section class="key" aria-label={`Key ${formatKey(name)}`}>
-      <h2>
-        <code>{formatKey(name)}</code>
-      </h2>
+      <div class="title">
+        <h2>
+          <code>{formatKey(name)}</code>
+        </h2>
+        <div class="row">
+          <CopyButton label="Copy key" read={() => formatKey(name)} />
+          <a class="button" href={listLink}>
+            Close
+          </a>
+        </div>
+      </div>
       {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
       {isOutdated.value && !isEditing.value && (
         <p class="row">
@@ -166,16 +180,35 @@ export function Key({ name, onSaved }: KeyProps) {
                       Managed fields
                     </label>
                   )}
-                  {at === 0 && current.type === 'put' && (
+                  {shown !== undefined && others.length > 0 && (
+                    <label class="since">
+                      Compare with{' '}
+                      <select
+                        value={before?.revision ?? ''}
+                        onChange={event => (base.value = Number(event.currentTarget.value) || undefined)}
+                      >
+                        <option value="">none</option>
+                        {others.map(({ revision }) => (
+                          <option key={revision} value={revision}>
+                            revision {formatCount(revision)}
+                          </option>
+                        ))}
+                      </select>
+                    </label>
+                  )}
+                  {shown !== undefined && (
                     <span class="row end">
-                      {text !== undefined && (
+                      <CopyButton label={`Copy ${copied.what}`} read={() => copied.text} />
+                      {at === 0 && text !== undefined && (
                         <button type="button" onClick={() => (isEditing.value = true)}>
                           Edit
                         </button>
                       )}
-                      <button type="button" class="destructive" onClick={() => void remove(current.revision)}>
-                        Delete
-                      </button>
+                      {at === 0 && (
+                        <button type="button" class="destructive" onClick={() => void remove(current.revision)}>
+                          Delete
+                        </button>
+                      )}
                     </span>
                   )}
                 </div>
@@ -185,24 +218,6 @@ export function Key({ name, onSaved }: KeyProps) {
                   </p>
                 ) : (
                   <Value shown={shown} before={formatRevision(before, showsManagedFields.value)} />
-                )}
-                {shown !== undefined && revisions.length > 1 && (
-                  <label class="since">
-                    Compare with{' '}
-                    <select
-                      value={before?.revision ?? ''}
-                      onChange={event => (base.value = Number(event.currentTarget.value))}
-                    >
-                      {before === undefined && <option value="">none</option>}
-                      {revisions
-                        .filter(({ revision, type }) => type === 'put' && revision !== current.revision)
-                        .map(({ revision }) => (
-                          <option key={revision} value={revision}>
-                            revision {formatCount(revision)}
-                          </option>
-                        ))}
-                    </select>
-                  </label>
                 )}
               </>
             )}
@@ -251,11 +266,12 @@ function Revisions({ revisions, current, onSelect, onOlder }: RevisionsProps) {
 
 const DIFF_CLASSES = { '+': 'new', '-': 'old', '=': 'same' } as const;
 
-/** Shows a value as a diff against the same format of an earlier revision. */
+/** Shows a value, as a diff if `before` has the same format of another revision. */
 function Value({ shown, before }: { shown: ValueFormat; before: readonly ValueFormat[] }) {
   const old = before.find(({ name }) => name === shown.name)?.text;
   // A hex dump must keep its columns aligned.
   const className = shown.name === 'Hex' ? 'columns' : '';
+  if (old === undefined && shown.text === '') return <p class="empty">The value is empty.</p>;
   if (old === undefined || old === shown.text) {
     return (
       <pre tabindex={0} class={className}>

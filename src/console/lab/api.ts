@@ -50,12 +50,18 @@ addEventListener('hashchange', takeTokenFromUrl);
 
 /** Sends a request to the lab, or to etcd's JSON gateway under /v3/. Throws ApiError. */
 export async function request<Result>(path: string, body?: object): Promise<Result> {
-  const options = body === undefined ? { headers } : { method: 'POST', headers, body: JSON.stringify(body) };
+  const response = await send(path, body === undefined || body instanceof ArrayBuffer ? body : JSON.stringify(body));
+  return (await response.json().catch(() => ({}))) as Result;
+}
+
+/** Like {@link request}, for a response that is not JSON. */
+export async function send(path: string, body?: string | ArrayBuffer): Promise<Response> {
+  const options = body === undefined ? { headers } : { method: 'POST', headers, body };
   const response = await fetch(path, options).catch(() => {
     throw new ApiError(0, undefined, 'cannot connect to the server');
   });
   if (!response.ok) throw await parseError(response);
-  return (await response.json().catch(() => ({}))) as Result;
+  return response;
 }
 
 /** Sends an action without a body. The request completes even if the page is being closed. */

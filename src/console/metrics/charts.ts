@@ -53,7 +53,13 @@ export function listCharts(
       empty: 'No write has completed',
       ...latency,
     },
-    { title: 'Fsync time', note: 'p99 of the WAL', series: byMember('fsyncP99Ms'), empty: 'No fsync', ...latency },
+    {
+      title: 'Fsync time',
+      note: 'p99 of the WAL',
+      series: byMember('fsyncP99Ms'),
+      empty: 'Nothing was written, or fsync is off',
+      ...latency,
+    },
     { title: 'Member lag', note: 'committed entries not applied', series: byMember('lag'), format: formatCount },
     {
       title: 'Elections',
@@ -66,7 +72,10 @@ export function listCharts(
     {
       title: 'Store size',
       note: state.quotaBytes === null ? 'no quota' : usage === undefined ? '' : `quota: ${formatQuotaUsage(usage)}`,
-      series: [...byMember('sizeBytes'), ...quota.map(bytes => createSeries('quota', metrics, () => bytes))],
+      series: [
+        ...byMember('sizeBytes'),
+        ...quota.map(bytes => ({ ...createSeries('quota', metrics, () => bytes), color: 'limit' as const })),
+      ],
       format: formatSize,
       scale: 'bytes',
     },

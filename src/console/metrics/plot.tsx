@@ -16,8 +16,8 @@ import { type Mark, marks } from '../lab/store.js';
 export interface Series {
   readonly label: string;
   readonly points: readonly Point[];
-  /** The position in the palette. By default, the position in the chart. */
-  readonly color?: number;
+  /** The position in the palette. By default, the position in the chart. A limit is a dashed line. */
+  readonly color?: number | 'limit';
 }
 
 export interface Chart {
@@ -39,6 +39,7 @@ const pointer = signal<number | null>(null);
 
 const PALETTE_SIZE = 7;
 const MARK_ROWS = 3;
+const MARK_ROW_PIXELS = 17;
 /** An upper estimate, with which labels are placed without measuring them. */
 const CHARACTER_PIXELS = 7.5;
 
@@ -50,7 +51,7 @@ export function Plot({ range, ...chart }: Chart & { readonly range: TimeRange })
   const spanMs = range.to - range.from;
   const agoMs = (1 - (pointer.value ?? 1)) * spanMs;
   const visibleMarks = marks.value.filter(({ at }) => at >= range.from && at <= range.to);
-  const colorOf = ({ color }: Series, at: number): number => (color ?? at) % PALETTE_SIZE;
+  const colorOf = ({ color }: Series, at: number) => color ?? at % PALETTE_SIZE;
   const point = ({ clientX, currentTarget }: PointerEvent): void => {
     const { left, width } = (currentTarget as HTMLElement).getBoundingClientRect();
     pointer.value = Math.min(1, Math.max(0, (clientX - left) / width));
@@ -99,21 +100,27 @@ export function Plot({ range, ...chart }: Chart & { readonly range: TimeRange })
   );
 }
 
-/** Labels the actions and leader changes in rows. A label that fits no row is left out. */
+/** Labels the actions and leader changes in rows above the chart. A label that fits no row is left out. */
 function MarkLabels({ visible, range, width }: { visible: readonly Mark[]; range: TimeRange; width: number }) {
   const rowEnds = new Array<number>(MARK_ROWS).fill(0);
   const labels = visible.flatMap(({ at, text }) => {
     const labelWidth = text.length * CHARACTER_PIXELS;
-    const x = (toX(at, range) * width) / 100;
+    const percent = toX(at, range);
+    const x = (percent * width) / 100;
     // Near the right edge, the label ends at its line.
     const isBefore = x + labelWidth > width;
     const from = isBefore ? x - labelWidth : x;
     const row = rowEnds.findIndex(end => end <= from);
     if (row === -1) return [];
     rowEnds[row] = from + labelWidth;
-    const side = isBefore ? { right: `${width - x + 1}px` } : { left: `${x + 1}px` };
+    const side = isBefore ? { right: `${100 - percent}%` } : { left: `${percent}%` };
     return (
-      <span key={`${at} ${text}`} class="mark-label" style={{ ...side, top: `${row * 17 + 2}px` }}>
+      <span
+        key={`${at} ${text}`}
+        class="mark-label"
+        data-before={isBefore}
+        style={{ ...side, top: `${-(row + 1) * MARK_ROW_PIXELS}px` }}
+      >
         {text}
       </span>
     );

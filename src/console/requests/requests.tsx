@@ -4,6 +4,7 @@ import { Component } from 'preact';
 import { escapeLine } from '../../base/escape.js';
 import { fromRequestJson } from '../../base/trace-json.js';
 import { formatKeys } from '../../base/trace-record.js';
+import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { LogIn } from '../components/log-in.js';
 import { replaceRoute, route } from '../components/route.js';
@@ -21,7 +22,8 @@ const TIME_FORMAT = new Intl.DateTimeFormat('en-US', {
   hourCycle: 'h23',
 });
 
-export function Requests({ proxies }: ClusterState) {
+export function Requests(state: ClusterState) {
+  const { proxies } = state;
   const isPaused = useSignal(false);
   const { prefix = '', proxy = '', watchEvents = '', keepAlives = '', values = '' } = route.value.query;
   const filters = { prefix, proxy, watchEvents, keepAlives, values };
@@ -75,7 +77,10 @@ export function Requests({ proxies }: ClusterState) {
         </div>
       </div>
       {followed.error === null ? (
-        <p class="details">{describeProgress(followed, isPaused.value)}</p>
+        <p class="details">
+          {describeProgress(followed, isPaused.value)}
+          {!assessHealth(state).hasQuorum && ' Without a quorum, most requests finish only when they time out.'}
+        </p>
       ) : (
         <p role="alert">{followed.error.message}</p>
       )}

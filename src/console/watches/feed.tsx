@@ -48,7 +48,7 @@ async function follow(
   return changesInSecond > CHANGES_PER_SECOND_MAX ? 'too-fast' : null;
 }
 
-export function Feed() {
+export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
   const prefix = useSignal('');
   const changes = useSignal<readonly ChangeEvent[]>([]);
   /** The error that prevents the feed from updating. */
@@ -92,6 +92,7 @@ export function Feed() {
           onInput={event => (prefix.value = event.currentTarget.value)}
         />
       </div>
+      {!hasQuorum && <p class="details">Without a quorum, writes fail and no key changes.</p>}
       {isSampled.value && (
         <p class="details">Above {CHANGES_PER_SECOND_MAX} changes per second, this list shows a sample.</p>
       )}
@@ -100,7 +101,7 @@ export function Feed() {
       ) : errorMessage.value !== null ? (
         <p role="alert">{errorMessage.value.message}</p>
       ) : changes.value.length === 0 ? (
-        <p class="empty">No changes {watchedPrefix !== '' && `under “${watchedPrefix}” `}yet.</p>
+        hasQuorum && <p class="empty">No changes {watchedPrefix !== '' && `under “${watchedPrefix}” `}yet.</p>
       ) : (
         <table class="feed">
           <tbody>

@@ -11,14 +11,21 @@ import { usePoll } from '../lab/poll.js';
 
 const POLL_INTERVAL_MS = 1000;
 
-export function Leases() {
+export function Leases({ hasQuorum }: { hasQuorum: boolean }) {
   const limit = useSignal(PAGE_ITEMS);
-  const { data, error } = usePoll<LeasePage>(`/lab/leases?keyLimit=1&limit=${limit.value}`, POLL_INTERVAL_MS).value;
-  if (needsLogIn(error)) {
+  const path = `/lab/leases?keyLimit=1&limit=${limit.value}`;
+  const { data, error } = usePoll<LeasePage>(hasQuorum ? path : null, POLL_INTERVAL_MS).value;
+  if (!hasQuorum || needsLogIn(error)) {
     return (
       <section aria-label="Leases">
         <h2>Leases</h2>
-        <LogInFirst what="leases" />
+        {hasQuorum ? (
+          <LogInFirst what="leases" />
+        ) : (
+          <p class="empty">
+            Without a quorum, leases cannot be listed. None is granted, renewed or revoked, and none expires.
+          </p>
+        )}
       </section>
     );
   }

@@ -1,25 +1,29 @@
 /** The open watches, with their range, start revision and lag. */
 
 import { useSignal } from '@preact/signals';
-import type { Watcher, WatcherPage } from '../../lab/responses.js';
+import type { ClusterState, Watcher, WatcherPage } from '../../lab/responses.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
 import { formatField, formatKey } from '../format/names.js';
-import { formatCount, plural } from '../format/numbers.js';
+import { formatCount, formatList, plural } from '../format/numbers.js';
 import { usePoll } from '../lab/poll.js';
 
 const POLL_INTERVAL_MS = 1000;
 /** Minimum lag that fills the bar, so that a lag of a few events does not look alarming. */
 const LAG_SCALE_MIN = 50;
 
-export function Watchers({ revision }: { revision: number }) {
+export function Watchers({ revision, members }: ClusterState) {
   const limit = useSignal(PAGE_ITEMS);
   const { data } = usePoll<WatcherPage>(`/lab/watchers?limit=${limit.value}`, POLL_INTERVAL_MS).value;
   if (data === null) return null;
   const { watchers, count = watchers.length } = data;
   const lagScale = Math.max(LAG_SCALE_MIN, ...watchers.map(({ behind }) => behind));
+  const silent = members.filter(({ state, isBlocked }) => state === 'paused' || isBlocked).map(({ name }) => name);
   return (
     <section aria-label="Watches">
-      <h2>{watchers.length === 0 ? 'No watches' : plural(count, 'watch', 'watches')}</h2>
+      <h2>{count > 0 ? plural(count, 'watch', 'watches') : silent.length > 0 ? 'Watches' : 'No watches'}</h2>
+      {silent.length > 0 && (
+        <p class="details">The watches on {formatList(silent)} are unknown for lack of a response.</p>
+      )}
       {watchers.length === 0 ? (
         <p class="empty">
           Run <code>kvorum watch --prefix users/</code> in a terminal to see a watch and its lag here.

@@ -1,7 +1,7 @@
 /** The summary at the top of the Cluster view. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findLagging, summarize } from '../../../src/console/format/summary.js';
+import { describeReplication, findLagging, summarize } from '../../../src/console/format/summary.js';
 import type { ClusterState, MemberState } from '../../../src/lab/responses.js';
 import { sampleState } from './sample-state.js';
 
@@ -48,6 +48,25 @@ test('the summary explains how to recover from a lost majority and from an alarm
   assert.match(summaryText(sampleState({ m1: down, m2: { leader: null } })), /^No leader yet\. m1 is down\./);
   assert.match(summaryText({ ...sampleState(), alarms: ['NOSPACE'] }), /NOSPACE.* Run kvorum reclaim/);
   assert.match(summaryText(sampleState({ m2: { sizeBytes: 900_000 } })), /90% of its quota\. Run kvorum reclaim/);
+});
+
+test('describeReplication says that the leader sends entries only if it has a quorum and reaches the member', () => {
+  const behind = { lastIndex: 5, commitIndex: 5 };
+  const down: Partial<MemberState> = { state: 'down', role: null, leader: null };
+  const missing = 'm3 is missing the latest entries.';
+  assert.equal(describeReplication(sampleState({ m3: behind }), 10), `${missing} m1 is sending them.`);
+  assert.equal(
+    describeReplication(sampleState({ m3: { ...behind, ...down } }), 10),
+    `${missing} m1 will send them once the fault has ended.`,
+  );
+  assert.equal(
+    describeReplication(sampleState({ m1: down, m3: { ...behind, ...down } }), 10),
+    `There is no leader, so no entry can be committed. ${missing}`,
+  );
+  assert.equal(
+    describeReplication(sampleState({}, ['m1 m2', 'm1 m3']), 10),
+    'm1 has no quorum, so no entry can be committed.',
+  );
 });
 
 test('a follower that lacks recent entries is reported only when they are no longer recent', () => {

@@ -1,0 +1,58 @@
+/** The form that downloads the keys with a prefix as a key file. */
+import { useSignal } from '@preact/signals';
+import { RadioGroup } from '../components/radio-group.js';
+import { plural } from '../format/numbers.js';
+import { send } from '../lab/api.js';
+import type { Scope } from './pages.js';
+
+const FORMATS = ['YAML', 'JSON'] as const;
+/** The browser reads a download after the click has returned. */
+const REVOKE_DELAY_MS = 60_000;
+
+export function ExportForm({ prefix, prefixQuery, listLink }: Scope) {
+  const selected = useSignal<(typeof FORMATS)[number]>('YAML');
+  const isBusy = useSignal(false);
+  const outcome = useSignal<string | Error>('');
+  const submit = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault();
+    const format = selected.value.toLowerCase();
+    const name = `${prefix.match(/\w+/g)?.join('-') ?? 'keys'}.${format}`;
+    isBusy.value = true;
+    outcome.value = '';
+    try {
+      const response = await send(`/lab/export?${new URLSearchParams({ ...prefixQuery, format })}`);
+      download(await response.blob(), name);
+      const count = (header: string): number => Number(response.headers.get(header));
+      const omitted = count('Kvorum-Leased') === 0 ? '' : ` Left out ${plural(count('Kvorum-Leased'), 'leased key')}.`;
+      outcome.value = `Exported ${plural(count('Kvorum-Exported'), 'key')} to ${name}.${omitted}`;
+    } catch (error) {
+      outcome.value = error as Error;
+    }
+    isBusy.value = false;
+  };
+  return (
+    <form class="key transfer" aria-label="Export" onSubmit={submit}>
+      <h2>Export {prefix === '' ? 'all keys' : `the keys that start with “${prefix}”`}</h2>
+      <p class="details">
+        The file is that of <code>kvorum export</code>. Leased keys are left out, and a search does not apply.
+      </p>
+      <RadioGroup label="Format" value={selected.value} options={FORMATS} onSelect={next => (selected.value = next)} />
+      <div class="row">
+        <button type="submit" class="primary" disabled={isBusy.value}>
+          {isBusy.value ? 'Exporting …' : 'Download'}
+        </button>
+        <a class="button" href={listLink}>
+          Close
+        </a>
+      </div>
+      {outcome.value instanceof Error && <p role="alert">Not exported: {outcome.value.message}</p>}
+      <p role="status">{typeof outcome.value === 'string' && outcome.value}</p>
+    </form>
+  );
+}
+
+function download(contents: Blob, name: string): void {
+  const href = URL.createObjectURL(contents);
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), REVOKE_DELAY_MS);
+}

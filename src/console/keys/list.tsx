@@ -1,0 +1,111 @@
+/** The keys of a folder or a search, each with a preview of its value, its lease and its size. */
+import type { Folder, KeyItem } from '../../lab/responses.js';
+import { formatSize } from '../../lab/space.js';
+import { linkTo, route } from '../components/route.js';
+import { PAGE_ITEMS } from '../components/table.js';
+import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
+import { formatCount, plural } from '../format/numbers.js';
+import { formatPreview } from '../format/values.js';
+import { findCursor, loadNextPage, page, type Query } from './pages.js';
+
+/** Breadcrumb links to the parent folders. */
+export function Breadcrumbs({ prefix }: { prefix: string }) {
+  const parts = prefix.split('/').slice(0, -1);
+  return (
+    <nav class="crumbs" aria-label="Folders">
+      <a href={linkTo('keys')}>all</a>
+      {parts.map((part, at) => {
+        const above = `${parts.slice(0, at + 1).join('/')}/`;
+        return (
+          <a key={above} href={linkTo('keys', { prefix: above })}>
+            {part === '' ? '/' : part}
+          </a>
+        );
+      })}
+      <span>{describeCount()}</span>
+    </nav>
+  );
+}
+
+function describeCount(): string {
+  if (page.value === null) return '';
+  const { count, items, searched, query } = page.value;
+  if (query.search === undefined) return plural(count, 'key');
+  const part = findCursor(page.value) === undefined ? '' : `the first ${formatCount(searched)} of `;
+  return `${plural(items.length, 'match', 'matches')} in ${part}${plural(count, 'key')}`;
+}
+
+export function Items() {
+  if (page.value === null) return null;
+  const { items, count, query } = page.value;
+  const { search } = query;
+  const hasMore = findCursor(page.value) !== undefined;
+  if (items.length === 0 && !hasMore) {
+    const prefix = formatField(query.prefix, query.prefix64);
+    if (count > 0) return <p class="empty">No key or value contains “{search}”.</p>;
+    if (prefix !== '') return <p class="empty">No key starts with “{prefix}”. Shorten the prefix.</p>;
+    return (
+      <p class="empty">
+        No keys yet. Create one with <code>kvorum put greeting hello</code> or “New key”, or import a file.
+      </p>
+    );
+  }
+  return (
+    <ul class="items">
+      {items.map(item =>
+        'count' in item ? (
+          <FolderRow key={`${item.prefix ?? item.prefix64}`} {...item} />
+        ) : (
+          <KeyRow key={formatKey(item)} item={item} query={query} />
+        ),
+      )}
+      {hasMore && (
+        <li>
+          <button type="button" onClick={() => void loadNextPage(query)}>
+            {search === undefined ? `Show the next ${PAGE_ITEMS}` : 'Search further'}
+          </button>
+        </li>
+      )}
+    </ul>
+  );
+}
+
+/** Returns the last path segment of a key or folder. */
+const baseName = (name: string): string => name.slice(name.lastIndexOf('/', name.length - 2) + 1);
+
+function FolderRow({ prefix, prefix64, count: keys }: Folder) {
+  return (
+    <li>
+      <a class="folder" href={linkTo('keys', prefix64 === undefined ? { prefix: prefix ?? '' } : { prefix64 })}>
+        <code>
+          <b>{baseName(formatField(prefix, prefix64))}</b>
+        </code>
+        <span>{plural(keys, 'key')}</span>
+      </a>
+    </li>
+  );
+}
+
+function KeyRow({ item, query }: { item: KeyItem; query: Query }) {
+  const name = formatKey(item);
+  const { lease, version, sizeBytes = 0 } = item;
+  const openKey = parseKeyQuery(route.value.query);
+  return (
+    <li class="entry">
+      <a
+        href={linkTo('keys', { ...query, ...toKeyQuery(item) })}
+        aria-current={openKey !== undefined && formatKey(openKey) === name ? 'true' : undefined}
+      >
+        <code>{query.search === undefined ? baseName(name) : name}</code>
+      </a>
+      <code class="preview">{formatPreview(item)}</code>
+      {lease !== undefined && (
+        <span class="lease">
+          lease <code>{lease}</code>
+        </span>
+      )}
+      {version > 1 && <span class="version">version {formatCount(version)}</span>}
+      <span class="size">{formatSize(sizeBytes)}</span>
+    </li>
+  );
+}

@@ -1,0 +1,96 @@
+/** The Keys view: previews, the search, copying, and the import and export of key files. */
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { test } from 'node:test';
+import { IMPORT_BYTES_MAX } from '../../src/lab/queries.js';
+import { startTestLab } from '../lab/lab-fixture.js';
+import { openConsole } from '../support/console.js';
+
+test('the Keys view lists previews, sizes and leases, searches keys and values, and copies both', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  const client = cluster.client();
+  const lease = await client.leaseGrant({ ttlSeconds: 3_600 });
+  await client.put('owner', 'api\n  one', { lease });
+  await client.put('binary', Uint8Array.of(0xff, 0));
+  await client.put('app/Needle', '{"a":1}');
+  await client.put('app/deep/text', `${'x'.repeat(2_042)}needle`);
+  const opened = await openConsole(t, lab.url);
+  if (opened === undefined) return;
+  const { page, show, complaints } = opened;
+  const row = (text: string | RegExp) => page.getByRole('listitem').filter({ hasText: text });
+  const copy = async (name: string): Promise<unknown> => {
+    const button = await page.getByRole('button', { name }).elementHandle();
+    await button?.click();
+    await page.waitForFunction(element => element?.textContent === 'Copied', button);
+    return await page.evaluate('navigator.clipboard.readText()');
+  };
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+
+  await show('keys');
+  await row(`ownerapi onelease ${BigInt.asUintN(64, lease.id).toString(16)}9 B`).waitFor();
+  await row('binary\\xff\\x002 B').getByRole('link').click();
+  assert.equal(await copy('Copy as base64'), '/wA=');
+
+  await page.getByRole('searchbox', { name: 'Search' }).fill('NEEDLE');
+  await page.getByText('2 matches in 4 keys').waitFor();
+  await row(/^app\/deep\/text…x+needle2 KiB$/).waitFor();
+  await page.getByRole('link', { name: 'app/Needle' }).click();
+  assert.equal(await copy('Copy value'), '{"a":1}', 'the stored text, not the indented one');
+  assert.equal(await copy('Copy key'), 'app/Needle');
+  await page.getByRole('searchbox', { name: 'Search' }).fill('absent');
+  await page.getByText('No key or value contains “absent”.').waitFor();
+  assert.deepEqual(complaints, []);
+});
+
+test('the Keys view exports a prefix, and imports a file after it has shown the changes', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  const client = cluster.client();
+  const readAll = async () => (await client.getAll({ prefix: '' })).kvs.map(({ key, value }) => `${key}=${value}`);
+  await client.put('app/a', '007');
+  await client.put('app/lock', 'held', { lease: await client.leaseGrant({ ttlSeconds: 3_600 }) });
+  await client.put('other', '1');
+  const original = await readAll();
+  const opened = await openConsole(t, lab.url);
+  if (opened === undefined) return;
+  const { page, show } = opened;
+  const choose = (buffer: Buffer) =>
+    page.locator('[type=file]').setInputFiles({ name: 'dev.yaml', mimeType: 'application/yaml', buffer });
+
+  await show('keys?prefix=app/');
+  await page.getByRole('link', { name: 'Export' }).click();
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: 'Download' }).click(),
+  ]);
+  await page.getByText('Exported 1 key to app.yaml. Left out 1 leased key.').waitFor();
+  const exported = await readFile(await download.path());
+
+  await client.put('app/a', 'edited');
+  await client.put('app/<b>', '');
+  const edited = await readAll();
+  await page.getByRole('link', { name: 'Import', exact: true }).click();
+  await choose(Buffer.from('a: 1\na: 2\n'));
+  await page
+    .getByRole('alert')
+    .getByText(/^dev\.yaml:2: /)
+    .waitFor();
+  await choose(Buffer.alloc(IMPORT_BYTES_MAX + 1));
+  await page.getByRole('alert').getByText('load it with kvorum import').waitFor();
+  await choose(exported);
+  await page.getByText('Not imported yet: 0 new, 1 changed, 0 deleted, 0 unchanged.').waitFor();
+  await page.getByLabel('Delete the other keys').check();
+  await page.getByRole('list', { name: 'Changes' }).getByText('delete app/<b>').waitFor();
+  assert.deepEqual(await readAll(), edited);
+
+  const apply = async (changes: string): Promise<void> => {
+    await page.getByRole('button', { name: `Apply ${changes}` }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Import' }).click();
+  };
+  await client.put('app/unseen', '');
+  await apply('2 changes');
+  await page.getByRole('alert').getByText('nothing was imported').waitFor();
+  await page.getByRole('button', { name: 'Compare again' }).click();
+  await apply('3 changes');
+  await page.getByText('Imported: 0 new, 1 changed, 2 deleted, 0 unchanged.').waitFor();
+  assert.deepEqual(await readAll(), original);
+});
