@@ -6,7 +6,8 @@
  * A shop workload (shop.ts) runs on three members. The script follows the guided scenario, in which another member is
  * elected. The old leader's uncommitted entries are discarded when it rejoins.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Page } from 'playwright-core';
@@ -23,7 +24,9 @@ const SIZE = { width: 1280, height: 800 };
 
 const { values } = parseArgs({ options: { out: { type: 'string', default: 'docs/console' } } });
 mkdirSync(values.out, { recursive: true });
-const cluster = await Cluster.start({ logLevel: 'silent' });
+// Without a data directory there would be no fsync to chart.
+const dataDir = mkdtempSync(join(tmpdir(), 'kvorum-screenshots-'));
+const cluster = await Cluster.start({ logLevel: 'silent', dataDir });
 const lab = await openLab(cluster);
 const browser = await launchBrowser();
 await fillShop(cluster.client(), USERS);
@@ -33,7 +36,7 @@ try {
   const page = await browser.newPage({ viewport: SIZE, colorScheme: 'light' });
   const dark = await browser.newPage({ viewport: SIZE, colorScheme: 'dark' });
   await dark.goto(lab.url);
-  await go(dark, 'writes');
+  await go(dark, 'metrics');
   await page.goto(lab.url);
   await page.waitForTimeout(20_000);
 
@@ -44,6 +47,7 @@ try {
   // Until the animation of the votes has ended.
   await page.waitForTimeout(1_000);
   await page.mouse.move(0, 0);
+  await page.evaluate('scrollTo(0, 0)');
   await saveScreenshot(page, 'cluster');
   await go(page, 'log');
   await click('Show the divergence');
@@ -52,7 +56,7 @@ try {
 
   await click('Heal the partition');
   await click('Close');
-  await go(page, 'keys?prefix=&key=config/flags');
+  await go(page, 'keys?prefix=config/&key=config/flags');
   await page
     .getByRole('button', { name: /version/ })
     .first()
@@ -62,7 +66,9 @@ try {
   await go(page, 'watches');
   await page.waitForTimeout(3_000);
   await saveScreenshot(page, 'watches');
-  await saveScreenshot(dark, 'writes');
+  await dark.setViewportSize({ ...SIZE, height: 1_150 });
+  await dark.waitForTimeout(1_500);
+  await saveScreenshot(dark, 'metrics');
   close();
   await showClientFaults(page);
 } finally {
@@ -70,6 +76,7 @@ try {
   close();
   await lab.close();
   await cluster.close();
+  rmSync(dataDir, { recursive: true });
 }
 
 /** Two workers increment a counter. One retries a write that was applied, and is then cut off. */

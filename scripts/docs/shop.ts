@@ -23,6 +23,8 @@ export async function fillShop(client: EtcdClient, users: number): Promise<void>
     await client.txn({ success });
   }
   for (const color of ['teal', 'ink', 'white']) await client.put(`catalogue/shirts/${color}`, '{"price":19}');
+  await client.put('config/database', 'postgres://shop@db.internal:5432/shop');
+  await client.put('config/limits', '{"cartItems":50,"requestsPerMinute":600}');
 }
 
 /** Starts the workload. Returns a function that stops it. */
@@ -51,6 +53,7 @@ export function openShop(cluster: Cluster): () => void {
     }
   };
   const leases = async (): Promise<void> => {
+    await first.put('config/owner', 'api/a1', { lease: await first.lease({ ttlSeconds: 15 }) });
     for (const service of SERVICES) {
       const lease = await first.lease({ ttlSeconds: 15 });
       await first.put(`services/${service}`, '10.0.0.7:8080', { lease });
