@@ -39,6 +39,7 @@ test('the Metrics view charts requests, failures, members and the process, also 
   await waitForChart('Elections', /[1-9] new term/);
   const stopped = followerOf(cluster);
   await stopped.kill();
+  await cluster.client().put('missed', '');
   await waitForChart('Member lag', new RegExp(`${stopped.name} [1-9]`));
   await page.setViewportSize({ width: 390, height: 800 });
   assert.ok(Number(await page.evaluate('document.documentElement.scrollWidth')) <= 390, 'the labels of actions fit');
