@@ -5,6 +5,7 @@
  *
  * The console bundles this module too.
  */
+import { parseDurationMs } from '../base/duration.js';
 import { escapeLine } from '../base/escape.js';
 import { encodeBase64 } from '../base/json-bytes.js';
 
@@ -69,16 +70,11 @@ const isCount = (value: unknown): value is number => typeof value === 'number' &
 /** Maximum length of a list in a request; far more than a cluster has members. */
 export const LIST_ITEMS_MAX = 100;
 const isShortList = (value: unknown): value is unknown[] => Array.isArray(value) && value.length <= LIST_ITEMS_MAX;
-const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86_400 };
 
-/** Parses a duration such as `30s`, `1m30s` or `200ms` into seconds. */
+/** Parses a duration in Go's syntax, which may also have days (`1d12h`), into seconds. */
 function parseSeconds(text = ''): number | undefined {
-  if (!/^(\d+(\.\d+)?(ms|s|m|h|d))+$/.test(text)) return undefined;
-  const parts = [...text.matchAll(/([\d.]+)(ms|s|m|h|d)/g)];
-  return parts.reduce(
-    (sum, [, number, unit]) => sum + Number(number) * (SECONDS_PER_UNIT[unit as string] as number),
-    0,
-  );
+  const ms = parseDurationMs(text.replace(/(?<![\d.])(\d+(?:\.\d+)?)d/g, (_, days) => `${24 * days}h`));
+  return ms === undefined || ms < 0 ? undefined : ms / 1_000;
 }
 
 /** Quotes a string as one shell argument. */

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import type { Flag, FlagKind, FlagTable } from '../../src/cli/args/flag.js';
 import { parseArguments } from '../../src/cli/args/parse.js';
 import { parseValue } from '../../src/cli/args/values.js';
+import { FIELD_KINDS } from '../../src/lab/fields.js';
 
 const INVALID = { code: 'KVORUM_INVALID_OPTION' };
 
@@ -38,6 +39,15 @@ test('parseValue accepts the values that Go accepts, and no others', () => {
     for (const [text, value] of Object.entries(valid)) assert.equal(parseValue(flag, text), value, `${kind} ${text}`);
     for (const text of invalid) assert.equal(parseValue(flag, text), undefined, `${kind} ${text}`);
   }
+});
+
+test("the lab's durations have Go's syntax, and also days", () => {
+  const texts = ['.5s', '1500us', '0', '1.5d1h', '-1s', '5', '1.2.3d'];
+  const expected = [500, 2, 0, 37 * 3_600_000, undefined, undefined, undefined];
+  assert.deepEqual(
+    texts.map(text => FIELD_KINDS.milliseconds.parse([text])),
+    expected,
+  );
 });
 
 test('parseArguments reads long, short, combined and repeated flags between words', () => {
