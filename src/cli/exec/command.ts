@@ -19,6 +19,7 @@ import type { FlagTable } from '../args/flag.js';
 import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
 import { toValues } from '../args/parse.js';
 import { withServer } from '../start/from.js';
+import { writeGitIgnore } from '../start/git-ignore.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
@@ -90,6 +91,7 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
   await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
   await using _closedFirst = controlPlane;
+  if (!options.ephemeral) writeGitIgnore(cluster);
   // Under chaos, the API server's connections drop like the command's.
   const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
   const kubernetes = await controlPlane?.start(cluster, { endpoints: proxy?.endpoints });
