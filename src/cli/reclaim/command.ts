@@ -32,7 +32,7 @@ const help: HelpText = {
   usage: ['reclaim [flags]'],
   about:
     'Frees space in a kvorum or etcd cluster: discards all history, defragments each member and clears the NOSPACE ' +
-    'alarm. Current keys are kept. Exits with code 1 if a member was left out or is still above the quota.',
+    'alarm. Current keys are kept. Exits with code 1 if a voting member was left out, or if the store still exceeds its quota.',
   examples: [
     'kvorum reclaim',
     'kvorum reclaim --data-dir my.data',
@@ -95,6 +95,9 @@ function formatResult(before: StatusReport, after: StatusReport, result: Reclaim
     ...formatTable(['member', 'before', 'after'], rows, paint),
     '',
     `discarded the history before revision ${result.revision}`,
+    ...before.members.flatMap(({ name, role }) =>
+      role === 'learner' ? escapeLine(`${name} is a learner, which cannot be defragmented`) : [],
+    ),
     ...(result.hasClearedAlarm ? ['cleared the NOSPACE alarm'] : []),
     ...formatQuota(after, paint),
   ];

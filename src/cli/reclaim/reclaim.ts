@@ -12,7 +12,7 @@ export const RECLAIM_TIMEOUT_MS = 120_000;
 export interface Reclaimed {
   /** The revision before which the history was discarded. */
   readonly revision: number;
-  /** Why a member was not defragmented, by its name. */
+  /** Why a voting member was not defragmented, by its name. A learner serves no such request, and is left out. */
   readonly failures: ReadonlyMap<string, string>;
   readonly hasClearedAlarm: boolean;
 }
@@ -33,23 +33,22 @@ export async function reclaimSpace(
     return revision;
   });
   const failures = new Map<string, string>();
+  const voters = members.filter(({ role }) => role !== 'learner');
   // An etcd member serves nothing while it defragments, so the leader is last, in case that causes an election.
-  for (const member of members.toSorted((a, b) => Number(a.role === 'leader') - Number(b.role === 'leader'))) {
+  for (const { name, state, endpoint } of voters.toSorted(
+    (a, b) => Number(a.role === 'leader') - Number(b.role === 'leader'),
+  )) {
     const failure =
-      findObstacle(member) ??
-      (await withClient([member.endpoint as string], client => defragment(client, revision, timeoutMs)));
-    if (failure !== undefined) failures.set(member.name, failure);
+      state === 'running' && endpoint !== null
+        ? await withClient([endpoint], client => defragment(client, revision, timeoutMs))
+        : `it is ${state}`;
+    if (failure !== undefined) failures.set(name, failure);
   }
   return {
     revision,
     failures,
     hasClearedAlarm: await withClient(server.endpoints, each => clearNoSpace(each, timeoutMs)),
   };
-}
-
-function findObstacle({ state, role, endpoint }: MemberReport): string | undefined {
-  if (state !== 'running' || endpoint === null) return `it is ${state}`;
-  return role === 'learner' ? 'it is a learner' : undefined;
 }
 
 /** Returns the message of a failure. */
