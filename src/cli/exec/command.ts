@@ -37,6 +37,7 @@ const commonFlags = {
   members: { kind: 'integer', default: 3, help: 'number of members' },
   'data-dir': { kind: 'text', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
   port: { kind: 'integer', help: 'port of the first member (default: free ports for all)' },
+  'initial-keys': { kind: 'text', help: 'load the keys of a YAML or JSON file first' },
   lab: { kind: 'boolean', help: 'serve the fault injection API at the URL in KVORUM_LAB' },
   kubernetes: { kind: 'boolean', help: 'also run a Kubernetes API server and the lab, and set KUBECONFIG' },
   ...ownFlags,

@@ -10,6 +10,7 @@ const COMMANDS: readonly Row[] = [
   ['exec', 'run a command against a temporary cluster'],
   ['get, put, del, txn', 'read and write keys, as etcdctl does'],
   ['watch, lease, lock', 'watch keys, manage leases and acquire locks'],
+  ['export, import', 'move keys to and from a YAML or JSON file'],
   ['reclaim', 'free space; its steps are compact, defrag and alarm'],
   ['member', 'list, add, remove, promote, replace and recover members'],
   ['snapshot, migrate', 'save, check and restore snapshots, and migrate to etcd'],
