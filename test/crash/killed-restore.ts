@@ -26,9 +26,9 @@ export async function isKilledAt(call: number, args: readonly string[]): Promise
 export async function checkData(options: ClusterOptions, entries: readonly string[]): Promise<void> {
   await using cluster = await startCluster(withTestDefaults({ ...options, members: 2, logLevel: 'silent' }));
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
-  // The copy is optional, and is published after cluster.json.
+  // The copy is optional, and is published after cluster.json. Only a start that was not killed adds .gitignore.
   const names = readdirSync(cluster.dataDir).filter(
-    name => !['cluster.json.copy', 'kvorum-running.json'].includes(name),
+    name => !['cluster.json.copy', 'kvorum-running.json', '.gitignore'].includes(name),
   );
   assert.deepEqual(names.sort(), ['cluster.json', 'lock', ...entries].sort());
 }
