@@ -5,13 +5,14 @@ import { test } from 'node:test';
 import { connect } from 'kvorum';
 import { type ControlName, controlCommand } from '../../src/cli/control/subcommands.js';
 import { reclaimCommand } from '../../src/cli/reclaim/command.js';
+import { statusCommand } from '../../src/cli/status/command.js';
+import type { StatusReport } from '../../src/cli/status/report.js';
 import { certificates } from '../support/certificates.js';
 import { runCommand, runKvorum } from '../support/command.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
-import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { fillQuota, LARGE_VALUE, QUOTA_BYTES } from './space-support.js';
-import { untilStatus } from './status-support.js';
 
 test('reclaim recovers every member of etcd from one endpoint, with TLS and users', async t => {
   const binaries = await requireEtcd(t, '3.5');
@@ -35,7 +36,8 @@ test('reclaim recovers every member of etcd from one endpoint, with TLS and user
 
   const anonymous = [`--endpoints=${endpoint}`, `--cacert=${ca.certFile}`];
   const args = [...anonymous, '--user=root:secret'];
-  const full = await untilStatus(args, ({ members }) => members.every(({ sizeBytes }) => sizeBytes !== null));
+  const status = await runSubcommand(statusCommand, '--json', `--command-timeout=${HANG_TIMEOUT_MS}ms`, ...args);
+  const full = JSON.parse(status.out) as StatusReport;
   assert.deepEqual([full.alarms, full.quotaBytes], [['NOSPACE'], QUOTA_BYTES]);
   for (const line of ['alarm list', 'alarm list -w fields', 'compact 999999', 'compact x', 'compact']) {
     const [name, ...rest] = [...line.split(' '), ...args, ...ETCDCTL_TIMEOUT_FLAGS];
