@@ -59,14 +59,19 @@ test('reclaim names a checkpoint, and after its release makes every member accep
 });
 
 test('reclaim fails if current keys fill the quota, and compact, defrag and alarm recover after a deletion', async t => {
-  const cluster = await startTestCluster(t, { members: 1, quotaBackendBytes: QUOTA_BYTES });
+  const options = { members: 1, dataDir: join(temporaryDirectory(t), 'data') };
+  const first = await startTestCluster(t, { ...options, quotaBackendBytes: QUOTA_BYTES });
+  await fillQuota(first.client(), at => `large/${at}`);
+  // The write that raises the alarm is rejected, so the store may be just below its quota.
+  assert.match((await runSubcommand(reclaimCommand, `--endpoints=${first.endpoints}`)).error, /--quota-backend-bytes/);
+  await first.close();
+
+  await using cluster = await startTestCluster(t, { ...options, quotaBackendBytes: QUOTA_BYTES / 2 });
   const client = cluster.client();
   const target = `--endpoints=${cluster.endpoints}`;
-  await fillQuota(client, at => `large/${at}`);
-  const { code, error } = await runSubcommand(reclaimCommand, target);
-  assert.deepEqual([code, error.includes('--quota-backend-bytes')], [1, true]);
+  assert.equal((await runSubcommand(reclaimCommand, target)).code, 1);
 
-  await fillQuota(client, at => `large/more/${at}`);
+  await fillQuota(client);
   const run = async (name: ControlName, ...args: string[]) => {
     const result = await runSubcommand(controlCommand(name), target, ...ETCDCTL_TIMEOUT_FLAGS, ...args);
     assert.equal(result.code, 0, result.error);

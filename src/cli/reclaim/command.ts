@@ -2,7 +2,7 @@
 import { EtcdError } from '../../client/client.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { formatList } from '../../lab/prose.js';
-import { measureQuotaUsage } from '../../lab/space.js';
+import { measureQuotaUsage, type QuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
@@ -63,9 +63,10 @@ export async function reclaimCommand(args: readonly string[], print: Printer): P
   });
   const after = await collect();
   print.out(`${formatResult(before, after, result, print).join('\n')}\n`);
-  const problems = listProblems(after, result);
+  const usage = measureQuotaUsage(after);
+  const problems = listProblems(usage, result);
   for (const problem of problems) print.error(`kvorum: ${escapeLine(problem)}\n`);
-  return problems.length === 0 ? 0 : 1;
+  return result.failures.size > 0 || (usage?.percent ?? 0) >= 100 ? 1 : 0;
 }
 
 /** Throws StartError, before any history is discarded, if that would free nothing. */
@@ -103,13 +104,13 @@ function formatResult(before: StatusReport, after: StatusReport, result: Reclaim
   ];
 }
 
-function listProblems(after: StatusReport, { failures }: Reclaimed): string[] {
+function listProblems(usage: QuotaUsage | undefined, { failures }: Reclaimed): string[] {
   const problems = [...failures].map(([name, cause]) => `${name} was not defragmented: ${cause}; fix that, and retry`);
-  if (failures.size > 0 || (measureQuotaUsage(after)?.percent ?? 0) < 100) return problems;
+  if (failures.size > 0 || usage?.isNearlyFull !== true) return problems;
   // Only the program that has made a checkpoint knows of it, unless that is the lab.
   return [
-    'the store still exceeds its quota, so writes will raise NOSPACE again; delete keys or release the checkpoints ' +
-      'of your program and retry, or restart with a higher --quota-backend-bytes',
+    `the store still uses ${usage.percent}% of its quota; delete keys or release the checkpoints of your program ` +
+      'and retry, or restart with a higher --quota-backend-bytes',
   ];
 }
 
