@@ -53,7 +53,7 @@ function describeType(value: unknown): string {
   return value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
 }
 
-/** Returns the options for a cluster that starts from the snapshot at `path`, or anew, in a temporary directory. */
+/** Returns the options for a cluster that starts from the snapshot at `path`, if any, in a temporary directory. */
 export function withTemporaryData(options: ClusterOptions, path: string | undefined): ClusterOptions {
   const { dataDir: _dataDir, from: _from, ...rest } = options;
   // The snapshot has the initial keys, and what hooks have made of them.
