@@ -10,6 +10,7 @@
  *
  * The help is generated from the table that the command parses, so it cannot miss a flag.
  */
+import type { Printer } from '../terminal/printer.js';
 import { describeFlag, type FlagTable, placeholderOf } from './flag.js';
 
 export interface HelpText {
@@ -21,6 +22,8 @@ export interface HelpText {
   readonly groups: Readonly<Record<string, FlagTable>>;
   /** Shown by --help-all only. */
   readonly rest?: Readonly<Record<string, FlagTable>>;
+  /** Titled lists that follow the flags, such as those of subcommands. */
+  readonly lists?: Readonly<Record<string, readonly Row[]>>;
 }
 
 /** A flag, command or example, and its description. */
@@ -37,13 +40,15 @@ export const helpFlags = {
   'help-all': { kind: 'boolean', help: 'show all flags' },
 } as const satisfies FlagTable;
 
-/** Returns the text for --help or --help-all, or undefined if neither flag is set. */
-export function askedHelp(values: { help?: unknown; 'help-all'?: unknown }, text: HelpText): string | undefined {
-  if (values['help-all'] === true) return formatHelp({ ...text, groups: { ...text.groups, ...text.rest } });
-  return values.help === true ? formatHelp(text) : undefined;
+/** Prints the text for --help or --help-all. Returns false if neither flag is set. */
+export function printHelp(values: { help?: unknown; 'help-all'?: unknown }, text: HelpText, print: Printer): boolean {
+  if (values['help-all'] === true) print.out(formatHelp({ ...text, groups: { ...text.groups, ...text.rest } }));
+  else if (values.help === true) print.out(formatHelp(text));
+  else return false;
+  return true;
 }
 
-function formatHelp({ usage, about, examples, groups }: HelpText): string {
+function formatHelp({ usage, about, examples, groups, lists = {} }: HelpText): string {
   const flags = Object.entries(groups).map(([title, table]): readonly [string, Row[]] => [title, toRows(table)]);
   return [
     ...usage.map((line, at) => `${at === 0 ? 'usage:' : '      '} kvorum ${line}`),
@@ -52,6 +57,7 @@ function formatHelp({ usage, about, examples, groups }: HelpText): string {
     '',
     ...examples.map(example => `  ${example}`),
     ...sections(flags),
+    ...sections(Object.entries(lists)),
     '',
   ].join('\n');
 }

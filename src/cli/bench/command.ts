@@ -10,7 +10,7 @@ import { EtcdError } from '../../client/channel.js';
 import { StartError } from '../../host/start-error.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { askedHelp } from '../args/help.js';
+import { printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
@@ -32,11 +32,7 @@ import { describeUnusedCluster, findSides, type Side } from './sides.js';
 /** Runs the command. The exit code is 1 if the goal was missed or, with an operation, if a request failed. */
 export async function benchCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, benchOptions);
-  const helpText = askedHelp(values, benchHelp);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, benchHelp, print)) return 0;
   const program = createProgram(values, words);
   const { json, svg, html } = values;
   await checkOutputs({ json, svg, html });

@@ -1,6 +1,6 @@
 /** `kvorum console`: prints the URL of a running cluster's web console. */
 import { invalidOption } from '../../host/start-error.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { findLab } from '../connect/find-lab.js';
 import { dataDirFlag } from '../connect/running-cluster.js';
@@ -18,11 +18,7 @@ const help: HelpText = {
 /** Runs the command and returns its exit code. Rejects with StartError if no cluster runs, or if it has no lab. */
 export async function consoleCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, flags);
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`console takes only flags, got ${words[0]}`);
   const { url, token } = await findLab(values['data-dir'], 'KVORUM_LAB');
   print.out(`${url}/#${token}\n`);

@@ -7,7 +7,7 @@
 import { type CallOptions, type EtcdClient, EtcdError } from '../../client/client.js';
 import { StartError } from '../../host/start-error.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
-import { askedHelp, helpFlags } from '../args/help.js';
+import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments, suggestFlag } from '../args/parse.js';
 import type { Dialect } from '../args/tokens.js';
 import { describeValues } from '../args/values.js';
@@ -117,16 +117,13 @@ export async function runSubcommand(
     };
     const options = { dialect: ETCDCTL_DIALECT, runsCommand };
     const { values, texts, words, command } = parseArguments(args, { ...sharedFlags, ...flags }, options);
-    const helpText = askedHelp(values, {
+    const help = {
       ...subcommand,
       usage: [subcommand.usage],
       groups: { Flags: flags as FlagTable },
       rest: { 'Output and timeouts': extraFlags, 'TLS and authentication': accessFlags },
-    });
-    if (helpText !== undefined) {
-      print.out(helpText);
-      return 0;
-    }
+    };
+    if (printHelp(values, help, print)) return 0;
     const output = new Output(print, readStyle(values, printsYaml, print));
     const callOptions = { timeoutMs: values['command-timeout'] };
     const findServer = () => findServerFor(values);

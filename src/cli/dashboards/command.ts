@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 import { shellQuote } from '../../host/data/files.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
-import { askedHelp, helpFlags } from '../args/help.js';
+import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import {
   type ConnectionValues,
@@ -62,11 +62,7 @@ type Values = ConnectionValues & FlagValues<typeof flags>;
 /** Runs the command and returns its exit code. Rejects with StartError. */
 export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`dashboards takes only flags, got ${words[0]}`);
   if (values.out === '') throw invalidOption('--out must not be empty');
   if (values.overwrite && values.out === undefined) throw invalidOption('--overwrite requires --out');

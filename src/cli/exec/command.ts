@@ -16,7 +16,7 @@ import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
 import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { toValues } from '../args/parse.js';
 import { withServer } from '../start/from.js';
 import { writeGitIgnore } from '../start/git-ignore.js';
@@ -74,11 +74,7 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const [command, ...rest] = separator === -1 ? [] : args.slice(separator + 1);
   const texts = readFlags(flags, process.env, ownFlags);
   const values = toValues({ ...ownFlags, ...helpFlags }, texts);
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
   if (values.tls) texts.set('auto-tls', 'true');
   if (!texts.has('data-dir')) texts.set('ephemeral', 'true');

@@ -2,7 +2,7 @@
 import { invalidOption } from '../../host/start-error.js';
 import { exportKeys } from '../../key-file/index.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { findTarget, targetFlags } from '../connect/running-cluster.js';
@@ -43,11 +43,7 @@ const help: HelpText = {
 /** Runs the command and returns its exit code. Rejects with StartError. */
 export async function exportCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 1) throw invalidOption('export takes one prefix; to write a file, add > FILE');
   const [prefix = ''] = words;
   using client = connectTo(await prepareServer(await findTarget(values, process.env)));

@@ -12,7 +12,7 @@ import {
   readKeyFile,
 } from '../../key-file/index.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { findTarget, type Target, targetFlags } from '../connect/running-cluster.js';
@@ -54,11 +54,7 @@ const help: HelpText = {
 /** Runs the command and returns its exit code. Rejects with StartError. */
 export async function importCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   const [path = ''] = words;
   if (path === '' || words.length > 1) throw invalidOption('import takes one file, or - for standard input');
   if (values.prefix !== undefined && !values.replace) {

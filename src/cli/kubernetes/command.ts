@@ -6,7 +6,7 @@ import { parseHttpUrl } from '../../kubernetes/binaries/release-index.js';
 import { findStore } from '../../kubernetes/binaries/store.js';
 import { parseVersionPattern } from '../../kubernetes/binaries/versions.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import type { Printer } from '../terminal/printer.js';
 import { DownloadProgress } from './progress.js';
@@ -41,11 +41,7 @@ const help: HelpText = {
 /** Runs `kvorum kubernetes` and returns the exit code. Rejects with StartError. */
 export async function kubernetesCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, flags);
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   const [subcommand, version, extra] = words;
   oneOf('kubernetes', ['install'], subcommand);
   if (extra !== undefined) throw invalidOption(`unexpected argument ${extra}; usage: kvorum ${help.usage[0]}`);

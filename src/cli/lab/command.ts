@@ -12,7 +12,7 @@ import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../../lab/ac
 import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags, type Row, sections } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp, type Row } from '../args/help.js';
 import { parseFlag, placeholderOf, toFlag } from '../args/lab-fields.js';
 import { parseArguments } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from '../connect/credentials.js';
@@ -88,20 +88,13 @@ const help: HelpText = {
     'kvorum lab inject --method Put --error timeout --when after',
   ],
   groups: { Flags: flags },
+  lists: { Actions: helpRows(ACTION_COMMANDS), Queries: helpRows(QUERY_COMMANDS) },
 };
 
 /** Runs `kvorum lab` and returns the exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function labCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, texts, words: allWords } = parseArguments(args, flags);
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    const rows = sections([
-      ['Actions', helpRows(ACTION_COMMANDS)],
-      ['Queries', helpRows(QUERY_COMMANDS)],
-    ]);
-    print.out(`${helpText}${rows.join('\n')}\n`);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   const [name = '', ...words] = allWords;
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) {

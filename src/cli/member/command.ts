@@ -13,7 +13,7 @@ import { type EtcdClient, EtcdError, type Member } from '../../client/client.js'
 import { freePeerUrl } from '../../host/resolve-options.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, helpFlags } from '../args/help.js';
+import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { DEFAULT_DATA_DIR, defaultDataDir, findTarget } from '../connect/running-cluster.js';
@@ -63,11 +63,7 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
   const print = escapeOnTerminal(printer);
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
   const [name, ...ids] = words;
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   const subcommand = oneOf('member', SUBCOMMANDS, name);
   const argument = { list: undefined, add: undefined, promote: 'ID', remove: 'ID', replace: 'NAME', recover: 'NAME' }[
     subcommand

@@ -9,7 +9,7 @@ import { ETCD_VERSION } from '../../base/version.js';
 import { invalidOption } from '../../host/start-error.js';
 import { evenSizeWarning } from '../args/cluster-options.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
-import { askedHelp, helpFlags } from '../args/help.js';
+import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { findTarget, type Target } from '../connect/running-cluster.js';
@@ -114,11 +114,7 @@ export function moveOutCommand(args: readonly string[], print: Printer): Promise
 
 async function run(subcommand: string, args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, flags);
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`migrate takes only flags, got ${words[0]}`);
   if (values.live === true || values.to !== undefined) return await runLive(values, print);
   if (values['snapshot-revision'] !== undefined) throw invalidOption('--snapshot-revision requires --live');

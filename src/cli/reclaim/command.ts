@@ -4,7 +4,7 @@ import { invalidOption, StartError } from '../../host/start-error.js';
 import { formatList } from '../../lab/prose.js';
 import { measureQuotaUsage, type QuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { LOGIN_REMEDY } from '../connect/credentials.js';
 import { prepareServer } from '../connect/prepare-server.js';
@@ -45,11 +45,7 @@ const help: HelpText = {
 /** Runs the command and returns its exit code. Rejects with StartError. */
 export async function reclaimCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`reclaim takes only flags, got ${words[0]}`);
   const target = await findTarget(values, process.env);
   const timeoutMs = values['command-timeout'];

@@ -13,7 +13,7 @@ import { SnapshotFile } from '../../snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, type StatusFormat, snapshotStatus } from '../../snapshot/snapshot-status.js';
 import { ETCDCTL_GLOBAL_FLAGS, moveSubcommandFirst } from '../args/etcdctl-flags.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, helpFlags } from '../args/help.js';
+import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments } from '../args/parse.js';
 import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
@@ -50,11 +50,7 @@ const help = {
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed operation. */
 export async function snapshotCommand(args: readonly string[], print: Printer): Promise<number> {
   const anyFlags = { ...ETCDCTL_GLOBAL_FLAGS, ...restoreFlags, ...helpFlags };
-  const helpText = askedHelp(parseArguments(args, anyFlags).values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(parseArguments(args, anyFlags).values, help, print)) return 0;
   const [first, ...rest] = moveSubcommandFirst(args, anyFlags);
   const subcommand = oneOf('snapshot', SUBCOMMANDS, first?.startsWith('-') ? undefined : first);
   if (subcommand === 'save') return await saveCommand(rest, print);

@@ -1,7 +1,7 @@
 /** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import {
   type ConnectionValues,
@@ -48,11 +48,7 @@ const TITLES = ['member', 'endpoint', 'role', 'term', 'index', 'size', 'faults',
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or denied access. */
 export async function statusCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, { ...flags, ...connectionFlags });
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`status takes only flags, got ${words[0]}`);
   const report = await collect(values, values['command-timeout']);
   const paint = createPaint(print.isTerminal === true);

@@ -6,7 +6,7 @@ import { isAlive } from '../../host/data/process-identity.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { DEFAULT_DATA_DIR, defaultDataDir, findRunningCluster } from '../connect/running-cluster.js';
 import { escapeLine } from '../terminal/escape.js';
@@ -38,11 +38,7 @@ const help: HelpText = {
 /** Runs the command and returns its exit code. Rejects with StartError if the cluster keeps running. */
 export async function stopCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, flags);
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`stop takes only flags, got ${words[0]}; use --data-dir`);
   const dataDir = values['data-dir'] ?? defaultDataDir();
   if (dataDir === '') throw invalidOption('--data-dir must not be empty');

@@ -11,7 +11,7 @@ import { validateBody } from '../../lab/fields.js';
 import { plural } from '../../lab/prose.js';
 import { TRACE_FIELDS, type TraceParams } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
-import { askedHelp, type HelpText, helpFlags } from '../args/help.js';
+import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseFlag, toFlag } from '../args/lab-fields.js';
 import { parseArguments } from '../args/parse.js';
 import { targetFlags } from '../connect/running-cluster.js';
@@ -47,11 +47,7 @@ const help: HelpText = {
 /** Runs until it is interrupted or its output is closed. Rejects with StartError, also when the cluster stops. */
 export async function traceCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, { ...filterFlags, ...flags, ...accessFlags });
-  const helpText = askedHelp(values, help);
-  if (helpText !== undefined) {
-    print.out(helpText);
-    return 0;
-  }
+  if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`trace takes only flags, got ${words[0]}; use --prefix`);
   const params = parseFilters(values);
   const paint = createPaint(print.isTerminal === true);
