@@ -22,14 +22,19 @@ export function listAlarms(channel: Channel, options: CallOptions | undefined): 
   return call(channel, Method.Alarm, options, { encode: encodeEmpty, decode: decodeAlarms });
 }
 
-/** Returns the alarms that were cleared. The protocol clears one at a time. */
-export async function disarmAll(channel: Channel, options: CallOptions | undefined): Promise<Alarm[]> {
+/** Clears all alarms, or `only` those of one type, and returns them. The protocol clears one at a time. */
+export async function disarmAll(
+  channel: Channel,
+  options: CallOptions | undefined,
+  only?: Alarm['type'],
+): Promise<Alarm[]> {
   checkOptions(options, CALL_OPTIONS);
   const scope = new Scope(clockOf(channel), options);
   const limits = scope.toCallOptions();
   try {
     const cleared: Alarm[] = [];
     for (const { memberId, type } of await listAlarms(channel, limits)) {
+      if (only !== undefined && type !== only) continue;
       const request = { action: DEACTIVATE, memberID: memberId, alarm: ALARM_TYPES[type] };
       cleared.push(
         ...decodeAlarms(await channel.unary(Method.Alarm, encode('etcdserverpb.AlarmRequest', request), limits)),

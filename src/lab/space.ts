@@ -49,9 +49,14 @@ export function formatSize(bytes: number): string {
   return `${unit > 0 && value < 100 ? Number(value.toFixed(1)) : Math.round(value)} ${units[unit]}`;
 }
 
+/** Returns the names of the checkpoints that keep compactions from freeing space. */
+export function listRetainingCheckpoints({ checkpoints = [] }: SpaceFacts): string[] {
+  return checkpoints.filter(({ retainsHistory }) => retainsHistory).map(({ name }) => name);
+}
+
 /** Returns the steps that free space, as a clause: `run kvorum reclaim to free space`. */
-export function describeReclaim({ checkpoints = [] }: SpaceFacts): string {
-  const names = checkpoints.filter(({ retainsHistory }) => retainsHistory).map(({ name }) => name);
+export function describeReclaim(facts: SpaceFacts): string {
+  const names = listRetainingCheckpoints(facts);
   const release = `release ${names.length === 1 ? 'checkpoint' : 'checkpoints'} ${formatList(names)}, then `;
   return `${names.length === 0 ? '' : release}run kvorum reclaim to free space`;
 }

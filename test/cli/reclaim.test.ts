@@ -8,7 +8,11 @@ import { labCommand } from '../../src/cli/lab/command.js';
 import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { serveLab } from '../../src/cli/start/serve-lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
+import { disarmAll } from '../../src/client/alarms.js';
+import { connect } from '../../src/client/connect.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import { Method } from '../../src/wire/methods.js';
+import { encode, enums } from '../../src/wire/schema.js';
 import { followerOf, startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { runSubcommand } from '../support/subcommand.js';
@@ -84,4 +88,23 @@ test('reclaim fails if current keys fill the quota, and compact, defrag and alar
   assert.match(await run('defrag', '--cluster'), /^Finished defragmenting etcd member\[.*\]\. took \S+\n$/);
   assert.deepEqual([await run('alarm', 'disarm'), await run('alarm', 'list')], [alarm, '']);
   await client.put('large', LARGE_VALUE);
+});
+
+test('the step of reclaim that clears NOSPACE leaves a CORRUPT alarm', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  using client = connect({ endpoints: cluster.endpoints });
+  const memberId = BigInt(`0x${cluster.members[0]?.id}`);
+  const { NOSPACE, CORRUPT } = enums['etcdserverpb.AlarmType'];
+  const action = enums['etcdserverpb.AlarmRequest.AlarmAction'].ACTIVATE;
+  for (const alarm of [NOSPACE, CORRUPT]) {
+    await client.channel.unary(
+      Method.Alarm,
+      encode('etcdserverpb.AlarmRequest', { action, memberID: memberId, alarm }),
+    );
+  }
+  await disarmAll(client.channel, undefined, 'NOSPACE');
+  assert.deepEqual(
+    (await client.alarms()).map(({ type }) => type),
+    ['CORRUPT'],
+  );
 });

@@ -2,7 +2,7 @@
 import { EtcdError } from '../../client/client.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { formatList } from '../../lab/prose.js';
-import { measureQuotaUsage, type QuotaUsage } from '../../lab/space.js';
+import { listRetainingCheckpoints, measureQuotaUsage, type QuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
@@ -66,9 +66,9 @@ export async function reclaimCommand(args: readonly string[], print: Printer): P
 }
 
 /** Throws StartError, before any history is discarded, if that would free nothing. */
-function checkPreconditions({ hasQuorum, sentence, checkpoints = [] }: StatusReport): void {
-  if (!hasQuorum) throw failure(sentence);
-  const names = checkpoints.filter(({ retainsHistory }) => retainsHistory).map(({ name }) => name);
+function checkPreconditions(report: StatusReport): void {
+  if (!report.hasQuorum) throw failure(report.sentence);
+  const names = listRetainingCheckpoints(report);
   if (names.length === 0) return;
   const subject = names.length === 1 ? `checkpoint ${names[0]} keeps` : `checkpoints ${formatList(names)} keep`;
   throw failure(`${subject} the history; first run ${formatList(names.map(name => `kvorum lab release ${name}`))}`);

@@ -1,12 +1,12 @@
 /** Frees the space of a kvorum or etcd cluster: compacts, defragments each member, and clears NOSPACE. */
+import { disarmAll } from '../../client/alarms.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
-import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import { Method } from '../../wire/methods.js';
-import { encode, enums } from '../../wire/schema.js';
+import { hasEtcdMessage } from '../../client/errors.js';
+import { EtcdErrorCode } from '../../wire/errors.js';
 import { connectTo, type Server } from '../connect/server.js';
 import type { MemberReport } from '../status/report.js';
 
-/** The time for each step. etcd takes about ten seconds to defragment a gigabyte. */
+/** The time for each step. A defragmentation copies all live data of a member. */
 export const RECLAIM_TIMEOUT_MS = 120_000;
 
 export interface Reclaimed {
@@ -33,22 +33,20 @@ export async function reclaimSpace(
     return revision;
   });
   const failures = new Map<string, string>();
-  const voters = members.filter(({ role }) => role !== 'learner');
   // An etcd member serves nothing while it defragments, so the leader is last, in case that causes an election.
-  for (const { name, state, endpoint } of voters.toSorted(
-    (a, b) => Number(a.role === 'leader') - Number(b.role === 'leader'),
-  )) {
+  const voters = members
+    .filter(({ role }) => role !== 'learner')
+    .toSorted((a, b) => Number(a.role === 'leader') - Number(b.role === 'leader'));
+  for (const { name, state, endpoint } of voters) {
     const failure =
       state === 'running' && endpoint !== null
         ? await withClient([endpoint], client => defragment(client, revision, timeoutMs))
         : `it is ${state}`;
     if (failure !== undefined) failures.set(name, failure);
   }
-  return {
-    revision,
-    failures,
-    hasClearedAlarm: await withClient(server.endpoints, each => clearNoSpace(each, timeoutMs)),
-  };
+  // CORRUPT has another cause, and must stay.
+  const cleared = await withClient(server.endpoints, ({ channel }) => disarmAll(channel, { timeoutMs }, 'NOSPACE'));
+  return { revision, failures, hasClearedAlarm: cleared.length > 0 };
 }
 
 /** Returns the message of a failure. */
@@ -65,21 +63,7 @@ async function defragment(client: EtcdClient, revision: number, timeoutMs: numbe
 }
 
 async function compact(client: EtcdClient, revision: number, timeoutMs: number): Promise<void> {
-  await client.compact(revision, { physical: true, timeoutMs }).catch((error: Error) => {
-    if (error.message !== etcdError(EtcdErrorCode.Compacted).message) throw error;
+  await client.compact(revision, { physical: true, timeoutMs }).catch(error => {
+    if (!hasEtcdMessage(error, EtcdErrorCode.Compacted)) throw error;
   });
-}
-
-/** Leaves CORRUPT, which `disarm` would clear too. Returns whether there was an alarm. */
-async function clearNoSpace(client: EtcdClient, timeoutMs: number): Promise<boolean> {
-  const alarms = (await client.alarms({ timeoutMs })).filter(({ type }) => type === 'NOSPACE');
-  for (const { memberId } of alarms) {
-    const request = encode('etcdserverpb.AlarmRequest', {
-      action: enums['etcdserverpb.AlarmRequest.AlarmAction'].DEACTIVATE,
-      memberID: memberId,
-      alarm: enums['etcdserverpb.AlarmType'].NOSPACE,
-    });
-    await client.channel.unary(Method.Alarm, request, { timeoutMs });
-  }
-  return alarms.length > 0;
 }
