@@ -1,6 +1,5 @@
 /**
- * Parses a key file: a YAML or JSON mapping from key to value, which docs/data.md specifies. Nothing in this folder
- * depends on Node.js, so the console can use it.
+ * Parses a key file: a YAML or JSON mapping from key to value, which docs/data.md specifies.
  */
 import { KEY_FILE_BYTES_MAX, type KeyFile, KeyFileBuilder, keyFileTooLarge } from './entries.js';
 import { isJson, readJson } from './json-reader.js';
