@@ -13,7 +13,7 @@ import { GrpcCode } from '../../wire/errors.js';
 import { printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { escapeLine } from '../terminal/escape.js';
-import type { Printer } from '../terminal/printer.js';
+import { ERASE_LINE, type Printer } from '../terminal/printer.js';
 import { createPaint } from '../terminal/style.js';
 import { sampleOtherLoad } from './busy.js';
 import { runGroups } from './compare/run.js';
@@ -57,7 +57,7 @@ async function run(program: BenchProgram, values: Values, print: Printer): Promi
     // Polling would add a little load to the comparisons, whose reports have no timeline.
     monitors: 'plan' in program,
     note: (text: string) => void notes.push(text),
-    warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : '\r\x1b[K'}kvorum: ${text}\n`),
+    warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : ERASE_LINE}kvorum: ${text}\n`),
   };
   const otherLoad = [await sampleOtherLoad()];
   const sampleMachine = async (pids: readonly number[]) => void otherLoad.push(await sampleOtherLoad(pids));

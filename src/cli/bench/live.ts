@@ -4,7 +4,7 @@
  *     embedded  put, 100 clients  [####----]  38,411/s  p50 2.11 ms  p99 7.80 ms
  */
 import type { LoadProgress } from '../../load/driver.js';
-import type { Printer } from '../terminal/printer.js';
+import { ERASE_LINE, type Printer } from '../terminal/printer.js';
 import { count, milliseconds, plural } from './numbers.js';
 
 const DRAW_INTERVAL_MS = 200;
@@ -72,6 +72,6 @@ export class LiveView {
   #draw(line: string): void {
     // Return to the first column and erase the line.
     const width = this.#width();
-    if (width !== undefined) this.#print.error(`\r\x1b[K${line.slice(0, width - 1)}`);
+    if (width !== undefined) this.#print.error(ERASE_LINE + line.slice(0, width - 1));
   }
 }

@@ -1,9 +1,7 @@
 /** One line of progress on standard error, which is redrawn and finally erased. Only a terminal gets it. */
-import type { Printer } from '../terminal/printer.js';
+import { ERASE_LINE, type Printer } from '../terminal/printer.js';
 
 const DRAW_INTERVAL_MS = 100;
-/** Returns to the first column and erases the line. */
-const ERASE_LINE = '\r\x1b[K';
 
 /** Shows `label` while `step` runs, with the numbers of keys that the step reports. */
 export async function withProgress<Result>(

@@ -3,12 +3,10 @@
  *
  *     [########------------]  40 %  20.1 MB of 50.2 MB
  */
-import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
+import { ERASE_LINE, megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
 
 const BAR_CELLS = 30;
 const DRAW_INTERVAL_MS = 100;
-/** Returns to the first column and erases the line. */
-const ERASE_LINE = '\r\x1b[K';
 
 export class DownloadProgress {
   readonly #print: Printer;

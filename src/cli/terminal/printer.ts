@@ -1,5 +1,8 @@
 /** The output of a command. */
 
+/** Returns to the first column and erases the line. */
+export const ERASE_LINE = '\r\x1b[K';
+
 /** Standard output and standard error. */
 export interface Printer {
   /** Whether standard output is a terminal. */
