@@ -25,7 +25,8 @@ import type { Controller, ControlPlaneContext } from './context.js';
 import { prepareControllers, type StartControllers } from './controllers/start.js';
 import { backdateDefinitions, settleDefinitions } from './definitions.js';
 import { InformerBarrier } from './informer-barrier.js';
-import { applyManifests, groupByStage, type ManifestStages } from './manifests/apply.js';
+import { applyManifests, groupByStage } from './manifests/apply.js';
+import { loadManifests, type ManifestInput } from './manifests/load.js';
 import { checkKubernetesOptions } from './options.js';
 import { resetTo } from './reset.js';
 import type { Kubernetes, KubernetesOptions } from './types.js';
@@ -45,7 +46,7 @@ export async function startControlPlane(given: KubernetesOptions, startCluster: 
   const manifests = options.manifests ? (await import('./manifests/read.js')).readManifests(options.manifests) : [];
   const plane = new ControlPlane(options);
   try {
-    return await plane.start(binary, groupByStage(manifests), startCluster, startControllers);
+    return await plane.start(binary, manifests, startCluster, startControllers);
   } catch (error) {
     await plane.close();
     throw error;
@@ -71,7 +72,7 @@ class ControlPlane {
 
   async start(
     binary: string,
-    manifests: ManifestStages,
+    inputs: readonly ManifestInput[],
     startCluster: StartCluster,
     startControllers: StartControllers,
   ): Promise<Kubernetes> {
@@ -88,6 +89,7 @@ class ControlPlane {
       const { api, credentials } = server;
       const { files } = credentials;
       const context: ControlPlaneContext = { options, store, api, workspace, files, logger: cluster.logger };
+      const manifests = groupByStage(await loadManifests(inputs, context, signal));
       await applyManifests(manifests.definitions, context, signal);
       this.#controllers = await startControllers(context, signal);
       await applyManifests(manifests.objects, context, signal);
