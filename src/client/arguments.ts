@@ -4,19 +4,10 @@
  *     put('port', 8080)             value must be a string or Uint8Array, not a number; convert it with String()
  *     put('a', 'b', { leese })      unknown option leese; did you mean lease?
  */
-import { isMap, isSet } from 'node:util/types';
 import { argumentError } from '../base/errors.js';
-import { didYouMean } from '../base/nearest.js';
+import { findProblem, type OptionRules, optionRules } from '../runtime/option-rules.js';
+import { isRecord, mustBe, type Rule, SIGNAL, TIMEOUT, UNCHECKED } from '../runtime/value-rules.js';
 import type { CallOptions } from './channel.js';
-import { isBytes, isObject, isThenable, mustBe, type Rule, SIGNAL, TIMEOUT, UNCHECKED } from './rules.js';
-
-/** The properties that an object may have, each with the rule for its value. */
-export type OptionRules = ReadonlyMap<string, Rule>;
-
-/** Returns the rules for `Options`. The compiler ensures that every property has one. */
-export function optionRules<Options>(rules: { readonly [Name in keyof Required<Options>]: Rule }): OptionRules {
-  return new Map(Object.entries<Rule>(rules));
-}
 
 /** The options of every call, to be spread into `optionRules`. */
 export const CALL_RULES = { signal: SIGNAL, timeoutMs: TIMEOUT } as const;
@@ -65,28 +56,6 @@ export function within(path: string, work: () => void): void {
     const isOption = 'code' in error && error.code === 'KVORUM_INVALID_OPTION';
     throw (isOption ? invalidOption : invalidArgument)(`${path}: ${error.message}`);
   }
-}
-
-/** Returns false for promises and collections too, which would pass for an object without properties. */
-export function isRecord(value: unknown): value is object {
-  if (!isObject(value)) return false;
-  if (value.constructor === Object) return true;
-  return !(isThenable(value) || Array.isArray(value) || isBytes(value) || isMap(value) || isSet(value));
-}
-
-function findProblem(object: object, rules: OptionRules, noun: string): string | undefined {
-  for (const name in object) {
-    const value = (object as Readonly<Record<string, unknown>>)[name];
-    if (value === undefined) continue;
-    const rule = rules.get(name);
-    if (rule === undefined) {
-      const names = [...rules.keys()];
-      return `unknown ${noun} ${name}${didYouMean(name, names) || `; expected one of ${names.join(', ')}`}`;
-    }
-    const problem = rule(value);
-    if (problem !== undefined) return `${name} ${problem}`;
-  }
-  return undefined;
 }
 
 /** Names the first option for which `value` would be valid, or returns an empty string. */

@@ -1,5 +1,6 @@
 /** The client's API for authentication, users and roles. */
 
+import { oneOf, STRING } from '../runtime/value-rules.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
 import { checkArgument } from './arguments.js';
@@ -7,7 +8,6 @@ import { call, encodeEmpty, ignoreResponse } from './call.js';
 import type { CallOptions, Channel } from './channel.js';
 import { withText } from './display.js';
 import { parseRange, type Range } from './ranges.js';
-import { oneOf, STRING } from './rules.js';
 
 /** The kind of access that a permission grants. */
 export type PermissionType = 'read' | 'write' | 'readwrite';

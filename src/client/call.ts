@@ -6,8 +6,9 @@
  */
 
 import { EMPTY_BYTES } from '../base/bytes.js';
+import type { OptionRules } from '../runtime/option-rules.js';
 import { Method } from '../wire/methods.js';
-import { CALL_OPTIONS, checkOptions, type OptionRules } from './arguments.js';
+import { CALL_OPTIONS, checkOptions } from './arguments.js';
 import { type CallOptions, type Channel, EtcdError } from './channel.js';
 import { fromDecodeError, fromReadError } from './errors.js';
 

@@ -1,9 +1,11 @@
 /** The typed client. Its API is the same for every transport (see `Channel`). */
 
+import { optionRules } from '../runtime/option-rules.js';
+import { ID, NON_NEGATIVE_INTEGER } from '../runtime/value-rules.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
 import { type Alarm, disarmAll, listAlarms } from './alarms.js';
-import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
+import { CALL_RULES, checkArgument, invalidArgument } from './arguments.js';
 import { Auth, Roles, Users } from './auth.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf } from './channel.js';
@@ -52,7 +54,6 @@ import {
   type PutResult,
   type RangeResult,
 } from './results.js';
-import { ID, NON_NEGATIVE_INTEGER } from './rules.js';
 import type { QueueContext } from './session.js';
 import { readSnapshot, type SnapshotChunk } from './snapshot.js';
 import { runStm, type StmTransaction } from './stm.js';

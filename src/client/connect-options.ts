@@ -1,6 +1,19 @@
 /** The options of `connect()` and their validation. */
-import { checkOptions, invalidOption, isRecord, optionRules } from './arguments.js';
-import { BOOLEAN, DURATION, isBytes, isObject, mustBe, orNull, type Rule, STRING, UNCHECKED } from './rules.js';
+
+import { optionRules } from '../runtime/option-rules.js';
+import {
+  BOOLEAN,
+  DURATION,
+  isBytes,
+  isObject,
+  isRecord,
+  mustBe,
+  orNull,
+  type Rule,
+  STRING,
+  UNCHECKED,
+} from '../runtime/value-rules.js';
+import { checkOptions, invalidOption } from './arguments.js';
 
 /** The TLS settings of a client. Certificates and keys are PEM, as a string or as bytes. */
 export interface TlsOptions {

@@ -1,11 +1,6 @@
 /** The options of the KV calls, and the encoding of their requests. */
 
-import { SortOrder, SortTarget } from '../wire/kv.js';
-import { ProtoWriter } from '../wire/proto.js';
-import { CALL_RULES, checkArgument, invalidArgument, optionRules } from './arguments.js';
-import type { CallOptions } from './channel.js';
-import { Namespace } from './namespace.js';
-import { parseRange, type Range, toBytes } from './ranges.js';
+import { optionRules } from '../runtime/option-rules.js';
 import {
   BOOLEAN,
   BYTES,
@@ -19,7 +14,13 @@ import {
   orNull,
   UNCHECKED,
   UPPER_BOUND,
-} from './rules.js';
+} from '../runtime/value-rules.js';
+import { SortOrder, SortTarget } from '../wire/kv.js';
+import { ProtoWriter } from '../wire/proto.js';
+import { CALL_RULES, checkArgument, invalidArgument } from './arguments.js';
+import type { CallOptions } from './channel.js';
+import { Namespace } from './namespace.js';
+import { parseRange, type Range, toBytes } from './ranges.js';
 
 /** A lease, or its id. */
 export type LeaseRef = bigint | { readonly id: bigint };

@@ -1,9 +1,11 @@
 /** The lease calls, and the `Lease` class for leases that are kept alive. */
 
+import { optionRules } from '../runtime/option-rules.js';
+import { ID, NON_NEGATIVE_INTEGER, orNull } from '../runtime/value-rules.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode } from '../wire/schema.js';
-import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption, optionRules } from './arguments.js';
+import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption } from './arguments.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
 import { decodeText, withJson, withText } from './display.js';
@@ -11,7 +13,6 @@ import { LeaseLostError } from './errors.js';
 import { type LeaseKeeper, RENEWALS_PER_TTL } from './keep-alive.js';
 import { FLAG, type LeaseRef, toLeaseId } from './kv-requests.js';
 import type { Namespace } from './namespace.js';
-import { ID, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
 import { orAborted, Scope } from './scope.js';
 
 /** The settings of a new lease. */

@@ -1,8 +1,9 @@
 /** The results of the status and membership calls, and their decoding. */
+
+import { ARRAY, STRING } from '../runtime/value-rules.js';
 import { decode, type Message } from '../wire/schema.js';
 import { checkArgument } from './arguments.js';
 import { withJson } from './display.js';
-import { ARRAY, STRING } from './rules.js';
 
 /** The status of one member, as that member reports it. */
 export interface MemberStatus {

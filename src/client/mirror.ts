@@ -8,6 +8,7 @@
  */
 import { equalBytes } from '../base/bytes.js';
 import type { Clock } from '../runtime/clock.js';
+import { BYTES, mustBe } from '../runtime/value-rules.js';
 import { GrpcCode } from '../wire/errors.js';
 import { CALL_OPTIONS, checkArgument, checkOptions, invalidArgument } from './arguments.js';
 import { withCallerStack } from './call.js';
@@ -19,7 +20,6 @@ import type { RangeStreamOptions } from './range-stream.js';
 import { type Bytes, copyRange, type Range } from './ranges.js';
 import type { KeyValue, RangeResult } from './results.js';
 import { type RetryPolicy, retryLimits, retryTransient } from './retry.js';
-import { BYTES, mustBe } from './rules.js';
 import { orAborted, Scope } from './scope.js';
 import type { Watch, WatchBatch, WatchOptions } from './watch.js';
 

@@ -1,8 +1,10 @@
 /** The common part of locks and elections: acquiring, the `lost` signal, and releasing. */
 
 import { concatBytes } from '../base/bytes.js';
+import { optionRules } from '../runtime/option-rules.js';
+import { LEASE, NON_NEGATIVE_INTEGER, orNull } from '../runtime/value-rules.js';
 import { type EtcdErrorCode, GrpcCode } from '../wire/errors.js';
-import { CALL_OPTIONS, CALL_RULES, checkOptions, optionRules } from './arguments.js';
+import { CALL_OPTIONS, CALL_RULES, checkOptions } from './arguments.js';
 import { withCallerStack } from './call.js';
 import { type CallOptions, clockOf, EtcdError } from './channel.js';
 import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue } from './display.js';
@@ -11,7 +13,6 @@ import type { LeaseRef } from './kv-requests.js';
 import { checkEntry, type QueueEntry, retryingStore, waitForEvent, waitForOwnership } from './queue.js';
 import { type Bytes, toBytes } from './ranges.js';
 import { type RetryLimits, retryLimits } from './retry.js';
-import { LEASE, NON_NEGATIVE_INTEGER, orNull } from './rules.js';
 import { orAborted, Scope } from './scope.js';
 import { type Enter, openSession, type QueueContext, type Session } from './session.js';
 

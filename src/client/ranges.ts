@@ -7,10 +7,11 @@
  *   { from: 'a' }             all keys >= a                range_end is one zero byte
  */
 import { cloneBytes, compareBytes, EMPTY_BYTES, isOpenEnded, utf8Encode } from '../base/bytes.js';
-import { checkArgument, checkProperties, invalidArgument, isRecord, optionRules } from './arguments.js';
-import { BYTES, type Bytes, isBytes, mustBe, UNCHECKED } from './rules.js';
+import { optionRules } from '../runtime/option-rules.js';
+import { BYTES, type Bytes, isBytes, isRecord, mustBe, UNCHECKED } from '../runtime/value-rules.js';
+import { checkArgument, checkProperties, invalidArgument } from './arguments.js';
 
-export type { Bytes } from './rules.js';
+export type { Bytes } from '../runtime/value-rules.js';
 
 /**
  * A key or a range of keys:

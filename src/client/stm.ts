@@ -8,14 +8,15 @@
  */
 import { bytesToHex, cloneBytes } from '../base/bytes.js';
 import { type Clock, sleep } from '../runtime/clock.js';
+import { optionRules } from '../runtime/option-rules.js';
+import { LEASE, mustBe, orNull } from '../runtime/value-rules.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
-import { CALL_OPTIONS, checkOptions, invalidArgument, optionRules } from './arguments.js';
+import { CALL_OPTIONS, checkOptions, invalidArgument } from './arguments.js';
 import { type CallOptions, EtcdError } from './channel.js';
 import { CompactedError, hasEtcdMessage, NoConnectionError, UnknownOutcomeError } from './errors.js';
 import { type LeaseRef, type RangeOptions, toLeaseId } from './kv-requests.js';
 import { type Bytes, type Range, toBytes } from './ranges.js';
 import { KeyValue, type RangeResult } from './results.js';
-import { LEASE, mustBe, orNull } from './rules.js';
 import { orAborted, Scope } from './scope.js';
 import type { Comparison, Operation, Transaction, TxnResult } from './transaction.js';
 

@@ -1,8 +1,22 @@
 /** The types of transactions and their results, with their validation, encoding and decoding. */
 
+import { optionRules } from '../runtime/option-rules.js';
+import {
+  ARRAY,
+  BYTES,
+  type Bytes,
+  INTEGER,
+  isRecord,
+  isThenable,
+  LEASE,
+  mustBe,
+  oneOf,
+  orNull,
+  UNCHECKED,
+} from '../runtime/value-rules.js';
 import { ProtoReader, ProtoWriter, WireType } from '../wire/proto.js';
 import { CompareResult, CompareTarget } from '../wire/txn.js';
-import { checkOptions, checkProperties, invalidArgument, isRecord, optionRules, within } from './arguments.js';
+import { checkOptions, checkProperties, invalidArgument, within } from './arguments.js';
 import { withIterator } from './display.js';
 import {
   type DeleteSettings,
@@ -26,7 +40,6 @@ import {
   readRangeResult,
   readRevision,
 } from './results.js';
-import { ARRAY, BYTES, type Bytes, INTEGER, isThenable, LEASE, mustBe, oneOf, orNull, UNCHECKED } from './rules.js';
 
 /**
  * A condition of a transaction. It compares one field of a key, or of every key in a range, with an operand. The

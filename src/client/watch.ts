@@ -11,8 +11,10 @@
  */
 
 import type { Timer } from '../runtime/clock.js';
+import { optionRules } from '../runtime/option-rules.js';
+import { BOOLEAN, oneOf } from '../runtime/value-rules.js';
 import { GrpcCode } from '../wire/errors.js';
-import { CALL_RULES, checkOptions, optionRules } from './arguments.js';
+import { CALL_RULES, checkOptions } from './arguments.js';
 import { setCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
 import { withJson } from './display.js';
@@ -21,7 +23,6 @@ import { FLAG, REVISION } from './kv-requests.js';
 import { Namespace } from './namespace.js';
 import { type Bounds, containsKey, parseWatchRange, type Range } from './ranges.js';
 import { type ResponseHeader, toLocalKv } from './results.js';
-import { BOOLEAN, oneOf } from './rules.js';
 import { backoffMs, Scope } from './scope.js';
 import { WatchContinuity } from './watch-continuity.js';
 import { toCancelError, type WatchEvent, type WatchResponse, type WatchSettings } from './watch-messages.js';

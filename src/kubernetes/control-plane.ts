@@ -9,7 +9,7 @@
 import { inspect } from 'node:util';
 import type { EtcdClient } from '../client/client.js';
 import { orAborted } from '../client/scope.js';
-import { checkNoArgument } from '../host/cluster/arguments.js';
+import { checkNoArgument } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import { StartError } from '../host/start-error.js';

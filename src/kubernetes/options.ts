@@ -1,28 +1,28 @@
 /** Validates the options of `startKubernetes` at run time, for callers without a type checker. */
-import { checkOptionsArgument } from '../host/cluster/arguments.js';
+import { checkOptionsArgument, nullableRules } from '../host/arguments.js';
 import { optionOrFlag } from '../host/config/option-names.js';
-import { describeValue, type OptionTypes } from '../host/option-types.js';
 import { invalidOption } from '../host/start-error.js';
 import { TIMER_MS_MAX } from '../runtime/clock.js';
+import { anyOf, BOOLEAN, mustBe, NUMBER, OBJECT, SIGNAL, STRING, STRINGS } from '../runtime/value-rules.js';
 import type { KubernetesOptions } from './types.js';
 
-const OPTION_TYPES: OptionTypes<KubernetesOptions> = {
-  manifests: 'strings',
-  garbageCollection: 'boolean',
-  namespaceDeletion: 'boolean',
-  node: 'boolean',
-  serviceAccounts: 'boolean',
-  controllers: 'boolean',
-  watchCache: 'boolean',
-  apiServerFlags: 'object',
-  port: 'number',
-  binaries: 'string',
-  version: 'string',
-  cacheDir: ['string', 'boolean'],
-  cluster: 'object',
-  timeoutMs: 'number',
-  signal: 'object',
-};
+const OPTION_RULES = nullableRules<KubernetesOptions>({
+  manifests: STRINGS,
+  garbageCollection: BOOLEAN,
+  namespaceDeletion: BOOLEAN,
+  node: BOOLEAN,
+  serviceAccounts: BOOLEAN,
+  controllers: BOOLEAN,
+  watchCache: BOOLEAN,
+  apiServerFlags: OBJECT,
+  port: NUMBER,
+  binaries: STRING,
+  version: STRING,
+  cacheDir: anyOf('a path or false', STRING, BOOLEAN),
+  cluster: OBJECT,
+  timeoutMs: NUMBER,
+  signal: SIGNAL,
+});
 
 const IN_ONE_PREFIX = 'a reset needs all objects below /registry/ in the one cluster';
 const GENERATED = 'kvorum generates the credentials; to act as another user, impersonate that user';
@@ -40,9 +40,9 @@ const listReservedFlags = (): Readonly<Record<string, string>> => ({
 
 /** Throws StartError for an invalid option. Returns a copy without the options that are null. */
 export function checkKubernetesOptions(given: KubernetesOptions): KubernetesOptions {
-  checkOptionsArgument("startKubernetes({ manifests: ['config/crd'] })", given, OPTION_TYPES);
+  checkOptionsArgument("startKubernetes({ manifests: ['config/crd'] })", given, OPTION_RULES);
   const options: KubernetesOptions = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== null));
-  const { port = 0, timeoutMs = 1, cacheDir, signal, apiServerFlags = {} } = options;
+  const { port = 0, timeoutMs = 1, cacheDir, apiServerFlags = {} } = options;
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
     throw invalidOption(`port must be an integer from 0 to 65535, not ${port}`);
   }
@@ -51,9 +51,6 @@ export function checkKubernetesOptions(given: KubernetesOptions): KubernetesOpti
   }
   if (cacheDir === '' || (cacheDir as unknown) === true) {
     throw invalidOption('cacheDir must be the path of a directory, or false; omit it for the default');
-  }
-  if (signal !== undefined && typeof signal.addEventListener !== 'function') {
-    throw invalidOption('signal must be an AbortSignal, such as controller.signal');
   }
   for (const [name, value] of Object.entries(apiServerFlags)) checkFlag(name, value);
   return options;
@@ -69,9 +66,7 @@ function checkFlag(name: string, value: unknown): void {
   const reserved = listReservedFlags();
   if (Object.hasOwn(reserved, name)) throw invalidOption(`${setting} cannot set ${name}: ${reserved[name]}`);
   if (!['string', 'number', 'boolean'].includes(typeof value)) {
-    throw invalidOption(
-      `apiServerFlags.${name} must be a string, a number, true or false, not ${describeValue(value)}`,
-    );
+    throw invalidOption(`apiServerFlags.${name} ${mustBe('a string, a number, true or false', value)}`);
   }
   if (String(value).includes('\0')) throw invalidOption(`apiServerFlags.${name} must not contain a null character`);
 }

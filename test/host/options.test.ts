@@ -106,10 +106,10 @@ test('an invalid option is rejected with its name and a remedy', () => {
 
 test('an unknown option is rejected with a suggestion', () => {
   const misspelled = (options: object): string => rejectionMessage(options as ClusterOptions);
-  assert.equal(misspelled({ member: 1 }), 'there is no option member; did you mean members?');
-  assert.equal(misspelled({ 'data-dir': 'x' }), 'there is no option data-dir; did you mean dataDir?');
-  assert.equal(misspelled({ tls: { certfile: 'x' } }), 'there is no option tls.certfile; did you mean certFile?');
-  assert.match(misspelled({ qqq: 1 }), /^there is no option qqq; there are members, /);
+  assert.equal(misspelled({ member: 1 }), 'unknown option member; did you mean members?');
+  assert.equal(misspelled({ 'data-dir': 'x' }), 'unknown option data-dir; did you mean dataDir?');
+  assert.equal(misspelled({ tls: { certfile: 'x' } }), 'unknown option tls.certfile; did you mean certFile?');
+  assert.match(misspelled({ qqq: 1 }), /^unknown option qqq; expected one of members, /);
   assert.equal(resolveOptions({ member: undefined } as ClusterOptions).members, 3);
 });
 

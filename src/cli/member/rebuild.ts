@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
-import { findMember } from '../../host/cluster/arguments.js';
+import { findMember } from '../../host/arguments.js';
 import { currentMembers, hasRemoteMembers, memberFolderName, peekDescription } from '../../host/data/description.js';
 import { DataDirectory } from '../../host/data/directory.js';
 import { ReplaceRequest } from '../../host/data/replace-request.js';

@@ -7,10 +7,11 @@
  */
 import { nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { NUMBER } from '../../runtime/value-rules.js';
 import { ClockOffset } from '../../transport/clock-offset.js';
+import { checkOptionsArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { invalidOption } from '../start-error.js';
-import { checkOptionsArgument } from './arguments.js';
 import type { LabRequests, LabResponse } from './lab-requests.js';
 import type { MemberSupervisor } from './supervisor.js';
 
@@ -38,6 +39,8 @@ const ROUND_TRIP_MS_MAX = 1_000;
 /** How long clients are given to reopen their keep-alive streams after a member was lost. */
 const RECONNECT_MS = 200;
 
+const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({ seconds: NUMBER });
+
 export class ClusterClock {
   readonly offset = new ClockOffset();
   readonly #requests: LabRequests;
@@ -51,7 +54,7 @@ export class ClusterClock {
   }
 
   async advance(options: AdvanceOptions): Promise<AdvanceResult> {
-    checkOptionsArgument('advance({ seconds: 60 })', options, { seconds: 'number' });
+    checkOptionsArgument('advance({ seconds: 60 })', options ?? {}, ADVANCE_OPTIONS);
     const { seconds } = options ?? {};
     if (!(seconds > 0 && seconds <= SECONDS_MAX)) {
       throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);

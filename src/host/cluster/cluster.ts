@@ -14,12 +14,21 @@ import type { CallOptions } from '../../client/channel.js';
 import { ClosedError, type EtcdClient } from '../../client/client.js';
 import { holdProcess, keepAliveUntil, releaseProcess } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { DURATION, describeType, NUMBER, SIGNAL } from '../../runtime/value-rules.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { createDoorbell } from '../../transport/doorbell.js';
 import type { Faults as PermilleFaults } from '../../transport/faults.js';
 import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, type LinkFaults } from '../../transport/link-faults.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
+import {
+  checkNoArgument,
+  checkOptionsArgument,
+  findMember,
+  invalidArgument,
+  MEMBER,
+  nullableRules,
+} from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
@@ -35,12 +44,10 @@ import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
-import { describeValue } from '../option-types.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import { type AdvanceOptions, type AdvanceResult, ClusterClock } from './advance.js';
-import { checkNoArgument, checkOptionsArgument, checkTimeout, findMember, invalidArgument } from './arguments.js';
 import { Backups } from './backups.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';
 import { createSupervisor } from './create-supervisor.js';
@@ -296,10 +303,9 @@ export class Cluster {
    * const next = await cluster.waitForLeader({ not: previous });
    */
   async waitForLeader(options: WaitForLeaderOptions = {}): Promise<ClusterMember> {
-    const types = { not: ['object', 'string'], timeoutMs: 'number', signal: 'object', afterTerm: 'number' } as const;
+    const types = nullableRules({ not: MEMBER, timeoutMs: DURATION, signal: SIGNAL, afterTerm: NUMBER });
     checkOptionsArgument("waitForLeader({ not: 'm1' })", options, types);
     const { not, timeoutMs = this.#topology.timeoutMs, signal, afterTerm = 0 } = options;
-    checkTimeout(timeoutMs);
     // A previous leader may have been removed since.
     const excluded =
       not instanceof MemberSupervisor && not.removed ? not : not === undefined ? undefined : this.member(not);
@@ -558,8 +564,7 @@ export class Cluster {
 
   #userClient(options: ClusterClientOptions, proxy?: CallContext['proxy']): EtcdClient {
     const example = "client({ member: 'm2' })";
-    if (options instanceof MemberSupervisor) throw invalidArgument(`expected options, as in ${example}, not a member`);
-    checkOptionsArgument(example, options, { member: ['object', 'string'] });
+    checkOptionsArgument(example, options, nullableRules({ member: MEMBER }));
     // `{ member: cluster.leader() }` during an election must not give an unpinned client.
     const pinned = 'member' in options ? findMember(this.#supervisors, options.member).handle.port : undefined;
     return this.#clientWith({ ...SERVER_CONTEXT, proxy }, pinned, this.#interception);
@@ -689,10 +694,10 @@ export class Cluster {
   async snapshot(path: string, options: { readonly signal?: AbortSignal } = {}): Promise<SavedSnapshot> {
     if (typeof path !== 'string' || path === '') {
       throw invalidArgument(
-        `expected a path, as in snapshot('backup.db'), not ${path === '' ? 'an empty string' : describeValue(path)}`,
+        `expected a path, as in snapshot('backup.db'), not ${path === '' ? 'an empty string' : describeType(path)}`,
       );
     }
-    checkOptionsArgument("snapshot('backup.db', { signal })", options, { signal: 'object' });
+    checkOptionsArgument("snapshot('backup.db', { signal })", options, nullableRules({ signal: SIGNAL }));
     return await keepAliveUntil(this.#snapshot(path, options));
   }
 

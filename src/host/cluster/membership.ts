@@ -20,20 +20,20 @@ import type { Logger } from 'pino';
 import { ClosedError, type EtcdClient, type Member } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { BOOLEAN, DURATION, NUMBER, STRING, STRINGS } from '../../runtime/value-rules.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode } from '../../wire/schema.js';
+import { checkOptionsArgument, findMember, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { type ListenAddress, parseClientUrl } from '../config/listen-address.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { createDeferred, type Deferred } from '../deferred.js';
 import { Endpoint } from '../endpoint/endpoint.js';
-import type { OptionTypes } from '../option-types.js';
 import { addedMetricsAddresses, freePeerUrl, memberName, type ResolvedOptions } from '../resolve-options.js';
 import { invalidOption, StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
-import { checkOptionsArgument, checkTimeout, findMember } from './arguments.js';
 import type { Mesh } from './mesh.js';
 import { SerialQueue } from './serial-queue.js';
 import type { MemberRef, MemberSupervisor } from './supervisor.js';
@@ -73,13 +73,13 @@ export interface AddMemberOptions {
   readonly timeoutMs?: number;
 }
 
-const ADD_MEMBER_TYPES: OptionTypes<AddMemberOptions> = {
-  name: 'string',
-  learner: 'boolean',
-  port: 'number',
-  peerUrls: 'strings',
-  timeoutMs: 'number',
-};
+const ADD_MEMBER_RULES = nullableRules<AddMemberOptions>({
+  name: STRING,
+  learner: BOOLEAN,
+  port: NUMBER,
+  peerUrls: STRINGS,
+  timeoutMs: DURATION,
+});
 
 /** The parts of the cluster that membership changes need. */
 export interface MembershipContext {
@@ -195,7 +195,7 @@ export class MembershipManager {
    * Members are added one at a time, because etcd's checks for the next one need the last one to run.
    */
   async add(options: AddMemberOptions = {}): Promise<MemberSupervisor> {
-    checkOptionsArgument("addMember({ name: 'm4' })", options, ADD_MEMBER_TYPES);
+    checkOptionsArgument("addMember({ name: 'm4' })", options, ADD_MEMBER_RULES);
     return await this.#additions.run(() => this.#add(options));
   }
 
@@ -232,7 +232,6 @@ export class MembershipManager {
     timeoutMs = CHANGE_TIMEOUT_MS,
     ...options
   }: AddMemberOptions): Promise<MemberSupervisor> {
-    checkTimeout(timeoutMs);
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
       throw invalidOption(`port must be an integer from 0 (any free port) to 65535, not ${port}`);
     }

@@ -8,10 +8,11 @@
  *
  * A partition cuts Raft messages and forwarded requests. Clients still reach every member.
  */
+
+import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { type FaultSyntax, resolveLinkFaults } from '../../transport/link-faults.js';
-import type { OptionTypes } from '../option-types.js';
+import { checkOptionsArgument, findMember, invalidArgument, nullableRules } from '../arguments.js';
 import { invalidOption } from '../start-error.js';
-import { checkOptionsArgument, findMember, invalidArgument } from './arguments.js';
 import type { Mesh } from './mesh.js';
 import type { MemberRef, MemberSupervisor } from './supervisor.js';
 
@@ -36,10 +37,12 @@ export class Partitions {
   setLinkFaults(from: MemberRef, to: MemberRef, options: object, syntax: FaultSyntax): void {
     const [sender, receiver] = [this.#positionOf(from), this.#positionOf(to)];
     if (sender === receiver) throw invalidArgument('a member has no link to itself; name two members');
-    const types: OptionTypes = Object.fromEntries(
-      Object.values(syntax.names).map(name => [name, name === 'cut' ? 'boolean' : 'number']),
+    const rules = Object.values(syntax.names).map(name => [name, name === 'cut' ? BOOLEAN : NUMBER]);
+    checkOptionsArgument(
+      "setLinkFaults('m1', 'm2', { dropRate: 0.1 })",
+      options,
+      nullableRules(Object.fromEntries(rules)),
     );
-    checkOptionsArgument("setLinkFaults('m1', 'm2', { dropRate: 0.1 })", options ?? null, types);
     const faults = resolveLinkFaults(options, syntax, (name, expected, value) =>
       invalidOption(`${name} must be ${expected}, not ${value}`),
     );

@@ -4,6 +4,7 @@ import type { Logger } from 'pino';
 import type { Channel } from '../../client/channel.js';
 import { createClient, type EtcdClient } from '../../client/client.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { checkNoArgument } from '../arguments.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { withProxyUrls } from '../endpoint/proxied-call.js';
 import type { CallProxy } from '../grpc/call.js';
@@ -12,7 +13,6 @@ import { ProxyLink } from '../proxy/link.js';
 import { ProxyListener } from '../proxy/listener.js';
 import { Relay } from '../proxy/relay.js';
 import { StartError } from '../start-error.js';
-import { checkNoArgument } from './arguments.js';
 import type { MemberRef } from './supervisor.js';
 
 /** Options of {@link ClusterProxy.client}. */

@@ -17,11 +17,13 @@ import type { Logger } from 'pino';
 import { sleep } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
 import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import type { ReplaceMember } from '../api/replace-member.js';
+import { checkNoArgument, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
@@ -29,9 +31,7 @@ import type { GrpcCounts } from '../grpc/counts.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
-import type { OptionTypes } from '../option-types.js';
 import { invalidOption, StartError } from '../start-error.js';
-import { checkNoArgument, checkOptionsArgument } from './arguments.js';
 import { SerialQueue } from './serial-queue.js';
 
 /** The backoff before a member that keeps dying is restarted. It doubles from `first` to `last`. */
@@ -116,7 +116,7 @@ export interface ClusterMember {
   disk(faults: Partial<DiskFaults>): void;
 }
 
-const DISK_FAULT_TYPES: OptionTypes<DiskFaults> = { delayMs: 'number', failNextSync: 'boolean', full: 'boolean' };
+const DISK_FAULT_RULES = nullableRules<DiskFaults>({ delayMs: NUMBER, failNextSync: BOOLEAN, full: BOOLEAN });
 
 /** Indexed by the value of Cell.role. */
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
@@ -324,7 +324,7 @@ export class MemberSupervisor implements ClusterMember {
   }
 
   disk(faults: Partial<DiskFaults>): void {
-    checkOptionsArgument('disk({ full: true }), or disk({}) to end all faults', faults ?? null, DISK_FAULT_TYPES);
+    checkOptionsArgument('disk({ full: true }), or disk({}) to end all faults', faults, DISK_FAULT_RULES);
     const { delayMs = 0, failNextSync = false, full = false } = faults;
     if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > DISK_DELAY_MS_MAX) {
       throw invalidOption(`delayMs must be an integer from 0 to ${DISK_DELAY_MS_MAX}, not ${delayMs}`);

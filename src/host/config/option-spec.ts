@@ -1,13 +1,13 @@
 /** The form of a declaration in schema.ts. */
-import type { OptionType } from '../option-types.js';
+import type { Rule } from '../../runtime/value-rules.js';
 
 /** How a flag's text is parsed. `duration` has Go's syntax and yields milliseconds; `list` is comma-separated. */
 export type ValueKind = 'text' | 'number' | 'duration' | 'boolean' | 'list';
 
 export interface OptionSpec<Value = unknown> {
   readonly kind: ValueKind;
-  /** The JavaScript types that the option accepts, if they do not follow from `kind`. */
-  readonly types?: readonly OptionType[];
+  /** The rule for the option's JavaScript type, if that does not follow from `kind`. */
+  readonly rule?: Rule;
   /** One line for `--help` and the reference page, without the default. */
   readonly help: string;
 
@@ -42,7 +42,7 @@ export interface OptionSpec<Value = unknown> {
   readonly etcdError?: (name: string, value: unknown) => string;
 }
 
-/** The kinds that fit a TypeScript type. Any other type must list its `types`. */
+/** The kinds that fit a TypeScript type. Any other type must have a `rule`. */
 type KindFor<Value> = [Value] extends [number]
   ? { readonly kind: 'number' | 'duration' }
   : [Value] extends [boolean]
@@ -51,7 +51,7 @@ type KindFor<Value> = [Value] extends [number]
       ? { readonly kind: 'text' }
       : [Value] extends [readonly string[]]
         ? { readonly kind: 'list' }
-        : { readonly types: readonly OptionType[] };
+        : { readonly rule: Rule };
 
 /** One declaration for each property of `Options`. A missing, extra or mistyped one is a compile error. */
 export type Schema<Options> = {

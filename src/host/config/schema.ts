@@ -4,10 +4,15 @@
  *
  * Rules that involve several options are in resolve-options.ts. The public types are in options.ts.
  */
+import { anyOf, arrayOf, BOOLEAN, isObject, NUMBER, OBJECT, type Rule, STRING } from '../../runtime/value-rules.js';
 import type { OptionSpec, Schema } from './option-spec.js';
 import { type ClusterOptions, type ClusterTlsOptions, LOG_FORMATS, LOG_LEVELS } from './options.js';
 
 type Group = Partial<Schema<ClusterOptions>>;
+
+/** Passes here, because the reader of key files has a better error for it. */
+const COLLECTION: Rule = value =>
+  isObject(value) && !Array.isArray(value) && Symbol.iterator in value ? undefined : '';
 
 const UINT32_MAX = 4_294_967_295;
 
@@ -38,7 +43,7 @@ const CLUSTER = {
   },
   ports: {
     kind: 'number',
-    types: ['numbers'],
+    rule: arrayOf('numbers', NUMBER),
     flag: 'port',
     // Container platforms set ETCD_PORT to the address of a linked service that is named `etcd`.
     noVariable: true,
@@ -49,7 +54,7 @@ const CLUSTER = {
   nextFreePorts: { kind: 'boolean', default: false, help: 'use the next free port if one of `ports` is in use' },
   from: {
     kind: 'text',
-    types: ['string', 'object'],
+    rule: anyOf('a string or an object', STRING, OBJECT),
     flag: 'from',
     placeholder: 'URL',
     help: 'running etcd to copy a new cluster from; ignored if the cluster exists',
@@ -57,7 +62,7 @@ const CLUSTER = {
   fromSnapshot: { kind: 'text', help: 'snapshot file of kvorum or etcd to restore a new cluster from' },
   initialKeys: {
     kind: 'text',
-    types: ['string', 'object'],
+    rule: anyOf('a path or an object', STRING, OBJECT, COLLECTION),
     flag: 'initial-keys',
     placeholder: 'FILE',
     help: 'YAML or JSON file with the keys of a new cluster',
@@ -92,8 +97,12 @@ const CLUSTER = {
     defaultText: 'the listen URLs',
     help: 'client URLs that the members publish, one per member',
   },
-  initialMembers: { kind: 'list', types: ['objects'], help: 'members with explicit names, peer URLs and client URLs' },
-  founders: { kind: 'list', types: ['objects'], help: 'deprecated alias of `initialMembers`' },
+  initialMembers: {
+    kind: 'list',
+    rule: arrayOf('objects', OBJECT),
+    help: 'members with explicit names, peer URLs and client URLs',
+  },
+  founders: { kind: 'list', rule: arrayOf('objects', OBJECT), help: 'deprecated alias of `initialMembers`' },
   token: {
     kind: 'text',
     flag: 'initial-cluster-token',
@@ -205,7 +214,7 @@ const REQUESTS_AND_STORAGE = {
   },
   autoCompactionRetention: {
     kind: 'text',
-    types: ['string', 'number'],
+    rule: anyOf('a string or a number', STRING, NUMBER),
     flag: 'auto-compaction-retention',
     placeholder: 'LENGTH',
     default: '0',
@@ -284,7 +293,7 @@ const CLIENTS = {
   },
   tls: {
     kind: 'boolean',
-    types: ['boolean', 'object'],
+    rule: anyOf('true, false or an object', BOOLEAN, OBJECT),
     default: false,
     help: '`true` generates certificates; an object holds the TLS options',
   },

@@ -1,47 +1,39 @@
 /** Validates the names, types and ranges of options against the schema. */
 
 import { formatDuration } from '../../base/duration.js';
-import {
-  checkOptionTypes,
-  describeValue,
-  isOptionsObject,
-  type OptionType,
-  type OptionTypes,
-} from '../option-types.js';
-import { invalidOption, StartError } from '../start-error.js';
+import type { OptionRules } from '../../runtime/option-rules.js';
+import { BOOLEAN, isRecord, NUMBER, type Rule, STRING, STRINGS } from '../../runtime/value-rules.js';
+import { checkOptions, checkOptionsArgument, nullableRules } from '../arguments.js';
+import { invalidOption } from '../start-error.js';
 import { nameOf } from './option-names.js';
 import type { OptionSpec, ValueKind } from './option-spec.js';
 import type { ClusterOptions, InitialMember } from './options.js';
 import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from './schema.js';
 
-const TYPE_BY_KIND: Readonly<Record<ValueKind, OptionType>> = {
-  text: 'string',
-  number: 'number',
-  duration: 'number',
-  boolean: 'boolean',
-  list: 'strings',
+const RULE_BY_KIND: Readonly<Record<ValueKind, Rule>> = {
+  text: STRING,
+  number: NUMBER,
+  duration: NUMBER,
+  boolean: BOOLEAN,
+  list: STRINGS,
 };
 
-const INITIAL_MEMBER_TYPES: OptionTypes<InitialMember> = {
-  name: 'string',
-  peerUrls: 'strings',
-  listenClientUrls: 'strings',
-  advertiseClientUrls: 'strings',
-  listenMetricsUrls: 'strings',
-  autoStart: 'boolean',
-  startsLater: 'boolean',
-};
+const INITIAL_MEMBER_RULES = nullableRules<InitialMember>({
+  name: STRING,
+  peerUrls: STRINGS,
+  listenClientUrls: STRINGS,
+  advertiseClientUrls: STRINGS,
+  listenMetricsUrls: STRINGS,
+  autoStart: BOOLEAN,
+  startsLater: BOOLEAN,
+});
 
 /** Throws StartError for an option that is unknown or has the wrong type. */
 export function checkClusterOptionTypes(options: ClusterOptions): void {
-  if (!isOptionsObject(options)) {
-    const message = `expected options, as in startCluster({ members: 3 }), not ${describeValue(options)}`;
-    throw new StartError('KVORUM_INVALID_ARGUMENT', message);
-  }
-  checkOptionTypes(options, typesOf(OPTIONS));
-  if (isOptionsObject(options.tls)) checkOptionTypes(options.tls, typesOf(TLS_OPTIONS), 'tls.');
+  checkOptionsArgument('startCluster({ members: 3 })', options, rulesOf(OPTIONS));
+  if (isRecord(options.tls)) checkOptions(options.tls, rulesOf(TLS_OPTIONS), 'tls.');
   for (const name of ['initialMembers', 'founders'] as const) {
-    for (const member of options[name] ?? []) checkOptionTypes(member, INITIAL_MEMBER_TYPES, `${name}.`);
+    for (const member of options[name] ?? []) checkOptions(member, INITIAL_MEMBER_RULES, `${name}.`);
   }
 }
 
@@ -74,8 +66,7 @@ function findViolation({ kind, choices, min, max, fractional }: OptionSpec, valu
   return Number.isFinite(min) ? `an integer of at least ${min}` : 'an integer';
 }
 
-function typesOf(specs: OptionSpecs): OptionTypes {
-  return Object.fromEntries(
-    Object.entries(specs).map(([name, { kind, types }]) => [name, types ?? TYPE_BY_KIND[kind]]),
-  );
+function rulesOf(specs: OptionSpecs): OptionRules {
+  const rules = Object.entries(specs).map(([name, { kind, rule }]) => [name, rule ?? RULE_BY_KIND[kind]]);
+  return nullableRules(Object.fromEntries(rules));
 }

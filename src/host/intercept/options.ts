@@ -1,10 +1,11 @@
 /** Validates the options of rules and traces. Pure. Every check throws StartError. */
-import { isByteArray } from '../../base/bytes.js';
 import { escapeLine } from '../../base/escape.js';
 import { didYouMean } from '../../base/nearest.js';
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
-import { checkOptionTypes, describeValue, isOptionsObject, type OptionTypes } from '../option-types.js';
-import { invalidOption, StartError } from '../start-error.js';
+import { type OptionRules, optionRules } from '../../runtime/option-rules.js';
+import { anyOf, BOOLEAN, BYTES, NUMBER, OBJECT, STRING, STRINGS } from '../../runtime/value-rules.js';
+import { checkOptionsArgument } from '../arguments.js';
+import { invalidOption } from '../start-error.js';
 import { ERROR_BITS, ERRORS_AFTER, KEY_METHODS, METHOD_ERRORS, SERVER_STREAMS } from './failures.js';
 import type {
   InjectedError,
@@ -20,33 +21,33 @@ export const REQUEST_METHODS = Object.keys(METHOD_ERRORS) as readonly RequestMet
 /** The values of `error`. */
 export const INJECTED_ERRORS = Object.keys(ERROR_BITS) as readonly InjectedError[];
 
-const MATCHER_TYPES: OptionTypes<RequestMatcher> = {
-  method: ['string', 'strings'],
-  key: ['string', 'object'],
-  prefix: ['string', 'object'],
-  proxy: ['string', 'object'],
-};
+const MATCHER_RULES = {
+  method: anyOf('a method or an array of methods', STRING, STRINGS),
+  key: BYTES,
+  prefix: BYTES,
+  proxy: anyOf('a proxy or its name', STRING, OBJECT),
+} as const;
 
-const RULE_TYPES: OptionTypes<RuleOptions> = {
-  ...MATCHER_TYPES,
-  skip: 'number',
-  times: 'number',
-  error: 'string',
-  delayMs: 'number',
-  hold: 'boolean',
-  when: 'string',
-};
+const RULE_OPTIONS = optionRules<RuleOptions>({
+  ...MATCHER_RULES,
+  skip: NUMBER,
+  times: NUMBER,
+  error: STRING,
+  delayMs: NUMBER,
+  hold: BOOLEAN,
+  when: STRING,
+});
 
-const TRACE_TYPES: OptionTypes<TraceOptions> = {
-  ...MATCHER_TYPES,
-  watchEvents: 'boolean',
-  keepAlives: 'boolean',
-  limit: 'number',
-};
+const TRACE_OPTIONS = optionRules<TraceOptions>({
+  ...MATCHER_RULES,
+  watchEvents: BOOLEAN,
+  keepAlives: BOOLEAN,
+  limit: NUMBER,
+});
 
 /** Returns the options of a rule with their defaults. Rejects a rule that could never fire. */
 export function resolveRuleOptions(options: RuleOptions): ResolvedRuleOptions {
-  const methods = checkMatcher("inject({ method: 'Put', error: 'timeout' })", options, RULE_TYPES);
+  const methods = checkMatcher("inject({ method: 'Put', error: 'timeout' })", options, RULE_OPTIONS);
   const { skip = 0, times = 1, when = 'before', error, delayMs, hold = false } = options;
   checkInteger('skip', skip, 0);
   if (times !== Number.POSITIVE_INFINITY) checkInteger('times', times, 1, ', or Infinity');
@@ -67,7 +68,7 @@ export function resolveRuleOptions(options: RuleOptions): ResolvedRuleOptions {
 }
 
 export function checkTraceOptions(options: TraceOptions): void {
-  checkMatcher("trace({ prefix: 'jobs/' })", options, TRACE_TYPES);
+  checkMatcher("trace({ prefix: 'jobs/' })", options, TRACE_OPTIONS);
   if (options.limit !== undefined) checkInteger('limit', options.limit, 1);
 }
 
@@ -76,21 +77,9 @@ export function proxyName(proxy: RequestMatcher['proxy']): string | undefined {
 }
 
 /** Checks the types of all options and the values of the matchers. Returns the methods that are named. */
-function checkMatcher(example: string, options: RequestMatcher, types: OptionTypes): readonly RequestMethod[] {
-  if (!isOptionsObject(options)) {
-    const message = `expected options, as in ${example}, not ${describeValue(options)}`;
-    throw new StartError('KVORUM_INVALID_ARGUMENT', message);
-  }
-  checkOptionTypes(options, types);
-  for (const [name, value] of Object.entries(options)) {
-    if (value === null) throw invalidOption(`${name} cannot be null; leave it out`);
-  }
+function checkMatcher(example: string, options: RequestMatcher, rules: OptionRules): readonly RequestMethod[] {
+  checkOptionsArgument(example, options, rules);
   const { method, key, prefix, proxy } = options;
-  for (const [name, value] of Object.entries({ key, prefix })) {
-    if (typeof value === 'object' && !isByteArray(value)) {
-      throw invalidOption(`${name} must be a string or a Uint8Array, not an object`);
-    }
-  }
   if (key?.length === 0) throw invalidOption("key cannot be empty; for every key, use prefix: ''");
   if (key !== undefined && prefix !== undefined) throw invalidOption('key and prefix cannot be combined; remove one');
   if (typeof proxy === 'object' && typeof proxy.name !== 'string') {

@@ -8,8 +8,8 @@
  * Invariant: as in TCP, a direction delivers in order and loses nothing, unless its connection is reset.
  */
 import type { Clock, Timer } from '../../runtime/clock.js';
+import { describeType } from '../../runtime/value-rules.js';
 import type { CallProxy } from '../grpc/call.js';
-import { describeValue } from '../option-types.js';
 import { StartError } from '../start-error.js';
 
 const PROXY_NAME = /^[\w.-]{1,64}$/;
@@ -25,7 +25,7 @@ const ITEM_BYTES = 256;
 export function checkProxyName(name: unknown): void {
   if (typeof name === 'string' && PROXY_NAME.test(name)) return;
   const expected = "1 to 64 letters, digits, dots, dashes or underscores, as in proxy('worker-1')";
-  const given = typeof name === 'string' ? JSON.stringify(name) : describeValue(name);
+  const given = typeof name === 'string' ? JSON.stringify(name) : describeType(name);
   throw new StartError('KVORUM_INVALID_ARGUMENT', `the name of a proxy must be ${expected}, not ${given}`);
 }
 
@@ -66,7 +66,7 @@ export class ProxyLink implements CallProxy {
 
   delay(delayMs: number): void {
     if (typeof delayMs !== 'number' || !(delayMs >= 0 && delayMs <= DELAY_MS_MAX)) {
-      const given = typeof delayMs === 'number' ? delayMs : describeValue(delayMs);
+      const given = typeof delayMs === 'number' ? delayMs : describeType(delayMs);
       throw new StartError(
         'KVORUM_INVALID_ARGUMENT',
         `the delay must be from 0 to ${DELAY_MS_MAX} milliseconds, as in delay(200), not ${given}`,

@@ -2,7 +2,9 @@
 import type { ClusterOptions } from 'kvorum';
 import { argumentError } from '../../base/errors.js';
 import { didYouMean } from '../../base/nearest.js';
-import type { FixtureOptions } from '../types.js';
+import { findProblem, optionRules } from '../../runtime/option-rules.js';
+import { anyOf, BOOLEAN, FUNCTION, isRecord, mustBe, OBJECT } from '../../runtime/value-rules.js';
+import type { FixtureOptions, KubernetesFixtureOptions } from '../types.js';
 
 /**
  * Time limit of the fixture's hooks. The runners' defaults are too short to start a cluster on a busy machine. It exceeds
@@ -10,47 +12,32 @@ import type { FixtureOptions } from '../types.js';
  */
 export const HOOK_TIMEOUT_MS = 180_000;
 
-const OWN_OPTIONS = ['setup', 'kubernetes'];
+const OWN_OPTIONS = optionRules<Pick<FixtureOptions, 'setup' | 'kubernetes'>>({
+  setup: FUNCTION,
+  kubernetes: anyOf("true or an object, as in { manifests: ['crd'] }", BOOLEAN, OBJECT),
+});
+const KUBERNETES_OPTIONS = optionRules<Pick<KubernetesFixtureOptions, 'setup' | 'cluster'>>({
+  setup: FUNCTION,
+  cluster: value =>
+    isRecord(value) && !('close' in value)
+      ? undefined
+      : mustBe('options of startCluster, as in { members: 3 }', value, 'the fixture starts the cluster'),
+});
 
-/** Throws a TypeError if the fixture's own options are invalid. `startCluster` checks the others. */
+/** Throws a TypeError if the fixture's own options are invalid. `startCluster` and `startKubernetes` check the others. */
 export function checkOptions(options: FixtureOptions): void {
-  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    const message = `the options must be an object, got ${describeType(options)}; for example { members: 3, setup }`;
+  if (!isRecord(options)) {
+    const message = `the options ${mustBe('an object, as in { members: 3, setup }', options)}`;
     throw argumentError('KVORUM_INVALID_ARGUMENT', message);
   }
-  if (options.setup !== undefined && typeof options.setup !== 'function') {
-    const message = `setup must be a function, got ${describeType(options.setup)}; pass async ({ client }) => { ... }`;
-    throw argumentError('KVORUM_INVALID_OPTION', message);
-  }
-  checkKubernetesOption(options.kubernetes);
-  for (const name of Object.keys(options)) {
-    const hint = OWN_OPTIONS.includes(name) ? '' : didYouMean(name, OWN_OPTIONS);
-    if (hint !== '') throw argumentError('KVORUM_INVALID_OPTION', `unknown option ${name}${hint}`);
-  }
-}
-
-/** `startKubernetes` checks the rest. */
-function checkKubernetesOption(option: unknown): void {
-  if (option === undefined || typeof option === 'boolean') return;
-  const reject = (message: string): never => {
-    throw argumentError('KVORUM_INVALID_OPTION', message);
-  };
-  if (describeType(option) !== 'object') {
-    reject(`kubernetes must be true or an object, got ${describeType(option)}; for example { manifests: ['crd'] }`);
-  }
-  const { setup, cluster } = option as Record<string, unknown>;
-  if (setup !== undefined && typeof setup !== 'function') {
-    reject(`kubernetes.setup must be a function, got ${describeType(setup)}; pass async ({ kubernetes }) => { ... }`);
-  }
-  if (cluster !== undefined && (describeType(cluster) !== 'object' || 'close' in (cluster as object))) {
-    reject(
-      'kubernetes.cluster must be options of startCluster, such as { members: 3 }; the fixture starts the cluster',
-    );
-  }
-}
-
-function describeType(value: unknown): string {
-  return value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
+  const own = [...OWN_OPTIONS.keys()];
+  // A misspelled name of the fixture would get no hint from `startCluster`.
+  const candidates = Object.entries(options).filter(([name]) => own.includes(name) || didYouMean(name, own) !== '');
+  const { setup, cluster } = isRecord(options.kubernetes) ? options.kubernetes : {};
+  const problem =
+    findProblem(Object.fromEntries(candidates), OWN_OPTIONS) ??
+    findProblem({ setup, cluster }, KUBERNETES_OPTIONS, 'option', 'kubernetes.');
+  if (problem !== undefined) throw argumentError('KVORUM_INVALID_OPTION', problem);
 }
 
 /** Returns the options for a cluster that starts from the snapshot at `path`, if any, in a temporary directory. */

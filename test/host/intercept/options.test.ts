@@ -25,7 +25,7 @@ test('a rule that is malformed, has no effect, or asks for what etcd cannot do i
     [{ hold: true, method: [] }, /empty list/],
     [{ hold: true, key: '' }, /key cannot be empty/],
     [{ hold: true, key: /a/ }, /Uint8Array/],
-    [{ hold: true, key: null }, /key cannot be null/],
+    [{ hold: true, key: null }, /key must be a string or Uint8Array, not null/],
     [{ hold: true, key: 'a', prefix: 'a' }, /cannot be combined/],
     [{ hold: true, method: ['Put', 'LeaseGrant'], prefix: '' }, /LeaseGrant requests have no keys/],
     [{ hold: true, proxy: Promise.resolve() }, /missing await/],

@@ -6,7 +6,7 @@
  *
  * Messages show the type of a value but not its content, which may be a secret. Numbers and keywords are shown.
  */
-import { isAnyArrayBuffer, isUint8Array } from 'node:util/types';
+import { isAnyArrayBuffer, isMap, isSet, isUint8Array } from 'node:util/types';
 import { didYouMean } from '../base/nearest.js';
 
 /** A key or value. A string is encoded as UTF-8. */
@@ -32,6 +32,13 @@ export function isThenable(value: unknown): boolean {
   return isObject(value) && typeof value.then === 'function';
 }
 
+/** Returns false for promises and collections too, which would pass for an object without properties. */
+export function isRecord(value: unknown): value is object {
+  if (!isObject(value)) return false;
+  if (value.constructor === Object) return true;
+  return !(isThenable(value) || Array.isArray(value) || isBytes(value) || isMap(value) || isSet(value));
+}
+
 /** Accepts every value, for a property that is validated where it is encoded. */
 export const UNCHECKED: Rule = () => undefined;
 
@@ -43,8 +50,16 @@ export const STRING: Rule = value =>
 
 export const BOOLEAN: Rule = value => (typeof value === 'boolean' ? undefined : mustBe('true or false', value));
 
+export const STRINGS = arrayOf('strings', STRING);
+
 export const ARRAY: Rule = value =>
   Array.isArray(value) ? undefined : mustBe('an array', value, value == null ? '' : 'wrap it in [ ]');
+
+export const NUMBER = numberRule('a number', () => true);
+
+export const FUNCTION: Rule = value => (typeof value === 'function' ? undefined : mustBe('a function', value));
+
+export const OBJECT: Rule = value => (isRecord(value) ? undefined : mustBe('an object', value));
 
 /** The operand of a comparison. Infinity is encoded as the largest int64. */
 export const INTEGER = numberRule('an integer', value => Math.floor(value) === value);
@@ -91,6 +106,20 @@ export function oneOf(keywords: readonly string[]): Rule {
   };
 }
 
+/** Returns a rule that accepts what one of `rules` accepts. `expected` describes them all. */
+export function anyOf(expected: string, ...rules: readonly Rule[]): Rule {
+  return value => (rules.some(rule => rule(value) === undefined) ? undefined : mustBe(expected, value));
+}
+
+/** Returns a rule for an array whose items follow `rule`. `items` is their plural, such as `strings`. */
+export function arrayOf(items: string, rule: Rule): Rule {
+  return value => {
+    if (!Array.isArray(value)) return mustBe(`an array of ${items}`, value);
+    const at = value.findIndex(item => rule(item) !== undefined);
+    return at < 0 ? undefined : `must be an array of ${items}, but item ${at} is ${describeType(value[at])}`;
+  };
+}
+
 /** Returns a rule that also accepts null, for an option that treats null as absent. */
 export function orNull(rule: Rule): Rule {
   return value => (value === null ? undefined : rule(value));
@@ -118,7 +147,8 @@ function isNumeric(value: unknown): boolean {
   return typeof value === 'number' || typeof value === 'bigint';
 }
 
-function describeType(value: unknown): string {
+/** Returns the type of a value with its article, such as `an array`. */
+export function describeType(value: unknown): string {
   if (value === undefined || value === null) return String(value);
   if (Array.isArray(value)) return 'an array';
   const name = typeof value === 'object' ? value.constructor?.name || 'Object' : typeof value;
