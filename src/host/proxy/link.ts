@@ -16,8 +16,13 @@ const PROXY_NAME = /^[\w.-]{1,64}$/;
 
 const DELAY_MS_MAX = 60_000;
 
-/** The number of held bytes from which the sender of a direction has to wait. */
+/** The number of held bytes from which the sender of a direction has to wait, unless they are only delayed. */
 const HELD_BYTES_MAX = 1024 * 1024;
+/**
+ * The bytes that all connections of a proxy may have in flight during a delay. At most this much passes per delay, so
+ * it exceeds the HTTP/2 windows of clients, which reach 16 MiB.
+ */
+const DELAYED_BYTES_MAX = 64 * 1024 * 1024;
 /** The memory for a held item besides its bytes. */
 const ITEM_BYTES = 256;
 
@@ -33,6 +38,8 @@ export function checkProxyName(name: unknown): void {
 export interface LinkConnection {
   readonly toServer: Direction;
   readonly toClient: Direction;
+  /** The bytes that have left `toClient` and wait for the client to read them. */
+  readonly unreadBytes?: number;
   /** Breaks the connection at both ends, and discards what it holds. */
   reset(): void;
 }
@@ -58,6 +65,13 @@ export class ProxyLink implements CallProxy {
 
   get delayMs(): number {
     return this.#delayMs;
+  }
+
+  /** Whether the connections together have as many bytes on the way to their clients as a delay may hold. */
+  get isSaturated(): boolean {
+    let bytes = 0;
+    for (const { toClient, unreadBytes = 0 } of this.connections) bytes += toClient.heldBytes + unreadBytes;
+    return bytes >= DELAYED_BYTES_MAX;
   }
 
   cut(): void {
@@ -118,9 +132,14 @@ export class Direction {
     this.#onDrain = onDrain;
   }
 
-  /** Whether the sender has to wait for `onDrain`. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  /** Whether the sender has to wait for `onDrain`. Every direction may hold some bytes, so none starves. */
   get isFull(): boolean {
-    return this.#heldBytes >= HELD_BYTES_MAX;
+    if (this.#heldBytes < HELD_BYTES_MAX) return false;
+    return this.#link.isCut || this.#delayMs === 0 || this.#link.isSaturated;
   }
 
   /** Whether `send` would deliver immediately. */

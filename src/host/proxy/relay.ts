@@ -2,7 +2,7 @@
  * Copies the bytes of one TCP connection to a member and back, subject to the proxy's faults. It does not look at them,
  * so TLS, HTTP/2 pings, HTTP/1 and websockets are all affected alike.
  *
- * A sender whose bytes are held is no longer read, so memory is bounded and TCP makes it wait. The end of a connection
+ * A sender whose direction is full is no longer read, so memory is bounded and TCP makes it wait. The end of a connection
  * is held like its data: during a cut, neither side learns that the other is gone.
  */
 import { connect, type Socket } from 'node:net';
@@ -40,6 +40,10 @@ export class Relay implements LinkConnection {
   /** Whether the client's end of the connection is open. */
   get isOpen(): boolean {
     return !this.#client.destroyed;
+  }
+
+  get unreadBytes(): number {
+    return this.#client.writableLength;
   }
 
   /** Returns whether the relay's connection to the member has these ports. */

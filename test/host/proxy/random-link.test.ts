@@ -59,6 +59,25 @@ test('a delay does not hold what the client sends', () => {
   );
 });
 
+test('a delay holds 64 MiB for all connections together, and a cut holds 1 MiB for each', () => {
+  const { link, pass, toClient } = createConnection();
+  const other = { toServer: new Direction(link, 'server'), toClient: new Direction(link, 'client'), reset() {} };
+  link.connections.add(other);
+  const fill = (direction: Direction): number => {
+    let mebibytes = 0;
+    for (; !direction.isFull && mebibytes < 1_000; mebibytes += 1) direction.send(() => undefined, 2 ** 20);
+    return mebibytes;
+  };
+  link.delay(100);
+  assert.deepEqual([fill(toClient), fill(other.toClient)], [64, 1]);
+  pass(100);
+  link.connections.add({ ...other, toClient: new Direction(link, 'client'), unreadBytes: 60 * 2 ** 20 });
+  assert.equal(fill(toClient), 4);
+  pass(100);
+  link.cut();
+  assert.deepEqual([fill(toClient), fill(other.toClient)], [1, 1]);
+});
+
 test('many small items fill a direction, and a heal empties it', () => {
   const { link, toServer } = createConnection();
   link.cut();
