@@ -15,6 +15,7 @@
 import { concatBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../base/bytes.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
+import { withLockName } from '../wire/request-hints.js';
 import { decode, encode, enums, type Message, type MessageInput } from '../wire/schema.js';
 import { type Channel, clockOf } from './channel.js';
 import { CompactedError, errorFromCode } from './errors.js';
@@ -65,6 +66,7 @@ const { CREATE: BY_CREATION } = enums['etcdserverpb.RangeRequest.SortTarget'];
 const { ASCEND, DESCEND } = enums['etcdserverpb.RangeRequest.SortOrder'];
 const { EQUAL } = enums['etcdserverpb.Compare.CompareResult'];
 const { CREATE, MOD } = enums['etcdserverpb.Compare.CompareTarget'];
+const SLASH = 0x2f;
 const EMPTY_HEADER: WireHeader = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
 
 /**
@@ -170,7 +172,8 @@ export async function proclaim(
 
 /** Deletes the participant's key if its create revision is unchanged. */
 export async function leave(store: QueueStore, { key, revision }: QueueKey): Promise<WireHeader> {
-  return (await txn(store, [isCreatedAt(key, revision)], [{ request_delete_range: { key } }], [])).header;
+  const name = key.subarray(0, Math.max(key.lastIndexOf(SLASH), 0));
+  return (await txn(store, [isCreatedAt(key, revision)], [{ request_delete_range: { key } }], [], name)).header;
 }
 
 /** Reads the owner, which is the participant with the lowest create revision, at `revision` (0 for the current one). */
@@ -212,8 +215,15 @@ export async function waitForEvent(
 }
 
 /** Runs a transaction. `found` has the first key of each read at the position of that operation. */
-async function txn(store: QueueStore, compare: readonly Compare[], success: readonly Op[], failure: readonly Op[]) {
-  const response = await store.request(Method.KvTxn, encode('etcdserverpb.TxnRequest', { compare, success, failure }));
+async function txn(
+  store: QueueStore,
+  compare: readonly Compare[],
+  success: readonly Op[],
+  failure: readonly Op[],
+  releasedName?: Uint8Array,
+) {
+  const request = encode('etcdserverpb.TxnRequest', { compare, success, failure });
+  const response = await store.request(Method.KvTxn, releasedName ? withLockName(request, releasedName) : request);
   const { header = EMPTY_HEADER, succeeded, responses } = decode('etcdserverpb.TxnResponse', response);
   return { header, succeeded, found: responses.map(({ response_range: range }) => range?.kvs[0]) };
 }

@@ -4,7 +4,9 @@
  * A dedicated lease is revoked, which also rejects any delayed request to create the key. The key on a caller's lease
  * must be deleted (queue-keys.ts). Both continue in the background when the caller stops waiting.
  */
-import { type CallOptions, clockOf } from './channel.js';
+import { Method } from '../wire/methods.js';
+import { withLockName } from '../wire/request-hints.js';
+import { type CallOptions, type Channel, clockOf } from './channel.js';
 import { NoConnectionError } from './errors.js';
 import { type LeaseRef, toLeaseId } from './kv-requests.js';
 import { Lease, type LeaseContext } from './lease.js';
@@ -48,13 +50,24 @@ export async function openSession(
   if (options.lease !== undefined) return new CallerLeaseSession(context, name, options.lease);
   const ttlSeconds = options.ttlSeconds ?? DEFAULT_TTL_SECONDS;
   const policy = { signal, ...retryLimits(options, ttlSeconds) };
+  const leaseContext = { ...context, channel: withNamedRevocations(context.channel, name) };
   // A lease whose grant has no response has no keys, and expires.
-  const grant = (attempt: CallOptions) => Lease.grant(context, { ttlSeconds, ...attempt }, { signal });
+  const grant = (attempt: CallOptions) => Lease.grant(leaseContext, { ttlSeconds, ...attempt }, { signal });
   for (;;) {
     const lease = await retryTransient(clockOf(context.channel), policy, grant);
     // A response that was delayed for longer than the TTL brings a lease that has expired.
     if (!lease.lost.aborted) return new DedicatedLeaseSession(context, lease);
   }
+}
+
+/** Returns the channel of a dedicated lease. Its revocation releases the lock, so rules on the lock's name must match. */
+function withNamedRevocations(channel: Channel, name: Uint8Array): Channel {
+  return {
+    clock: clockOf(channel),
+    unary: (method, request, options) =>
+      channel.unary(method, method === Method.LeaseRevoke ? withLockName(request, name) : request, options),
+    stream: (method, listener, options) => channel.stream(method, listener, options),
+  };
 }
 
 class DedicatedLeaseSession implements Session {

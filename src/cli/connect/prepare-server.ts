@@ -2,7 +2,7 @@
 import type { InternalConnectOptions } from '../../client/connect-options.js';
 import { canReadLinearizably } from './probe.js';
 import { findRunningCluster, type Target } from './running-cluster.js';
-import { connectTo, type Server } from './server.js';
+import { connectInternally, type Server } from './server.js';
 
 const QUORUM_TIMEOUT_MS = 2_000;
 
@@ -30,7 +30,7 @@ export async function prepareServer(
 /** Returns the endpoint that first completes a linearizable read. It needs no login: permissions are checked last. */
 async function findMemberWithQuorum({ endpoints, tls }: Server, timeoutMs: number): Promise<string | undefined> {
   const clients = endpoints.map(endpoint =>
-    connectTo({ endpoints: [endpoint], ...(tls && { tls }), connectTimeoutMs: timeoutMs }),
+    connectInternally({ endpoints: [endpoint], ...(tls && { tls }), connectTimeoutMs: timeoutMs }),
   );
   const reads = clients.map(async (client, at) => {
     if (await canReadLinearizably(client, timeoutMs)) return endpoints[at];

@@ -2,7 +2,7 @@
 import { type EtcdClient, EtcdError, GrpcCode, type Member, type MemberStatus } from '../../client/client.js';
 import { isLearnerRejection } from '../../client/errors.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import { connectTo, type Server } from './server.js';
+import { connectInternally, type Server } from './server.js';
 
 /** The result of asking one endpoint. */
 export interface Probe {
@@ -46,7 +46,7 @@ export function isUnanswered({ code }: EtcdError): boolean {
 
 async function probeAs(server: Server, { timeoutMs, isThorough }: ProbeOptions): Promise<Probe> {
   const endpoint = server.endpoints[0] as string;
-  const client = connectTo({ ...server, connectTimeoutMs: timeoutMs });
+  const client = connectInternally({ ...server, connectTimeoutMs: timeoutMs });
   try {
     const status = await client.status({ timeoutMs });
     // A learner serves neither of the other requests.

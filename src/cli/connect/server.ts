@@ -2,9 +2,11 @@
  * Reads the connection settings of a command as etcdctl does: from --endpoints, --cacert, --cert, --key,
  * --insecure-skip-tls-verify, --user and --password, or from ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and so on.
  */
-import type { EtcdClient } from '../../client/client.js';
-import { type ConnectOptions, connect } from '../../client/connect.js';
+import { EtcdClient } from '../../client/client.js';
+import type { ConnectOptions } from '../../client/connect.js';
 import { endpointsOf } from '../../client/connect-options.js';
+import { type Network, nodeNetwork } from '../../client/grpc/network.js';
+import { RemoteChannel } from '../../client/remote.js';
 import { invalidOption } from '../../host/start-error.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
@@ -40,8 +42,17 @@ export async function readServer(
 
 /** Returns a client of `server`. Throws StartError for an invalid endpoint. */
 export function connectTo(server: ConnectOptions): EtcdClient {
+  return createClient(server, nodeNetwork);
+}
+
+/** Like {@link connectTo}, for requests that the user has not asked for. Rules and traces do not see them. */
+export function connectInternally(server: ConnectOptions): EtcdClient {
+  return createClient(server, { ...nodeNetwork, isInternal: true });
+}
+
+function createClient(server: ConnectOptions, network: Network): EtcdClient {
   try {
-    return connect(server);
+    return new EtcdClient(new RemoteChannel(server, network));
   } catch (error) {
     if (error instanceof TypeError) throw invalidOption(error.message.replace(/^connect: /, ''));
     throw error;

@@ -1,7 +1,7 @@
 /** Collects the status of a cluster: from its lab if it has one, and otherwise from its members. */
 import type { Member } from '../../client/client.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
-import type { ClusterState, RuleState } from '../../lab/responses.js';
+import type { ClusterState } from '../../lab/responses.js';
 import { createRoute } from '../../load/route.js';
 import { readVariable } from '../args/parse.js';
 import { LOGIN_REMEDY } from '../connect/credentials.js';
@@ -15,7 +15,6 @@ import { type ProbedMember, reportFromLab, reportFromProbes, reportUnavailable, 
 
 /** The lab responds at once unless its process is blocked, so this timeout can be generous. */
 const LAB_TIMEOUT_MS = 10_000;
-const PROBE_METHODS = ['Status', 'Authenticate'];
 
 /** Returns the status of a command's cluster. Rejects with StartError. */
 export function collectStatus({ server, cluster }: Target, timeoutMs: number): Promise<StatusReport> {
@@ -29,7 +28,7 @@ async function collectLocal(cluster: RunningCluster, server: Server, timeoutMs: 
     const state = await readLabState(cluster.labUrl);
     if (state === undefined) return reportUnavailable(`The cluster's process ${cluster.pid} does not respond.`);
     const urls = cluster.members
-      .filter(({ id }) => canProbe(state, id))
+      .filter(({ id }) => isRunning(state, id))
       .map(({ clientUrls }) => clientUrls[0] as string);
     return reportFromLab(state, await probeAll(urls, server, timeoutMs, false));
   }
@@ -59,7 +58,7 @@ async function collectRemote(server: Server, labUrl: string | undefined, timeout
     state !== undefined &&
     server.endpoints.every(url => state.members.some(({ endpoint }) => isSame(endpoint, url)))
   ) {
-    const urls = state.members.filter(({ id }) => canProbe(state, id)).map(({ endpoint }) => endpoint);
+    const urls = state.members.filter(({ id }) => isRunning(state, id)).map(({ endpoint }) => endpoint);
     return reportFromLab(state, await probeAll(urls, server, timeoutMs, false));
   }
   const given = await probeAll(server.endpoints, server, timeoutMs, true);
@@ -135,11 +134,8 @@ function describeFailure(probes: readonly Probe[]): string {
   return `No member responds at ${probes.map(each => each.endpoint).join(', ')} (${failure?.message}).`;
 }
 
-/** A probe only adds the size, so it is left out if it would use up a rule or be held by one. */
-function canProbe({ members, rules = [] }: ClusterState, id: string): boolean {
-  const matchesProbe = ({ methods, matchesKeys, proxy }: RuleState): boolean =>
-    !matchesKeys && proxy === undefined && (methods.length === 0 || methods.some(name => PROBE_METHODS.includes(name)));
-  return !rules.some(matchesProbe) && members.some(member => member.id === id && member.state === 'running');
+function isRunning({ members }: ClusterState, id: string): boolean {
+  return members.some(member => member.id === id && member.state === 'running');
 }
 
 /** Whether an endpoint, as a command accepts it, is the same as a URL. */

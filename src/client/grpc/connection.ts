@@ -10,6 +10,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { GrpcCode } from '../../wire/errors.js';
+import { INTERNAL_METADATA } from '../../wire/request-hints.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import { Keepalive } from './keepalive.js';
 import type { Dialed } from './network.js';
@@ -36,6 +37,7 @@ export interface CallHeaders {
 export interface ConnectionSettings {
   readonly clock: Clock;
   readonly authority: string;
+  readonly isInternal?: boolean | undefined;
   readonly pingIntervalMs: number;
   /** Called if the server closes the connection because the pings are too frequent. */
   onTooManyPings(): void;
@@ -89,6 +91,7 @@ export class Connection implements CallOwner {
     };
     if (token !== '') headers.token = token;
     if (requireLeader === true) headers.hasleader = 'true';
+    if (this.#settings.isInternal === true) headers[INTERNAL_METADATA] = 'true';
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
       headers['grpc-timeout'] = formatTimeout(timeoutMs);
     const stream = openStream(this.#session, headers);

@@ -112,6 +112,7 @@ export class Endpoint {
       const connection = new Connection(dialed, {
         clock,
         authority: this.#authority,
+        isInternal: this.#network.isInternal,
         pingIntervalMs: this.#pingIntervalMs,
         onTooManyPings: () => {
           this.#pingIntervalMs = Math.min(2 * this.#pingIntervalMs, TIMER_MS_MAX);

@@ -38,6 +38,8 @@ export interface Route {
 /** Everything that a remote channel takes from its environment. A simulation replaces it. */
 export interface Network {
   readonly clock: Clock;
+  /** Whether the calls are kvorum's own, which the rules and traces of a cluster do not see. */
+  readonly isInternal?: boolean;
   /** Returns the addresses to connect to, which are those of the proxy if the route has one. */
   resolve(route: Route): Promise<Target[]>;
   /** Connects to one of these addresses, and resolves when the server's first SETTINGS frame has arrived. */

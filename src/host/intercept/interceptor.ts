@@ -1,12 +1,14 @@
 /**
  * The point at which rules and traces see the calls of applications: gRPC and the JSON gateway through the router, and
- * in-process clients through channel.ts. The requests that kvorum makes for itself do not pass here.
+ * in-process clients through channel.ts. The requests that kvorum makes for itself use clients without interception;
+ * over sockets they are marked by their metadata.
  *
  *     intercepts(info) ? intercept(call, ..., service) : service(call)
  */
 import type { Clock } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { METHODS, Method, type MethodInfo } from '../../wire/methods.js';
+import { INTERNAL_METADATA } from '../../wire/request-hints.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
 import { StartError } from '../start-error.js';
 import { InterceptedKeepAlives } from './keep-alive-stream.js';
@@ -69,6 +71,7 @@ export class Interceptor {
 
   /** Opens a call with `service`, unless a rule prevents that. */
   intercept(call: Call, { method, name }: MethodInfo, origin: Origin, service: Service): CallListener {
+    if (call.metadata.get(INTERNAL_METADATA) === 'true') return service(call);
     if (method === Method.Watch) return new InterceptedWatches(call, this.#registry, origin).open(service);
     if (method === Method.LeaseKeepAlive) return new InterceptedKeepAlives(call, this.#registry, origin).open(service);
     return new InterceptedRequest(call, service, this.#registry, name as RequestMethod, origin);

@@ -1,7 +1,14 @@
 /** Extracts from encoded requests and responses what rules match and traces record. Pure. */
-import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
-import { decodeDeleteRangeRequest, decodeRangeRequest } from '../../wire/kv.js';
+import { concatBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../../base/bytes.js';
+import {
+  decodeDeleteRangeRequest,
+  decodeRangeRequest,
+  type RangeRequest,
+  SortOrder,
+  SortTarget,
+} from '../../wire/kv.js';
 import { ProtoError, ProtoReader } from '../../wire/proto.js';
+import { readLockName } from '../../wire/request-hints.js';
 import { decode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { ERRORS, METHOD_ERRORS } from './failures.js';
@@ -59,7 +66,9 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
       return readPut(summary, bytes);
     case 'Range':
     case 'RangeStream': {
-      const { key, rangeEnd, serializable, revision } = decodeRangeRequest(bytes);
+      const range = decodeRangeRequest(bytes);
+      const { key, rangeEnd, serializable, revision } = range;
+      summary.name = findNameOfOwnerRead(range);
       summary.keys = [copyKey('get', key, rangeEnd)];
       summary.errors = (serializable ? ERRORS.local : ERRORS.read) | (revision > 0 ? ERRORS.history : 0);
       return;
@@ -71,6 +80,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     }
     case 'Txn':
       summary.errors = ERRORS.local;
+      summary.name = copyLockName(bytes);
       readTxn(summary, decodeTxnRequest(bytes));
       // A transaction with a write goes through the log, and is not a linearizable read.
       if (summary.keys.some(({ operation }) => operation === 'put' || operation === 'delete'))
@@ -84,6 +94,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'LeaseTimeToLive':
       // The id is the first field of all three.
       summary.lease = decode('etcdserverpb.LeaseRevokeRequest', bytes).ID;
+      if (summary.method === 'LeaseRevoke') summary.name = copyLockName(bytes);
       return;
     case 'MemberList':
       if (!decode('etcdserverpb.MemberListRequest', bytes).linearizable) summary.errors = ERRORS.local;
@@ -119,6 +130,7 @@ function readTxn(summary: RequestSummary, { compare, success, failure }: TxnRequ
     if (op.kind === 'txn') readTxn(summary, op.request);
     else if (op.kind === 'put') {
       keys.push(copyKey('put', op.request.key));
+      summary.name ??= findNameOfParticipant(op.request.key, op.request.lease);
       summary.lease ||= op.request.lease;
       summary.errors |= ERRORS.put;
     } else if (op.kind === 'deleteRange') {
@@ -134,6 +146,29 @@ function readTxn(summary: RequestSummary, { compare, success, failure }: TxnRequ
 
 const SLASH = Uint8Array.of(0x2f);
 const AFTER_SLASH = Uint8Array.of(0x30);
+
+// kvorum's client, Go's concurrency package and etcdctl build locks and elections from plain requests. Those that
+// acquire, proclaim and read the leader are recognized by their form. A release looks like any other deletion or
+// revocation, so only a hint identifies it.
+
+/** Returns `name` if a put is for the key `name/<its lease in hex>`. */
+function findNameOfParticipant(key: Uint8Array, lease: bigint): Uint8Array | undefined {
+  if (lease === 0n) return undefined;
+  const suffix = utf8Encode(`/${lease.toString(16)}`);
+  return equalBytes(key.subarray(-suffix.length), suffix) ? new Uint8Array(key.subarray(0, -suffix.length)) : undefined;
+}
+
+/** Returns `name` if a range reads the oldest key with the prefix `name/`. */
+function findNameOfOwnerRead({ key, rangeEnd, limit, sortOrder, sortTarget }: RangeRequest): Uint8Array | undefined {
+  if (limit !== 1 || sortTarget !== SortTarget.Create || sortOrder !== SortOrder.Ascend) return undefined;
+  const name = new Uint8Array(key.subarray(0, -1));
+  return key.at(-1) === SLASH[0] && equalBytes(rangeEnd, concatBytes(name, AFTER_SLASH)) ? name : undefined;
+}
+
+function copyLockName(request: Uint8Array): Uint8Array | undefined {
+  const name = readLockName(request);
+  return name && new Uint8Array(name);
+}
 
 function readConcurrencyRequest(summary: RequestSummary, bytes: Uint8Array): void {
   const { method, keys } = summary;

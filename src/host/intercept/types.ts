@@ -7,7 +7,10 @@ export type { PendingRequest, RequestInfo, RequestKey, RequestMethod, TraceRecor
 export interface RequestMatcher {
   /** The gRPC method, or a list of methods. */
   readonly method?: RequestMethod | readonly RequestMethod[] | undefined;
-  /** A key that the request names, alone or within a range, also anywhere in a transaction; or the name of a lock. */
+  /**
+   * A key that the request names, alone or within a range, also anywhere in a transaction; or the name of a lock or
+   * election.
+   */
   readonly key?: string | Uint8Array | undefined;
   /** Like {@link RequestMatcher.key}, for any key that starts with this prefix. */
   readonly prefix?: string | Uint8Array | undefined;
