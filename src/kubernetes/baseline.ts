@@ -7,12 +7,17 @@
  * first event of a transaction misses the others.
  */
 import type { EtcdClient } from '../client/client.js';
+import type { KeyValue } from '../client/results.js';
 import { isServerLease, REGISTRY, readRestorableObjects } from './registry.js';
+import { decodeObject } from './values/decoder.js';
+import { ENCRYPTED_PREFIX, startsWith } from './values/detect.js';
 
 interface SavedObject {
   readonly value: Uint8Array;
   /** The revision at which the store last had this value. */
   modRevision: number;
+  /** The creation of the key that had this value. As long as the key has the same one, it has the same object. */
+  createRevision: number;
 }
 
 export interface Differences {
@@ -20,6 +25,8 @@ export interface Differences {
   readonly added: readonly string[];
   /** The keys to write back, in order. */
   readonly changed: readonly string[];
+  /** Those of the changed keys that hold another object of the same name, which is deleted first. */
+  readonly replaced?: readonly string[];
 }
 
 /** An address is older than its service, but is deleted after it. Otherwise the API server would allocate it again. */
@@ -39,7 +46,12 @@ export class Baseline {
 
   static async take(store: EtcdClient): Promise<Baseline> {
     const { kvs, revision } = await readRestorableObjects(store);
-    const objects = new Map(kvs.map(kv => [kv.key, { value: kv.valueBytes, modRevision: kv.modRevision }]));
+    const objects = new Map(
+      kvs.map(({ key, valueBytes: value, modRevision, createRevision }) => [
+        key,
+        { value, modRevision, createRevision },
+      ]),
+    );
     return new Baseline(store, objects, revision);
   }
 
@@ -52,6 +64,10 @@ export class Baseline {
     return this.#objects.get(key)?.value;
   }
 
+  isEncrypted(key: string): boolean {
+    return startsWith(this.get(key) ?? new Uint8Array(), ENCRYPTED_PREFIX);
+  }
+
   async compare(): Promise<Differences> {
     const { kvs } = await this.#store.getAll({ prefix: REGISTRY }, { keysOnly: true });
     const current = new Map(kvs.map(kv => [kv.key, kv]));
@@ -59,22 +75,54 @@ export class Baseline {
       .filter(([key]) => !this.#objects.has(key) && !isServerLease(key))
       .sort(([, a], [, b]) => a.createRevision - b.createRevision)
       .map(([key]) => key);
-    const changed = [...this.#objects].filter(([key, saved]) => current.get(key)?.modRevision !== saved.modRevision);
+    const changed = [...this.#objects]
+      .filter(([key, saved]) => current.get(key)?.modRevision !== saved.modRevision)
+      .map(([key]) => key);
+    const areReplaced = await Promise.all(changed.map(key => this.#isReplaced(current.get(key))));
     return {
       added: [...added.filter(key => !key.startsWith(ADDRESSES)), ...added.filter(key => key.startsWith(ADDRESSES))],
-      changed: changed.map(([key]) => key),
+      changed,
+      replaced: changed.filter((_, at) => areReplaced[at]),
     };
   }
 
-  /** Sends all writes at once. If one fails, rejects after the others have settled. */
-  async revert({ added, changed }: Differences): Promise<void> {
-    const results = await Promise.allSettled([
+  /** Returns the keys that only one of the baselines has, or that were written between them. */
+  listChangesSince(previous: Baseline): string[] {
+    const keys = new Set([...previous.#objects.keys(), ...this.#objects.keys()]);
+    return [...keys].filter(key => this.#objects.get(key)?.modRevision !== previous.#objects.get(key)?.modRevision);
+  }
+
+  /** Sends the writes without waiting for each. If one fails, rejects after the others have settled. */
+  async revert({ added, changed, replaced = [] }: Differences): Promise<void> {
+    // A uid never changes, so a watch must see one object go before the other returns.
+    if (replaced.length > 0) await settleAll(replaced.map(key => this.#store.delete(key)));
+    await settleAll([
       ...added.map(key => this.#store.delete(key)),
       ...changed.map(async key => {
         const saved = this.#objects.get(key) as SavedObject;
-        saved.modRevision = (await this.#store.put(key, saved.value)).revision;
+        const { revision, previous } = await this.#store.put(key, saved.value, { previous: true });
+        saved.modRevision = revision;
+        saved.createRevision = previous?.createRevision ?? revision;
       }),
     ]);
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
+
+  async #isReplaced(current: KeyValue | undefined): Promise<boolean> {
+    if (current === undefined) return false;
+    const saved = this.#objects.get(current.key) as SavedObject;
+    if (current.createRevision === saved.createRevision) return false;
+    // A reset to another checkpoint may have created the key again, with the same object.
+    const uid = readUid(saved.value);
+    return uid === undefined || uid !== readUid((await this.#store.get(current.key))?.valueBytes);
+  }
+}
+
+/** Returns undefined for a value that is missing or encrypted. */
+function readUid(value: Uint8Array | undefined): unknown {
+  const metadata = value && decodeObject(value)?.get('metadata');
+  return metadata instanceof Map ? metadata.get('uid') : undefined;
+}
+
+async function settleAll(writes: readonly Promise<unknown>[]): Promise<void> {
+  for (const result of await Promise.allSettled(writes)) if (result.status === 'rejected') throw result.reason;
 }

@@ -1,8 +1,9 @@
 /**
  * A Kubernetes control plane on a kvorum cluster, from its start to its close.
  *
- *     start:  cluster -> API server -> CRDs -> controllers -> other manifests -> checkpoint
- *     reset:  pause the controllers -> revert the objects -> wait for the API server's informers -> resume
+ *     start:      cluster -> API server -> CRDs -> controllers -> other manifests -> checkpoint
+ *     checkpoint: let the controllers finish -> read the objects -> wait for the API server's informers
+ *     reset:      pause the controllers -> revert the objects -> wait for the API server's informers -> resume
  *
  * Checkpoints and resets run one at a time.
  */
@@ -21,9 +22,10 @@ import type { ApiServer } from './api-server.js';
 import { Baseline } from './baseline.js';
 import { findBinary } from './binaries/find.js';
 import { bootstrapApiServer } from './bootstrap.js';
+import { adviseOnTimeout, watchMembers } from './cluster-faults.js';
 import type { Controller, ControlPlaneContext } from './context.js';
 import { prepareControllers, type StartControllers } from './controllers/start.js';
-import { backdateDefinitions, settleDefinitions } from './definitions.js';
+import { settleDefinitions } from './definitions.js';
 import { InformerBarrier } from './informer-barrier.js';
 import { applyManifests, groupByStage } from './manifests/apply.js';
 import { loadManifests, type ManifestInput } from './manifests/load.js';
@@ -85,20 +87,21 @@ class ControlPlane {
       const server = await bootstrapApiServer({ binary, options, cluster, store, workspace }, signal);
       this.#server = server;
       void server.program.exited.then(error => this.#lifetime.abort(error));
-      void backdateDefinitions(store, this.#lifetime.signal);
       const { api, credentials } = server;
       const { files } = credentials;
       const context: ControlPlaneContext = { options, store, api, workspace, files, logger: cluster.logger };
+      const barrier = await InformerBarrier.open(store, server, signal);
+      const initial = await waitFor('the store', () => Baseline.take(store), { signal });
       const manifests = groupByStage(await loadManifests(inputs, context, signal));
       await applyManifests(manifests.definitions, context, signal);
       this.#controllers = await startControllers(context, signal);
       await applyManifests(manifests.objects, context, signal);
       if (manifests.extensions.length > 0) await this.#settleControllers(signal);
       await applyManifests(manifests.extensions, context, signal);
-      return { server, baseline: await this.#takeBaseline(store, signal) };
+      return { server, barrier, baseline: await this.#takeBaseline(store, barrier, initial, signal) };
     };
-    const { server, baseline } = await this.#run('the start of Kubernetes', start, options.signal);
-    return this.#createHandle(cluster, store, server, baseline);
+    const { server, barrier, baseline } = await this.#run('the start of Kubernetes', cluster, start, options.signal);
+    return this.#createHandle(cluster, store, server, barrier, baseline);
   }
 
   close(): Promise<void> {
@@ -113,14 +116,19 @@ class ControlPlane {
     return cluster;
   }
 
-  #createHandle(cluster: Cluster, store: EtcdClient, server: ApiServer, first: Baseline): Kubernetes {
-    const { api, version, program, credentials, flags } = server;
-    const barrier = new InformerBarrier(store, api, flags);
+  #createHandle(
+    cluster: Cluster,
+    store: EtcdClient,
+    server: ApiServer,
+    barrier: InformerBarrier,
+    first: Baseline,
+  ): Kubernetes {
+    const { api, version, program, credentials } = server;
     let baseline = first;
     const reset = (target?: Baseline): Promise<void> =>
-      this.#run('the reset', signal => {
+      this.#run('the reset', cluster, signal => {
         baseline = target ?? baseline;
-        return this.#reset(baseline, barrier, signal);
+        return this.#reset(store, baseline, barrier, signal);
       });
     const { url, ca, token, files } = credentials;
     const visible = { kubeconfig: files.kubeconfig, url, version, cluster };
@@ -133,8 +141,8 @@ class ControlPlane {
       failed: program.exited.then(error => (this.#closing === undefined ? error : new Promise<never>(() => {}))),
       checkpoint: async (...ignored: unknown[]) => {
         checkNoArgument('checkpoint()', ignored, 'keep its result and call restore() on that');
-        const taken = await this.#run('the checkpoint', async signal => {
-          baseline = await this.#takeBaseline(store, signal);
+        const taken = await this.#run('the checkpoint', cluster, async signal => {
+          baseline = await this.#takeBaseline(store, barrier, baseline, signal);
           return baseline;
         });
         return { revision: taken.revision, restore: () => reset(taken) };
@@ -150,22 +158,33 @@ class ControlPlane {
     return Object.defineProperty(handle, inspect.custom, { value: () => visible });
   }
 
-  async #takeBaseline(store: EtcdClient, signal: AbortSignal): Promise<Baseline> {
-    await settleDefinitions(store, signal);
+  /** Resolves when the API server treats the next test like one that follows a reset. */
+  async #takeBaseline(
+    store: EtcdClient,
+    barrier: InformerBarrier,
+    previous: Baseline,
+    signal: AbortSignal,
+  ): Promise<Baseline> {
+    const promptFromMs = await settleDefinitions(store, signal);
     await this.#settleControllers(signal);
-    return await waitFor('the store', () => Baseline.take(store), { signal });
+    const baseline = await waitFor('the store', () => Baseline.take(store), { signal });
+    // The API server may be unable to read a plain marker among encrypted objects.
+    barrier.add(baseline.listChangesSince(previous).filter(key => !baseline.isEncrypted(key)));
+    await barrier.wait(baseline, signal);
+    await waitFor("the API server's delay for new CRDs", async () => realClock.wallMs() >= promptFromMs, { signal });
+    return baseline;
   }
 
   async #settleControllers(signal: AbortSignal): Promise<void> {
     for (const controller of this.#controllers) await orAborted(controller.settle(signal), signal);
   }
 
-  async #reset(baseline: Baseline, barrier: InformerBarrier, signal: AbortSignal): Promise<void> {
+  async #reset(store: EtcdClient, baseline: Baseline, barrier: InformerBarrier, signal: AbortSignal): Promise<void> {
     const forAll = (method: 'pause' | 'resume') =>
       orAborted(Promise.all(this.#controllers.map(controller => controller[method](signal))), signal);
     try {
       await forAll('pause');
-      await resetTo(baseline, barrier, signal);
+      await resetTo(store, baseline, barrier, signal);
     } catch (error) {
       if (!this.#lifetime.signal.aborted) await forAll('resume').catch(() => {});
       throw error;
@@ -173,8 +192,16 @@ class ControlPlane {
     await forAll('resume');
   }
 
-  /** Runs `operation` after the previous one. Its signal is aborted at the deadline, and with `extra` or the lifetime. */
-  #run<Value>(name: string, operation: (signal: AbortSignal) => Promise<Value>, extra?: AbortSignal): Promise<Value> {
+  /**
+   * Runs `operation` after the previous one. Its signal is aborted at the deadline, if a member stays unresponsive, and
+   * with `extra` or the lifetime.
+   */
+  #run<Value>(
+    name: string,
+    cluster: Cluster,
+    operation: (signal: AbortSignal) => Promise<Value>,
+    extra?: AbortSignal,
+  ): Promise<Value> {
     const { timeoutMs = DEFAULT_TIMEOUT_MS } = this.#options;
     const sources = extra === undefined ? [this.#lifetime.signal] : [this.#lifetime.signal, extra];
     const result = this.#lastOperation.then(async () => {
@@ -182,13 +209,17 @@ class ControlPlane {
       const aborter = new AbortController();
       allowManyListeners(aborter.signal);
       const onAbort = (): void => aborter.abort(sources.find(source => source.aborted)?.reason);
-      const onDeadline = (): void => aborter.abort(new DeadlineError(`${name} did not finish within ${timeoutMs} ms`));
+      const onDeadline = (): void =>
+        aborter.abort(new DeadlineError(`${name} did not finish within ${timeoutMs} ms`, adviseOnTimeout(cluster)));
       const timer = realClock.setTimeout(onDeadline, timeoutMs);
+      // An API server that is still starting never connects to such a member.
+      const watch = this.#server && watchMembers(cluster, error => aborter.abort(error));
       for (const source of sources) source.addEventListener('abort', onAbort);
       try {
         return await operation(aborter.signal);
       } finally {
         timer.close();
+        watch?.close();
         for (const source of sources) source.removeEventListener('abort', onAbort);
       }
     });

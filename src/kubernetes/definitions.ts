@@ -1,48 +1,28 @@
-/**
- * Backdates custom resource definitions.
- *
- * The API server delays the creation of a custom resource by 2 s if its definition was established less than 2 s ago,
- * so that other API servers can catch up. There are no others here.
- */
+/** Waits for the API server's own work on custom resource definitions. It is slow on purpose, and has no switch. */
 import type { EtcdClient } from '../client/client.js';
-import type { KeyValue } from '../client/results.js';
-import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { type CustomResourceDefinition, findCondition, isTerminating } from './controllers/objects.js';
 import { hasKeys, REGISTRY } from './registry.js';
-import { formatTime } from './time.js';
 import { waitFor } from './wait.js';
 
 export const DEFINITIONS = `${REGISTRY}apiextensions.k8s.io/customresourcedefinitions/`;
 
 type Definition = CustomResourceDefinition & Required<Pick<CustomResourceDefinition, 'spec'>>;
 
-/** Some releases apply the delay for 5 s after the definition was established. */
-const RECENT_MS = 5_000;
-const BACKDATED_MS = 10_000;
-const RETRY_DELAY_MS = 100;
+/** While a definition has been established for less than this time, each creation of an object takes 2 s. */
+const NEW_MS = 2_000;
+const CLEANUP_FINALIZER = 'customresourcecleanup.apiextensions.k8s.io';
+/** Two of the cleanup's polling intervals. It has ended by then, even if a webhook keeps it from reporting that. */
+const CLEANUP_MS_MAX = 10_000;
 
-/** Backdates each definition as soon as it is established, until the signal is aborted. Never rejects. */
-export async function backdateDefinitions(store: EtcdClient, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) {
-    try {
-      for await (const { kv } of store.watch({ prefix: DEFINITIONS }, { filter: 'noDelete', signal }).unref()) {
-        await backdate(store, kv);
-      }
-    } catch {
-      // A missed definition only costs the delay.
-    }
-    await sleep(realClock, RETRY_DELAY_MS, { signal, ref: false }).catch(() => {});
-  }
-}
-
-/** Waits until the writes that follow the creation of a definition are done, so that a checkpoint includes them. */
-export async function settleDefinitions(store: EtcdClient, signal: AbortSignal): Promise<void> {
-  const isSettled = async (kv: KeyValue): Promise<boolean> => {
-    const definition = parseDefinition(kv.valueBytes);
-    if (definition === undefined || isTerminating(definition)) return true;
-    if (findCondition(definition, 'NamesAccepted')?.status === 'False') return true;
-    if (findCondition(definition, 'Established')?.status !== 'True' || (await backdate(store, kv))) return false;
+/**
+ * Waits until the writes that follow the creation of a definition are done, so that a checkpoint includes them.
+ * Resolves with the wall time from which the API server creates the objects of all definitions without a delay.
+ */
+export async function settleDefinitions(store: EtcdClient, signal: AbortSignal): Promise<number> {
+  const isSettled = async (definition: Definition): Promise<boolean> => {
+    if (isTerminating(definition) || findCondition(definition, 'NamesAccepted')?.status === 'False') return true;
+    if (findCondition(definition, 'Established')?.status !== 'True') return false;
     const { group, versions } = definition.spec;
     const served = versions.filter(version => version.served);
     return await hasKeys(
@@ -50,35 +30,59 @@ export async function settleDefinitions(store: EtcdClient, signal: AbortSignal):
       served.map(({ name }) => `apiregistration.k8s.io/apiservices/${name}.${group}`),
     );
   };
-  const areSettled = async (): Promise<boolean> => {
+  const readSettled = async (): Promise<Definition[] | false> => {
     const { kvs } = await store.getAll({ prefix: DEFINITIONS });
-    return (await Promise.all(kvs.map(isSettled))).every(Boolean);
+    const definitions = kvs.flatMap(kv => parseDefinition(kv.valueBytes) ?? []);
+    return (await Promise.all(definitions.map(isSettled))).every(Boolean) && definitions;
   };
-  await waitFor('the custom resource definitions to be established', areSettled, { signal });
+  const definitions = await waitFor('the custom resource definitions to be established', readSettled, { signal });
+  const times = definitions.map(each => Date.parse(findCondition(each, 'Established')?.lastTransitionTime ?? ''));
+  // A time in the future is from the data of another machine.
+  return Math.max(0, ...times.filter(ms => ms <= realClock.wallMs())) + NEW_MS;
 }
 
-/** Returns whether the API server serves the resources of a stored definition. */
-export function isServed(value: Uint8Array): boolean {
+/**
+ * Lets the API server finish deleting the definition at `key`, if it has begun. Its cleanup lists the objects every 5 s
+ * for a minute, until none is left. It would delete restored objects, or wait for them and delay the next deletion.
+ * Resolves with whether it had begun.
+ */
+export async function finishDeletion(store: EtcdClient, key: string, signal: AbortSignal): Promise<boolean> {
+  let hasBegun = false;
+  const deadlineMs = realClock.nowMs() + CLEANUP_MS_MAX;
+  const hasFinished = async (): Promise<boolean> => {
+    const definition = parseDefinition((await store.get(key))?.valueBytes);
+    if (definition === undefined || !isCleaningUp(definition)) return true;
+    hasBegun = true;
+    const { group, names } = definition.spec;
+    const { kvs } = await store.getAll({ prefix: `${REGISTRY}${group}/${names.plural}/` }, { keysOnly: true });
+    await Promise.all(kvs.map(kv => store.delete(kv.key)));
+    return realClock.nowMs() >= deadlineMs;
+  };
+  await waitFor(`the deletion of the CRD ${key.slice(DEFINITIONS.length)}`, hasFinished, { signal });
+  return hasBegun;
+}
+
+/** Returns whether a stored definition is being deleted. */
+export function isBeingDeleted(value: Uint8Array | undefined): boolean {
   const definition = parseDefinition(value);
-  if (definition === undefined || findCondition(definition, 'Established')?.status !== 'True') return false;
-  return definition.spec.versions.some(({ served }) => served);
+  return definition !== undefined && isTerminating(definition);
 }
 
-/** Returns whether the definition needed it. */
-async function backdate(store: EtcdClient, kv: KeyValue): Promise<boolean> {
-  const definition = parseDefinition(kv.valueBytes);
-  const established = definition && findCondition(definition, 'Established');
-  const nowMs = realClock.wallMs();
-  if (established?.status !== 'True') return false;
-  if (!(nowMs - Date.parse(established.lastTransitionTime ?? '') < RECENT_MS)) return false;
-  Object.assign(established, { lastTransitionTime: formatTime(nowMs - BACKDATED_MS) });
-  const { key, modRevision } = kv;
-  await store.txn({ compare: [{ key, modRevision }], success: [{ put: key, value: JSON.stringify(definition) }] });
-  return true;
+/** Returns whether the API server serves a stored definition; undefined if it is unreadable, or may go at any time. */
+export function isServed(value: Uint8Array): boolean | undefined {
+  const definition = parseDefinition(value);
+  if (definition === undefined || isTerminating(definition)) return undefined;
+  const isEstablished = findCondition(definition, 'Established')?.status === 'True';
+  return isEstablished && definition.spec.versions.some(({ served }) => served);
 }
 
-/** Returns undefined for a value that is encrypted or in CBOR. */
-function parseDefinition(value: Uint8Array): Definition | undefined {
+function isCleaningUp(definition: Definition): boolean {
+  return isTerminating(definition) && definition.metadata.finalizers?.includes(CLEANUP_FINALIZER) === true;
+}
+
+/** Returns undefined for a value that is missing, encrypted or in CBOR. */
+function parseDefinition(value: Uint8Array | undefined): Definition | undefined {
+  if (value === undefined) return undefined;
   try {
     const definition: Definition = JSON.parse(Buffer.from(value).toString());
     return definition.metadata && Array.isArray(definition.spec.versions) ? definition : undefined;

@@ -1,13 +1,14 @@
 /**
- * Waits until the API server's own informers have received the writes of a reset.
+ * Waits until the API server's own informers have received the writes of a reset, or those before a checkpoint.
  *
  * The API server authorizes, admits and routes requests from informers, which lag behind the store. An informer receives
- * its events in order. Once a marker object that was written after the reset has an effect, it has them all.
+ * its events in order. Once a marker object that was written after the others has an effect, it has them all.
  */
 import type { EtcdClient } from '../client/client.js';
 import type { ApiClient } from './api-client.js';
+import type { ApiServer } from './api-server.js';
 import type { Baseline } from './baseline.js';
-import { selectProbes } from './informer-probes.js';
+import { type Probe, selectProbes } from './informer-probes.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
 import { waitFor } from './wait.js';
@@ -16,14 +17,23 @@ export class InformerBarrier {
   readonly #store: EtcdClient;
   readonly #api: ApiClient;
   readonly #flags: Flags;
+  readonly #usesRbac: boolean;
   /** The keys that were written since the last successful wait. They outlast a reset that has failed. */
   readonly #pending = new Set<string>();
   #count = 0;
 
-  constructor(store: EtcdClient, api: ApiClient, flags: Flags) {
+  private constructor(store: EtcdClient, { api, flags }: ApiServer, usesRbac: boolean) {
     this.#store = store;
     this.#api = api;
     this.#flags = flags;
+    this.#usesRbac = usesRbac;
+  }
+
+  static async open(store: EtcdClient, server: ApiServer, signal: AbortSignal): Promise<InformerBarrier> {
+    // The hook exists only with RBAC, whether a flag or a configuration file selects it.
+    const readHook = () => server.api.send('GET', '/readyz/poststarthook/rbac/bootstrap-roles');
+    const { status } = await waitFor('kube-apiserver', readHook, { signal });
+    return new InformerBarrier(store, server, status !== 404);
   }
 
   get isEmpty(): boolean {
@@ -34,24 +44,45 @@ export class InformerBarrier {
     for (const key of keys) this.#pending.add(key);
   }
 
-  /** If this rejects, markers may remain. The next reset deletes them like any other object. */
   async wait(baseline: Baseline, signal: AbortSignal): Promise<void> {
     this.#count += 1;
-    const probes = selectProbes({ keys: [...this.#pending], baseline, flags: this.#flags, number: this.#count });
+    const keys = [...this.#pending];
+    const probes = selectProbes({ keys, baseline, flags: this.#flags, usesRbac: this.#usesRbac, number: this.#count });
     const markers = probes.flatMap(probe => Object.entries(probe.markers));
-    const keys = markers.map(([key]) => REGISTRY + key);
+    const markerKeys = markers.map(([key]) => REGISTRY + key);
     // The API server reads JSON as well as protobuf.
     const write = () =>
       Promise.all(markers.map(([key, marker]) => this.#store.put(REGISTRY + key, JSON.stringify(marker))));
-    await waitFor('the store', write, { signal });
+    // All at once, because each round of writes wakes the member and the API server.
+    const remove = async (): Promise<true> => {
+      const added = markerKeys.filter(key => !baseline.has(key));
+      await baseline.revert({ added, changed: markerKeys.filter(key => baseline.has(key)) });
+      return true;
+    };
+    try {
+      await waitFor('the store', write, { signal });
+      await this.#waitForEffects(
+        probes.filter(probe => !probe.isLast),
+        signal,
+      );
+      await this.#waitForEffects(
+        probes.filter(probe => probe.isLast),
+        signal,
+      );
+    } catch (error) {
+      // A checkpoint would keep the markers. If this fails too, the next reset deletes them like any other object.
+      remove().catch(() => {});
+      throw error;
+    }
+    await waitFor('the store', remove, { signal });
+    this.#pending.clear();
+  }
+
+  async #waitForEffects(probes: readonly Probe[], signal: AbortSignal): Promise<void> {
     await Promise.all(
       probes.map(({ subject, hasEffect }) =>
-        waitFor(`the API server to notice the reset of ${subject}`, () => hasEffect(this.#api), { signal }),
+        waitFor(`the API server to load the ${subject}`, () => hasEffect(this.#api), { signal }),
       ),
     );
-    // All at once, because each round of writes wakes the member and the API server.
-    const written = { added: keys.filter(key => !baseline.has(key)), changed: keys.filter(key => baseline.has(key)) };
-    await waitFor('the store', () => baseline.revert(written).then(() => true), { signal });
-    this.#pending.clear();
   }
 }

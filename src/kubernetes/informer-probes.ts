@@ -2,7 +2,10 @@
  * For each informer of the API server: marker objects, and a request that shows whether it has received them.
  *
  * A marker affects no request except its probe. Its name is unique, so that an earlier marker cannot satisfy the probe.
- * Probes write nothing: they are reviews, dry runs and reads.
+ * Probes write nothing: they are dry runs and reads.
+ *
+ * The user's webhooks and policies may reject any write, as a webhook does whose server is stopped. A probe therefore
+ * gets its result before they are consulted, or uses a request to which they do not apply.
  */
 import { type ApiClient, ApiError, type ApiResponse } from './api-client.js';
 import type { Baseline } from './baseline.js';
@@ -17,56 +20,63 @@ export interface Probe {
   readonly subject: string;
   /** Objects by their keys, which are relative to the registry. */
   readonly markers: Readonly<Record<string, object>>;
+  /** Whether the probe is valid only after all others have succeeded. */
+  readonly isLast?: boolean;
   /** May also throw, with a message that says what the API server did instead. */
   readonly hasEffect: (api: ApiClient) => Promise<boolean>;
 }
 
 export interface ProbeSelection {
-  /** The keys that the reset has written or deleted. */
+  /** The keys that have been written or deleted. */
   readonly keys: readonly string[];
   readonly baseline: Pick<Baseline, 'get'>;
   readonly flags: Flags;
+  readonly usesRbac: boolean;
   /** Differs from call to call. */
   readonly number: number;
 }
 
 const RBAC_GROUP = 'rbac.authorization.k8s.io';
-const ADMISSION_VERSION = 'admissionregistration.k8s.io/v1';
+const ADMISSION_GROUP = 'admissionregistration.k8s.io';
+const ADMISSION_VERSION = `${ADMISSION_GROUP}/v1`;
 const MARKER_GROUP = 'reset.kvorum.invalid';
 /** It always exists, and cannot be deleted. */
 const PROBE_NAMESPACE = 'kube-public';
 const PROBE_RULE = { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['podtemplates'] };
-/** Pod security accepts the version of any future release. */
-const FUTURE_MINOR_VERSION = 1_000;
 const POD_SPEC = { containers: [{ name: 'probe', image: 'probe' }] };
 
-export function selectProbes({ keys, baseline, flags, number }: ProbeSelection): Probe[] {
+export function selectProbes({ keys, baseline, flags, usesRbac, number }: ProbeSelection): Probe[] {
   const name = `kvorum-reset-${number}`;
   const has = (...resources: string[]): boolean =>
     resources.some(resource => keys.some(key => key.startsWith(`${REGISTRY}${resource}/`)));
   const lists = (flag: string, item: string): boolean => String(flags[flag]).split(',').includes(item);
-  const admits = (plugin: string): boolean => !lists('disable-admission-plugins', plugin);
-  const usesRbac = lists('authorization-mode', 'RBAC');
+  const admits = (plugin: string): boolean =>
+    flags['admission-control'] === undefined
+      ? !lists('disable-admission-plugins', plugin)
+      : lists('admission-control', plugin);
   const definitions = keys.filter(key => key.startsWith(DEFINITIONS));
   return [
     usesRbac && has('clusterroles', 'clusterrolebindings') && probeRoles(name),
     usesRbac && has('roles', 'rolebindings') && probeRoles(name, PROBE_NAMESPACE),
-    admits('ValidatingAdmissionWebhook') && has('validatingwebhookconfigurations') && probeWebhooks(name, 'Validating'),
-    admits('MutatingAdmissionWebhook') && has('mutatingwebhookconfigurations') && probeWebhooks(name, 'Mutating'),
+    admits('MutatingAdmissionWebhook') && has('mutatingwebhookconfigurations') && probeMutatingWebhooks(name),
+    admits('MutatingAdmissionWebhook') && has('namespaces') && probeNamespaces(name, baseline),
+    admits('ValidatingAdmissionWebhook') && has('validatingwebhookconfigurations') && probeValidatingWebhooks(name),
     admits('ValidatingAdmissionPolicy') &&
       has('validatingadmissionpolicies', 'validatingadmissionpolicybindings') &&
       probePolicies(name),
-    admits('PodSecurity') && has('namespaces') && probeNamespaces(number, baseline),
     admits('Priority') && has('priorityclasses') && probePriorityClasses(name),
     definitions.length > 0 && probeDefinitions(name, definitions, baseline),
   ].filter(probe => probe !== false);
 }
 
+/** Reads as the marker's user, because an access review would be subject to webhooks. */
 function probeRoles(name: string, namespace?: string): Probe {
   const [kind, path] = namespace === undefined ? ['ClusterRole', name] : ['Role', `${namespace}/${name}`];
   const common = { apiVersion: `${RBAC_GROUP}/v1`, metadata: { name, namespace } };
   const user = `${name}-${kind}`;
-  const spec = { user, resourceAttributes: { namespace, verb: 'get', group: MARKER_GROUP, resource: 'probes' } };
+  const url = `/apis/${MARKER_GROUP}/v1${namespace === undefined ? '' : `/namespaces/${namespace}`}/probes/probe`;
+  // Without a group, the user would also have the permissions of all authenticated users.
+  const headers = { 'impersonate-user': user, 'impersonate-group': 'system:unauthenticated' };
   return {
     subject: 'roles',
     markers: {
@@ -83,43 +93,90 @@ function probeRoles(name: string, namespace?: string): Probe {
       },
     },
     async hasEffect(api) {
-      const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews';
-      return (await api.request<{ status: { allowed: boolean } }>('POST', path, { body: { spec } })).status.allowed;
+      const response = await api.send('GET', url, { headers });
+      return response.status === 404 || throwIfRejected(response);
     },
   };
 }
 
-/** A webhook with side effects rejects a dry run without being called. */
-function probeWebhooks(name: string, type: 'Validating' | 'Mutating'): Probe {
-  const label = `${name}-${type.toLowerCase()}`;
-  const webhook = {
-    name: label,
-    sideEffects: 'Some',
-    rules: [PROBE_RULE],
-    objectSelector: { matchLabels: { [MARKER_GROUP]: label } },
-    clientConfig: {},
-    admissionReviewVersions: ['v1'],
-  };
-  const kind = `${type}WebhookConfiguration`;
+function probeMutatingWebhooks(name: string): Probe {
+  const label = `${name}-mutating`;
   return {
-    subject: 'webhooks',
+    subject: 'mutating webhooks',
+    markers: describeWebhook('Mutating', label),
+    hasEffect: api => isRejectedBy(api, label),
+  };
+}
+
+/** No request reaches validating webhooks without passing the mutating ones and the policies. */
+function probeValidatingWebhooks(name: string): Probe {
+  const label = `${name}-validating`;
+  return {
+    subject: 'validating webhooks',
+    markers: describeWebhook('Validating', label),
+    isLast: true,
+    async hasEffect(api) {
+      const response = await createDryRun(api, label);
+      if (response.body.message?.includes(label)) return true;
+      if (response.status < 300) return false;
+      // Those are current by now. If they reject even this request, the informer cannot be observed.
+      if (response.body.message?.includes('AdmissionPolicy')) return true;
+      // Validation rejects a template without containers, unless a mutating webhook has done so before.
+      return (await createDryRun(api, label, {})).body.message?.includes('webhook "') || throwIfRejected(response);
+    },
+  };
+}
+
+/**
+ * The API server reads a namespace that its informer lacks from the store, so a new one would prove nothing. The marker
+ * is therefore a label on an existing one, which a webhook selects.
+ */
+function probeNamespaces(name: string, baseline: ProbeSelection['baseline']): Probe | false {
+  const key = `namespaces/${PROBE_NAMESPACE}`;
+  const decoded = decodeObject(baseline.get(REGISTRY + key) ?? new Uint8Array());
+  // It has no metadata if it is encrypted.
+  if (!decoded?.has('metadata')) return false;
+  const { metadata, ...rest } = toPlainJson(decoded) as { metadata: { labels?: object } };
+  const label = `${name}-namespace`;
+  return {
+    subject: 'namespaces',
     markers: {
-      [`${kind.toLowerCase()}s/${name}`]: {
-        apiVersion: ADMISSION_VERSION,
-        kind,
-        metadata: { name },
-        webhooks: [webhook],
-      },
+      [key]: { ...rest, metadata: { ...metadata, labels: { ...metadata.labels, [MARKER_GROUP]: label } } },
+      ...describeWebhook('Mutating', label, selectLabel(label)),
     },
     hasEffect: api => isRejectedBy(api, label),
   };
 }
 
-/** The API server compiles policies once a second, so this probe takes up to that long. */
+/** A webhook with side effects rejects a dry run without being called. */
+function describeWebhook(type: 'Validating' | 'Mutating', label: string, namespaceSelector = {}): Probe['markers'] {
+  const webhook = {
+    name: label,
+    sideEffects: 'Some',
+    rules: [PROBE_RULE],
+    objectSelector: selectLabel(label),
+    namespaceSelector,
+    clientConfig: {},
+    admissionReviewVersions: ['v1'],
+  };
+  const kind = `${type}WebhookConfiguration`;
+  // Configurations apply in the order of their names, and no valid name precedes this one.
+  const name = `-${label}`;
+  const marker = { apiVersion: ADMISSION_VERSION, kind, metadata: { name }, webhooks: [webhook] };
+  return { [`${kind.toLowerCase()}s/${name}`]: marker };
+}
+
+/**
+ * Policies apply to webhook configurations, but webhooks do not, and a warning is sent even if another policy denies the
+ * request. The API server compiles policies once a second, so this probe takes up to that long.
+ */
 function probePolicies(name: string): Probe {
   const label = `${name}-policy`;
   const common = { apiVersion: ADMISSION_VERSION, metadata: { name: label } };
-  const matchConstraints = { resourceRules: [PROBE_RULE], objectSelector: { matchLabels: { [MARKER_GROUP]: label } } };
+  const resource = 'validatingwebhookconfigurations';
+  const rule = { ...PROBE_RULE, apiGroups: [ADMISSION_GROUP], resources: [resource] };
+  const matchConstraints = { resourceRules: [rule], objectSelector: selectLabel(label) };
+  const body = { metadata: { name: label, labels: { [MARKER_GROUP]: label } } };
   return {
     subject: 'admission policies',
     markers: {
@@ -131,46 +188,30 @@ function probePolicies(name: string): Probe {
       [`validatingadmissionpolicybindings/${label}`]: {
         ...common,
         kind: 'ValidatingAdmissionPolicyBinding',
-        spec: { policyName: label, validationActions: ['Deny'] },
+        spec: { policyName: label, validationActions: ['Warn'] },
       },
     },
-    hasEffect: api => isRejectedBy(api, label),
-  };
-}
-
-/**
- * The API server reads a namespace that its informer lacks from the store, so a new one would prove nothing. The marker
- * is therefore a label on an existing one, which only causes a warning.
- */
-function probeNamespaces(number: number, baseline: ProbeSelection['baseline']): Probe | false {
-  const key = `namespaces/${PROBE_NAMESPACE}`;
-  const decoded = decodeObject(baseline.get(REGISTRY + key) ?? new Uint8Array());
-  // It has no metadata if it is encrypted.
-  if (!decoded?.has('metadata')) return false;
-  const { metadata, ...rest } = toPlainJson(decoded) as { metadata: { labels?: object } };
-  const version = `v1.${FUTURE_MINOR_VERSION + number}`;
-  const warn = { 'pod-security.kubernetes.io/warn': 'restricted', 'pod-security.kubernetes.io/warn-version': version };
-  return {
-    subject: 'namespaces',
-    markers: { [key]: { ...rest, metadata: { ...metadata, labels: { ...metadata.labels, ...warn } } } },
     async hasEffect(api) {
-      const response = await createDryRun(api, 'namespace');
-      return String(response.headers.warning).includes(`restricted:${version}`) || throwIfRejected(response);
+      const response = await api.send('POST', `/apis/${ADMISSION_VERSION}/${resource}?dryRun=All`, { body });
+      return String(response.headers.warning).includes(`'${label}'`) || throwIfRejected(response);
     },
   };
 }
 
+/** The priority plugin precedes the webhooks, and rejects the pod either way: for its class, or for its priority. */
 function probePriorityClasses(name: string): Probe {
   const marker = { apiVersion: 'scheduling.k8s.io/v1', kind: 'PriorityClass', metadata: { name }, value: 0 };
-  const body = { metadata: { name }, spec: { ...POD_SPEC, priorityClassName: name } };
+  // A mirror pod needs no service account.
+  const metadata = { name: 'probe', annotations: { 'kubernetes.io/config.mirror': name } };
+  const body = { metadata, spec: { ...POD_SPEC, priorityClassName: name, priority: 1 } };
   return {
     subject: 'priority classes',
     markers: { [`priorityclasses/${name}`]: marker },
     async hasEffect(api) {
       const path = `/api/v1/namespaces/${PROBE_NAMESPACE}/pods?dryRun=All`;
       const response = await api.send<{ message?: string }>('POST', path, { body });
-      // Admission after the priority plugin may reject the pod for its own reasons.
-      return response.status < 500 ? !response.body.message?.includes('no PriorityClass') : throwIfRejected(response);
+      // Another plugin before it may reject the pod for its own reasons.
+      return response.status === 403 ? !response.body.message?.includes('no PriorityClass') : throwIfRejected(response);
     },
   };
 }
@@ -180,8 +221,11 @@ function probePriorityClasses(name: string): Probe {
  * a definition that serves nothing, and whose names the API server accepts when it receives it.
  */
 function probeDefinitions(name: string, keys: readonly string[], baseline: ProbeSelection['baseline']): Probe {
-  const saved = keys.map(key => ({ name: key.slice(DEFINITIONS.length), value: baseline.get(key) }));
-  const needsMarker = saved.some(({ value }) => value !== undefined);
+  const expected = keys.map(key => {
+    const value = baseline.get(key);
+    return { name: key.slice(DEFINITIONS.length), isServed: value !== undefined && isServed(value) };
+  });
+  const needsMarker = keys.some(key => baseline.get(key) !== undefined);
   const markerName = `${name}.${MARKER_GROUP}`;
   const schema = { openAPIV3Schema: { type: 'object' } };
   const marker = {
@@ -205,7 +249,7 @@ function probeDefinitions(name: string, keys: readonly string[], baseline: Probe
     async hasEffect(api) {
       if (needsMarker && !(await hasStatus(api))) return false;
       const served = await listServedResources(api);
-      return saved.every(each => served.includes(each.name) === (each.value !== undefined && isServed(each.value)));
+      return expected.every(each => each.isServed === undefined || each.isServed === served.includes(each.name));
     },
   };
 }
@@ -220,8 +264,16 @@ function throwIfRejected(response: ApiResponse<unknown>): false {
   return false;
 }
 
-function createDryRun(api: ApiClient, label: string): Promise<ApiResponse<{ readonly message?: string }>> {
-  const body = { metadata: { name: 'probe', labels: { [MARKER_GROUP]: label } }, template: { spec: POD_SPEC } };
+function selectLabel(label: string): object {
+  return { matchLabels: { [MARKER_GROUP]: label } };
+}
+
+function createDryRun(
+  api: ApiClient,
+  label: string,
+  spec: object = POD_SPEC,
+): Promise<ApiResponse<{ readonly message?: string }>> {
+  const body = { metadata: { name: 'probe', labels: { [MARKER_GROUP]: label } }, template: { spec } };
   return api.send('POST', `/api/v1/namespaces/${PROBE_NAMESPACE}/podtemplates?dryRun=All`, { body });
 }
 

@@ -1,17 +1,24 @@
 /** Returns the store to a baseline, and repeats that until nothing that acted on the previous objects writes any more. */
 import { escapeLine } from '../base/escape.js';
+import type { EtcdClient } from '../client/client.js';
 import { StartError } from '../host/start-error.js';
-import type { Baseline } from './baseline.js';
+import type { Baseline, Differences } from './baseline.js';
+import { DEFINITIONS, finishDeletion, isBeingDeleted } from './definitions.js';
 import type { InformerBarrier } from './informer-barrier.js';
 import { waitFor } from './wait.js';
 
 const PASSES_MAX = 50;
 const KEYS_SHOWN_MAX = 3;
 
-export async function resetTo(baseline: Baseline, barrier: InformerBarrier, signal: AbortSignal): Promise<void> {
+export async function resetTo(
+  store: EtcdClient,
+  baseline: Baseline,
+  barrier: InformerBarrier,
+  signal: AbortSignal,
+): Promise<void> {
   for (let pass = 1; ; pass += 1) {
     const revert = async (): Promise<string[]> => {
-      const differences = await baseline.compare();
+      const differences = await compareAfterDeletions(store, baseline, signal);
       const keys = [...differences.added, ...differences.changed];
       signal.throwIfAborted();
       // Before the writes, because one that fails at a leader change may still be applied.
@@ -28,4 +35,13 @@ export async function resetTo(baseline: Baseline, barrier: InformerBarrier, sign
     }
     await barrier.wait(baseline, signal);
   }
+}
+
+async function compareAfterDeletions(store: EtcdClient, baseline: Baseline, signal: AbortSignal): Promise<Differences> {
+  const differences = await baseline.compare();
+  const definitions = [...differences.added, ...differences.changed].filter(
+    key => key.startsWith(DEFINITIONS) && !isBeingDeleted(baseline.get(key)),
+  );
+  const hasWaited = await Promise.all(definitions.map(key => finishDeletion(store, key, signal)));
+  return hasWaited.includes(true) ? await baseline.compare() : differences;
 }

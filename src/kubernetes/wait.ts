@@ -14,17 +14,19 @@ export interface WaitOptions {
 /** The reason with which the signal of an operation is aborted at its deadline. */
 export class DeadlineError extends StartError {
   readonly #summary: string;
+  readonly #advice: string;
 
   /** `summary` is like `the reset did not finish within 100 ms`. */
-  constructor(summary: string, detail = '') {
-    super('KVORUM_KUBERNETES_TIMEOUT', `${summary}${detail}; check that the cluster has a quorum, or raise timeoutMs`);
+  constructor(summary: string, advice: string) {
+    super('KVORUM_KUBERNETES_TIMEOUT', `${summary}; ${advice}`);
     this.#summary = summary;
+    this.#advice = advice;
   }
 
   /** Returns an error that also says what was being awaited. */
   waitingFor(subject: string, lastError: unknown): DeadlineError {
     const last = lastError instanceof Error ? ` (${lastError.message.replace(/\s*\n\s*/g, ', ')})` : '';
-    return new DeadlineError(this.#summary, `, waiting for ${subject}${last}`);
+    return new DeadlineError(`${this.#summary}, waiting for ${subject}${last}`, this.#advice);
   }
 }
 

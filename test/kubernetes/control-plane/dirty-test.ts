@@ -28,6 +28,13 @@ const FINALIZERS = ['example.test/never'];
 export const create = (api: Api, path: string, body: object) =>
   api.request<Record<string, unknown>>('POST', path, { body });
 
+/** Unlike a POST, server-side apply creates the first objects of a new definition without a delay. */
+export const apply = (api: Api, path: string, body: object) =>
+  api.request<Record<string, unknown>>('PATCH', `${path}?fieldManager=test`, {
+    body,
+    headers: { 'content-type': 'application/apply-patch+yaml' },
+  });
+
 export function defineVersions(field: string): object[] {
   const schema = { openAPIV3Schema: { type: 'object', properties: { [field]: { type: 'integer' } } } };
   return [{ name: 'v1', served: true, storage: true, schema }];
@@ -47,7 +54,12 @@ export async function define(api: Api, kind: string, field: string): Promise<voi
 /** Creates what a suite would install before its checkpoint. */
 export async function createFixtures(api: Api): Promise<void> {
   await define(api, 'Gadget', 'size');
-  await create(api, GADGETS, { apiVersion: 'example.test/v1', kind: 'Gadget', metadata: { name: 'fixture' }, size: 1 });
+  await apply(api, `${GADGETS}/fixture`, {
+    apiVersion: 'example.test/v1',
+    kind: 'Gadget',
+    metadata: { name: 'fixture' },
+    size: 1,
+  });
   await create(api, CONFIG_MAPS, { metadata: { name: 'fixture' }, data: { color: 'red' } });
 }
 
@@ -69,7 +81,7 @@ export async function runDirtyTest(api: Api, round: number): Promise<void> {
   const event = { metadata: { name: 'event' }, involvedObject: { kind: 'Pod', namespace: 'dirty', name: 'pod' } };
   const createWidget = async (name: string): Promise<void> => {
     const widget = { apiVersion: 'example.test/v1', kind: 'Widget', ...named(name), [field]: 1 };
-    assert.equal((await create(api, '/apis/example.test/v1/namespaces/dirty/widgets', widget))[field], 1);
+    assert.equal((await apply(api, `/apis/example.test/v1/namespaces/dirty/widgets/${name}`, widget))[field], 1);
   };
   await Promise.all([create(api, '/api/v1/namespaces', named('dirty')), define(api, 'Widget', field)]);
   await Promise.all([

@@ -172,6 +172,60 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     assert.equal((await api.request<{ items: object[] }>('GET', DEFINITIONS)).items.length, 1);
   });
 
+  test('finishes the deletion of a definition, so that the next test can delete it', async () => {
+    const definition = `${DEFINITIONS}/gadgets.example.test`;
+    const metadata = { name: 'held', finalizers: ['example.test/never'] };
+    await create(api, GADGETS, { apiVersion: 'example.test/v1', kind: 'Gadget', metadata });
+    await api.request('DELETE', definition);
+    await eventually(async () => !(await exists(`${GADGETS}/fixture`)));
+    const watch = k8s.cluster.client().watch({ prefix: '/registry/apiextensions.k8s.io/customresourcedefinitions/g' });
+    await watch.created;
+    await k8s.reset();
+    assert.deepEqual(await findStaleViews(views), []);
+    // Only the end of the API server's cleanup deletes the key, and frees its worker for the next deletion.
+    for await (const { type } of watch) {
+      assert.equal(type, 'delete');
+      break;
+    }
+    await api.request('DELETE', definition);
+    await eventually(async () => !(await exists(definition)));
+  });
+
+  test('deletes an object that has replaced another before it restores that one', async t => {
+    type ConfigMap = { metadata: { uid: string; resourceVersion: string } };
+    const path = `${CONFIG_MAPS}/fixture`;
+    const original = (await api.request<ConfigMap>('GET', path)).metadata.uid;
+    const twin = await k8s.checkpoint();
+    await api.request('DELETE', path);
+    const { metadata } = (await create(api, CONFIG_MAPS, { metadata: { name: 'fixture' } })) as ConfigMap;
+    const events: string[] = [];
+    const url = `${CONFIG_MAPS}?resourceVersion=${metadata.resourceVersion}`;
+    api
+      .watch<ConfigMap>(url, ({ type, object }) => events.push(`${type} ${object.metadata.uid}`), t.signal)
+      .catch(() => {});
+    await fixtures.restore();
+    // The key is newer than this checkpoint, but the object is the same.
+    await twin.restore();
+    const last = (await create(api, CONFIG_MAPS, { metadata: { name: 'last' } })) as ConfigMap;
+    await eventually(() => events.includes(`ADDED ${last.metadata.uid}`));
+    const changes = events.slice(0, -1).filter(event => event !== `MODIFIED ${original}`);
+    assert.deepEqual(changes, [`DELETED ${metadata.uid}`, `ADDED ${original}`]);
+  });
+
+  test('fails with the name of a member that stays paused, and succeeds after it resumes', async () => {
+    await runDirtyTest(api, 0);
+    const leader = await k8s.cluster.waitForLeader();
+    const follower = k8s.cluster.members.find(member => member !== leader) as typeof leader;
+    // The API server chooses the member of each watch, so the rule stands for one on that follower.
+    k8s.cluster.inject({ method: 'Watch', prefix: '/registry/roles/', hold: true, times: Number.POSITIVE_INFINITY });
+    await follower.pause();
+    await assert.rejects(k8s.reset(), { code: 'KVORUM_MEMBER_UNRESPONSIVE', message: new RegExp(follower.name) });
+    follower.resume();
+    k8s.cluster.heal();
+    await k8s.reset();
+    assert.deepEqual(await findStaleViews(views), []);
+  });
+
   test('returns to the checkpoint that was taken or restored last, in the order of the calls', async () => {
     const path = `${CONFIG_MAPS}/inner`;
     await create(api, CONFIG_MAPS, { metadata: { name: 'inner' } });
