@@ -111,18 +111,21 @@ function probeMutatingWebhooks(name: string): Probe {
 /** No request reaches validating webhooks without passing the mutating ones and the policies. */
 function probeValidatingWebhooks(name: string): Probe {
   const label = `${name}-validating`;
+  // All validating webhooks are matched before one is called. With an invalid selector, the marker fails first.
+  const namespaceSelector = { matchExpressions: [{ key: MARKER_GROUP, operator: label }] };
   return {
     subject: 'validating webhooks',
-    markers: describeWebhook('Validating', label),
+    markers: describeWebhook('Validating', label, namespaceSelector),
     isLast: true,
     async hasEffect(api) {
       const response = await createDryRun(api, label);
       if (response.body.message?.includes(label)) return true;
       if (response.status < 300) return false;
-      // Those are current by now. If they reject even this request, the informer cannot be observed.
-      if (response.body.message?.includes('AdmissionPolicy')) return true;
+      // Those are current by now. If they reject the request, the informer cannot be observed.
+      if (response.body.message?.includes('ValidatingAdmissionPolicy')) return true;
       // Validation rejects a template without containers, unless a mutating webhook has done so before.
-      return (await createDryRun(api, label, {})).body.message?.includes('webhook "') || throwIfRejected(response);
+      const { body } = await createDryRun(api, label, {});
+      return !body.message?.includes('spec.containers: Required value') || throwIfRejected(response);
     },
   };
 }
