@@ -13,7 +13,7 @@ export interface ApiAccess {
 }
 
 export interface RequestOptions {
-  /** Sent as JSON. For PATCH, the default content type is that of a merge patch. */
+  /** Sent as JSON, unless it is a Buffer. For PATCH, the default content type is that of a merge patch. */
   readonly body?: unknown;
   /** In lower case. */
   readonly headers?: Readonly<Record<string, string>>;
@@ -25,6 +25,8 @@ export interface ApiResponse<Body> {
   readonly headers: IncomingHttpHeaders;
   /** The parsed JSON, or else the text. */
   readonly body: Body;
+  /** The body as it was received, in which no integer is rounded. */
+  readonly text: string;
 }
 
 export interface ApiWatchEvent<Item> {
@@ -93,7 +95,7 @@ export class ApiClient {
     const headers = await this.#exchange(method, path, options, chunk => {
       text += chunk;
     });
-    return { status: Number(headers[':status']), headers, body: parseBody(headers, text) };
+    return { status: Number(headers[':status']), headers, body: parseBody(headers, text), text };
   }
 
   /** Resolves with the response's headers once its body is complete. */
@@ -129,7 +131,7 @@ export class ApiClient {
         if (received !== undefined && stream.rstCode === 0) resolve(received);
         else reject(new Error(`the connection to the API server closed during ${method} ${path}`));
       });
-      if (body !== undefined) stream.end(JSON.stringify(body));
+      if (body !== undefined) stream.end(Buffer.isBuffer(body) ? body : JSON.stringify(body));
     });
   }
 

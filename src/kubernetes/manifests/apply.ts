@@ -1,4 +1,4 @@
-/** Creates the objects of manifests with server-side apply, so an object that exists already is updated. */
+/** Applies the objects of manifests in the order of their dependencies. */
 import { type ApiClient, ApiError } from '../api-client.js';
 import type { ControlPlaneContext } from '../context.js';
 import {
@@ -8,14 +8,12 @@ import {
   groupKindOf,
   groupOf,
 } from '../controllers/objects.js';
-import { Discovery, formatPath } from '../controllers/resources.js';
+import { Discovery } from '../controllers/resources.js';
 import { settleDefinitions } from '../definitions.js';
 import { waitFor } from '../wait.js';
-import { invalidManifest, type Manifest } from './parse.js';
+import { applyObject } from './client-side-apply.js';
+import { explainOverflow, invalidManifest, type Manifest } from './manifest.js';
 
-/** Strict validation rejects a misspelled field, which the API server would otherwise drop. */
-const QUERY = '?fieldManager=kvorum&fieldValidation=Strict';
-const APPLY_HEADERS = { 'content-type': 'application/apply-patch+yaml' };
 const EXTENSION_GROUPS = ['admissionregistration.k8s.io', 'apiregistration.k8s.io'];
 
 /** Manifests in the order of their creation. */
@@ -67,13 +65,10 @@ async function apply(manifest: Manifest, api: ApiClient, discovery: Discovery, s
         `unknown kind ${kind} in ${apiVersion}; correct it, or add its CRD to the manifests`,
       );
     }
-    const path = formatPath(resource, { namespace: metadata.namespace || undefined, name: metadata.name || undefined });
-    const request = { body: object, signal };
-    if (metadata.name) await api.request('PATCH', `${path}${QUERY}&force=true`, { ...request, headers: APPLY_HEADERS });
-    else await api.request('POST', `${path}${QUERY}`, request);
+    await applyObject(object, resource, api, signal);
   } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    const name = metadata.name ?? metadata.generateName;
+    if (!(error instanceof ApiError)) throw explainOverflow(source, error);
+    const name = metadata.name || metadata.generateName;
     throw invalidManifest(source, `the API server rejected ${kind} ${name}: ${error.message}`, error);
   }
 }

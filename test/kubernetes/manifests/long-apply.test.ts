@@ -7,7 +7,7 @@ import { stringify } from 'yaml';
 import { ApiClient } from '../../../src/kubernetes/api-client.js';
 import type { ControlPlaneContext } from '../../../src/kubernetes/context.js';
 import { applyManifests } from '../../../src/kubernetes/manifests/apply.js';
-import { parseManifests } from '../../../src/kubernetes/manifests/parse.js';
+import { toManifests } from '../../../src/kubernetes/manifests/manifest.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { describeCrd } from '../controllers/crd.js';
@@ -88,7 +88,7 @@ test('manifests are created in the order of their dependencies, and survive a re
   };
   for (const [problem, [object, message]] of Object.entries(rejected)) {
     await t.test(`applyManifests rejects ${problem}`, async () => {
-      const applying = applyManifests(parseManifests('a.yaml', toYaml([object])), context, t.signal);
+      const applying = applyManifests(toManifests('a.yaml:1', object), context, t.signal);
       await assert.rejects(applying, { code: 'KVORUM_INVALID_MANIFEST', message });
     });
   }

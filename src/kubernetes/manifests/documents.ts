@@ -1,0 +1,74 @@
+/** Splits a manifest file into its documents, by lines as kubectl does. */
+import { readFileSync } from 'node:fs';
+import { parseJson } from './json.js';
+
+/** Consecutive lines of a file. */
+export interface Document {
+  readonly file: string;
+  /** The number of the first line, from 1. */
+  readonly line: number;
+  readonly lines: readonly string[];
+}
+
+const SEPARATOR = /^\uFEFF?(?:---|\.\.\.)(?=[ \t#]|$)/;
+const STRING_OR_BRACKET = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]/g;
+
+/** Windows PowerShell redirects output as UTF-16. The decoder drops a byte order mark. */
+export function readText(file: string): string {
+  const bytes = readFileSync(file);
+  const mark = bytes.toString('hex', 0, 2);
+  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8').decode(bytes);
+}
+
+/** Returns whether a line has more than white space and a comment. */
+export function hasContent(line: string): boolean {
+  return !/^[ \t]*(#|$)/.test(line);
+}
+
+/** Returns the documents that have content. Each begins with its first line of content. */
+export function splitDocuments(file: string, text: string): Document[] {
+  const documents: Document[] = [];
+  let lines: string[] | undefined;
+  for (const [at, whole] of text
+    .replace(/\r?\n$/, '')
+    .split(/\r?\n/)
+    .entries()) {
+    if (SEPARATOR.test(whole)) lines = undefined;
+    if (lines !== undefined) {
+      lines.push(whole);
+      continue;
+    }
+    // Files that were concatenated keep their byte order marks.
+    const first = whole.replace(SEPARATOR, '').replace(/^\uFEFF/, '');
+    if (!hasContent(first) || first.startsWith('%YAML')) continue;
+    lines = [first];
+    documents.push({ file, line: at + 1, lines });
+  }
+  return documents;
+}
+
+/** Returns the values of a document that is a sequence of JSON objects or arrays, and undefined for any other. */
+export function parseJsonValues({ line, lines }: Document): { line: number; value: unknown }[] | undefined {
+  if (!/^\s*[[{]/.test(lines[0] ?? '')) return undefined;
+  const text = lines.join('\n');
+  const values: { line: number; value: unknown }[] = [];
+  let [depth, start, startLine] = [0, 0, line];
+  for (const { 0: token, index } of text.matchAll(STRING_OR_BRACKET)) {
+    if (token.startsWith('"')) continue;
+    depth += '[{'.includes(token) ? 1 : -1;
+    if (depth > 0) continue;
+    const json = text.slice(start, index + 1);
+    try {
+      values.push({ line: startLine + countLineBreaks(json.slice(0, json.search(/\S/))), value: parseJson(json) });
+    } catch {
+      return undefined;
+    }
+    start = index + 1;
+    startLine += countLineBreaks(json);
+  }
+  return text.slice(start).trim() === '' ? values : undefined;
+}
+
+function countLineBreaks(text: string): number {
+  return text.split('\n').length - 1;
+}
