@@ -14,8 +14,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { freePorts } from '../src/host/endpoint/ports.js';
 import { Workspace } from '../src/host/workspace/workspace.js';
 import { ApiClient } from '../src/kubernetes/api-client.js';
-import { DEFAULT_FLAGS } from '../src/kubernetes/api-server.js';
 import { issueServingCertificate, writeCredentials } from '../src/kubernetes/credentials.js';
+import { DEFAULT_FLAGS } from '../src/kubernetes/flags.js';
 import { type Program, runProgram } from '../src/kubernetes/program.js';
 
 const [etcd = 'etcd', apiServer = 'kube-apiserver'] = process.argv.slice(2);

@@ -4,6 +4,7 @@ import type { Workspace } from '../host/workspace/workspace.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
 import { ApiClient } from './api-client.js';
 import { type Credentials, type ServingCertificate, writeCredentials } from './credentials.js';
+import { DEFAULT_FLAGS, mergeFlags } from './flags.js';
 import { type Flags, type Program, runProgram } from './program.js';
 import { waitFor } from './wait.js';
 
@@ -12,7 +13,7 @@ export interface ApiServer {
   readonly credentials: Credentials;
   readonly api: ApiClient;
   readonly version: string;
-  /** Without those of the credentials. */
+  /** The flags with which it runs. A default that a given flag has replaced is absent. */
   readonly flags: Flags;
 }
 
@@ -31,22 +32,6 @@ export interface ApiServerLaunch {
   /** Runs once the API server reports that it is ready. Like `whileLoading`, it is aborted if the program exits. */
   readonly whenReady?: (version: string, signal: AbortSignal) => Promise<unknown>;
 }
-
-export const DEFAULT_FLAGS: Flags = {
-  'bind-address': '127.0.0.1',
-  'advertise-address': '127.0.0.1',
-  // The reconciler rejects a loopback address.
-  'endpoint-reconciler-type': 'none',
-  'service-account-issuer': 'https://kubernetes.default.svc',
-  'service-cluster-ip-range': '10.0.0.0/16',
-  'authorization-mode': 'RBAC',
-  'allow-privileged': true,
-  // Without a controller manager, namespaces have no default service account.
-  'disable-admission-plugins': 'ServiceAccount',
-  // Its objects and their status updates would be part of every reset.
-  'enable-priority-and-fairness': false,
-  profiling: false,
-};
 
 const PORT_ATTEMPTS_MAX = 5;
 /** The texts of Unix and of Windows. */
@@ -69,9 +54,9 @@ export async function launchApiServer(launch: ApiServerLaunch, signal: AbortSign
 async function launchOnPort(launch: ApiServerLaunch, port: number, outer: AbortSignal): Promise<ApiServer> {
   const { binary, workspace, certificate, ignoredHooks = [] } = launch;
   outer.throwIfAborted();
-  const flags = { ...DEFAULT_FLAGS, ...launch.flags };
-  const credentials = writeCredentials(workspace, port, certificate);
-  const program = runProgram(workspace, binary, { ...credentials.flags, ...flags });
+  const credentials = writeCredentials(workspace, port, certificate, launch.flags);
+  const flags = mergeFlags({ ...credentials.flags, ...DEFAULT_FLAGS }, launch.flags);
+  const program = runProgram(workspace, binary, flags);
   const api = new ApiClient(credentials);
   const aborter = new AbortController();
   const { signal } = aborter;

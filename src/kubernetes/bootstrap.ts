@@ -8,10 +8,14 @@ import type { EtcdClient } from '../client/client.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { Workspace } from '../host/workspace/workspace.js';
-import { type ApiServer, type ApiServerLaunch, DEFAULT_FLAGS, launchApiServer } from './api-server.js';
+import { type ApiServer, type ApiServerLaunch, launchApiServer } from './api-server.js';
+import { checkVersion } from './binaries/check-version.js';
+import { type BinaryName, findBinary } from './binaries/find.js';
+import { parseVersionPattern } from './binaries/versions.js';
 import { BootstrapCache, type BootstrapData } from './bootstrap-cache.js';
 import { issueServingCertificate } from './credentials.js';
 import { isEtcdAccessFlag, resolveEtcdFlags } from './etcd-access.js';
+import { DEFAULT_FLAGS } from './flags.js';
 import { hasKeys, REGISTRY, readRestorableObjects } from './registry.js';
 import type { KubernetesOptions } from './types.js';
 import { waitFor } from './wait.js';
@@ -36,10 +40,10 @@ const TOKEN_TRACKING_OBJECT = 'configmaps/kube-system/kube-apiserver-legacy-serv
 /** Rejects with StartError, or with the signal's reason. */
 export async function bootstrapApiServer(parts: BootstrapParts, signal: AbortSignal): Promise<ApiServer> {
   const { binary, options, cluster, store, workspace } = parts;
+  await checkVersions(parts, signal);
   const userFlags = options.apiServerFlags ?? {};
   const behavior = {
-    ...DEFAULT_FLAGS,
-    'watch-cache': options.watchCache ?? false,
+    'watch-cache': options.watchCache ?? 'watch-cache-sizes' in userFlags,
     ...Object.fromEntries(Object.entries(userFlags).filter(([name]) => !isEtcdAccessFlag(name))),
   };
   const common = {
@@ -49,7 +53,7 @@ export async function bootstrapApiServer(parts: BootstrapParts, signal: AbortSig
     flags: { ...behavior, ...(await resolveEtcdFlags(cluster, store, userFlags, signal)) },
     whenReady: (version, whileRunning) => waitForFirstObjects(store, version, whileRunning),
   } satisfies Partial<ApiServerLaunch>;
-  const cache = new BootstrapCache(options.cacheDir, binary, behavior);
+  const cache = new BootstrapCache(options.cacheDir, binary, { ...DEFAULT_FLAGS, ...behavior });
   const { count } = await waitFor('the store', () => store.getAll({ prefix: REGISTRY }, { countOnly: true }), {
     signal,
   });
@@ -79,6 +83,16 @@ export async function bootstrapApiServer(parts: BootstrapParts, signal: AbortSig
   const objects = kvs.map(({ key, valueBytes }) => [key, Buffer.from(valueBytes).toString('base64')] as const);
   cache.write({ version: server.version, certificate, objects });
   return server;
+}
+
+/** Runs first, because an API server of another version would write to the user's data. */
+async function checkVersions({ binary, options, workspace }: BootstrapParts, signal: AbortSignal): Promise<void> {
+  const { binaries: directory, version, controllers } = options;
+  const pattern = parseVersionPattern(version);
+  if (pattern === undefined) return;
+  const others: BinaryName[] = controllers ? ['kube-controller-manager', 'kube-scheduler'] : [];
+  const paths = [binary, ...others.map(name => findBinary(name, { directory, version }))];
+  for (const path of paths) await checkVersion(path, pattern, workspace, signal);
 }
 
 function waitForFirstObjects(store: EtcdClient, version: string, signal: AbortSignal): Promise<true> {

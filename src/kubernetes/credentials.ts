@@ -28,21 +28,18 @@ export async function issueServingCertificate(): Promise<ServingCertificate> {
   return { ca: authority.cert, cert: server.cert, key: server.key };
 }
 
-/** Generates a token and a key for service accounts, and writes all files into the workspace. */
+/** Generates a token and, unless `given` has one, a key for service accounts. Writes all files into the workspace. */
 export function writeCredentials(
   workspace: Workspace,
   port: number,
   { ca, cert, key }: ServingCertificate,
+  given: Flags = {},
 ): Credentials {
   const access = { url: `https://127.0.0.1:${port}`, ca, token: randomBytes(24).toString('hex') };
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const files = {
     kubeconfig: workspace.write('kubeconfig', formatKubeconfig(access)),
     ca: workspace.write('ca.pem', ca),
-    serviceAccountKey: workspace.write(
-      'service-accounts.pem',
-      String(privateKey.export({ type: 'sec1', format: 'pem' })),
-    ),
+    serviceAccountKey: String(given['service-account-signing-key-file'] || writeSigningKey(workspace)),
   };
   const flags = {
     'secure-port': port,
@@ -53,6 +50,11 @@ export function writeCredentials(
     'service-account-signing-key-file': files.serviceAccountKey,
   };
   return { ...access, files, flags };
+}
+
+function writeSigningKey(workspace: Workspace): string {
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  return workspace.write('service-accounts.pem', String(privateKey.export({ type: 'sec1', format: 'pem' })));
 }
 
 /** The result refers to no other file, so it can be copied. JSON is valid YAML. */

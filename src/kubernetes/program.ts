@@ -6,8 +6,8 @@ import { StartError } from '../host/start-error.js';
 import type { Workspace } from '../host/workspace/workspace.js';
 import { platform } from '../runtime/platform.js';
 
-/** Command-line flags by name, without the dashes. A flag whose value is undefined is left out. */
-export type Flags = Readonly<Record<string, string | number | boolean | undefined>>;
+/** Command-line flags by name, without the dashes. A flag whose value is undefined is left out; a list repeats it. */
+export type Flags = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
 
 export interface Program {
   readonly logFile: string;
@@ -24,7 +24,7 @@ const ERROR_LINE = /^(?:Error: |panic: |[EF]\d{4} [^\]]*\] )(.*)/;
 
 /** Starts a program, which does not keep this process alive. Its log replaces that of its previous run. */
 export function runProgram(workspace: Workspace, path: string, flags: Flags): Program {
-  const args = Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : `--${name}=${value}`));
+  const args = Object.entries(flags).flatMap(([name, value]) => [value ?? []].flat().map(each => `--${name}=${each}`));
   const logFile = join(workspace.directory, `${parse(path).name}.log`);
   const env = { GOGC: GO_GC_PERCENT, ...process.env };
   // The program has nothing to save, and after SIGTERM it would wait for open watches.

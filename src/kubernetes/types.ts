@@ -6,8 +6,9 @@ import type { ApiClient } from './api-client.js';
 /** Options of {@link startKubernetes}. */
 export interface KubernetesOptions {
   /**
-   * YAML or JSON files, or directories of them, whose objects are created before the first checkpoint. CRDs come first,
-   * and are established when the start resolves. An invalid manifest fails the start with `KVORUM_INVALID_MANIFEST`.
+   * YAML or JSON files, directories of them, or kustomizations, whose objects are stored as by `kubectl apply` before
+   * the first checkpoint. CRDs come first, and are established when the start resolves. A kustomization that changes
+   * objects needs kubectl. An invalid manifest fails the start with `KVORUM_INVALID_MANIFEST`.
    */
   readonly manifests?: readonly string[] | undefined;
   /**
@@ -48,7 +49,8 @@ export interface KubernetesOptions {
    */
   readonly watchCache?: boolean | undefined;
   /**
-   * Additional flags of `kube-apiserver`, by name without the dashes. They take precedence over kvorum's defaults.
+   * Additional flags of `kube-apiserver`, by name without the dashes. A flag replaces kvorum's default of the same
+   * name, and any default that conflicts with it.
    *
    * @example
    * { 'feature-gates': 'MutatingAdmissionPolicy=true', v: 2 }
@@ -63,10 +65,13 @@ export interface KubernetesOptions {
   /**
    * The directory that contains `kube-apiserver` and the other programs.
    *
-   * @default the places where envtest looks, and the PATH
+   * @default the places where envtest looks, `bin/k8s` in the working directory, and the PATH
    */
   readonly binaries?: string | undefined;
-  /** Selects one of the installed Kubernetes releases, as in `1.34` or `1.34.1`. */
+  /**
+   * Selects one of the installed Kubernetes releases, as in `1.34` or `1.34.1`. If a program that is found has another
+   * version, the start fails with `KVORUM_UNSUPPORTED_ENVIRONMENT`.
+   */
   readonly version?: string | undefined;
   /**
    * The directory in which the data of a first start is kept to speed up later ones, or false for none.

@@ -52,6 +52,18 @@ test('a version selects a release for the API server, but not for the programs t
   assert.throws(() => findBinary('kube-apiserver', { version: 'new', environment }), { code: 'KVORUM_INVALID_OPTION' });
 });
 
+test("findBinary prefers kubebuilder's bin/k8s to the PATH and the installed releases, but not to a variable", async t => {
+  const { root: project, environment, create, createRelease } = await setUp(t);
+  const onPath = create(environment.PATH);
+  const installed = createRelease('1.35.0');
+  const [older, newer] = ['1.33.1', '1.34.1'].map(version =>
+    create(releaseDirectory(join(project, 'bin', 'k8s'), version)),
+  );
+  const find = (search: BinarySearch): string => findBinary('kube-apiserver', { project, environment, ...search });
+  assert.deepEqual([find({}), find({ version: '1.33' }), find({ version: '1.35' })], [newer, older, installed]);
+  assert.equal(find({ environment: { ...environment, KUBEBUILDER_ASSETS: environment.PATH } }), onPath);
+});
+
 test('findBinary does not fall back to another API server if the selected one is missing', async t => {
   const { root, environment, create } = await setUp(t);
   create(environment.PATH);

@@ -1,5 +1,5 @@
 /** Finds the programs of Kubernetes where envtest's users have them. Nothing is downloaded. */
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { StartError } from '../../host/start-error.js';
 import { findProgramIn, isExecutable, listPathFolders } from '../../runtime/programs.js';
 import { findStore, listReleaseDirectories } from './store.js';
@@ -13,6 +13,8 @@ export interface BinarySearch {
   /** Selects among the installed releases, as in `1.34` or `1.34.1`. The PATH is then not searched. */
   readonly version?: string | undefined;
   readonly environment?: NodeJS.ProcessEnv;
+  /** The directory that may have kubebuilder's `bin/k8s`. By default the working directory. */
+  readonly project?: string;
 }
 
 /** envtest's default. */
@@ -22,12 +24,12 @@ const INSTALLABLE: readonly BinaryName[] = ['kube-apiserver', 'kubectl'];
 
 /**
  * Returns the absolute path of a program. The order is `directory`, `TEST_ASSET_KUBE_APISERVER` and its like,
- * `KUBEBUILDER_ASSETS`, the PATH, the installed releases, and kubebuilder's directory.
+ * `KUBEBUILDER_ASSETS`, the project's releases, the PATH, the installed releases, and kubebuilder's directory.
  *
  * Throws StartError with `KVORUM_UNSUPPORTED_ENVIRONMENT`, and a message that says how to get the program.
  */
 export function findBinary(name: BinaryName, search: BinarySearch = {}): string {
-  const { directory, environment = process.env } = search;
+  const { directory, environment = process.env, project = '.' } = search;
   const version = parseVersionPattern(search.version);
   const variable = `TEST_ASSET_${name.toUpperCase().replaceAll('-', '_')}`;
   const fail = (problem: string): never => {
@@ -47,9 +49,14 @@ export function findBinary(name: BinaryName, search: BinarySearch = {}): string 
 
   const store = findStore(environment);
   const releases = listReleaseDirectories(store, version);
-  // The other programs are not part of a release, so a version does not restrict them.
+  // kubebuilder's Makefile installs the release that the project is tested with.
+  const projectReleases = listReleaseDirectories(join(project, 'bin', 'k8s'), version);
+  // The other programs are not part of a release, so a version does not restrict their search.
   const isVersioned = version !== undefined && INSTALLABLE.includes(name);
   const folders = isVersioned ? releases : [...listPathFolders(environment), ...releases, KUBEBUILDER_DIRECTORY];
-  const wanted = isVersioned ? `${name} ${version} in` : `${name} in KUBEBUILDER_ASSETS, on the PATH or in`;
-  return findProgramIn(name, assets ? [assets, ...folders] : folders) ?? fail(`cannot find ${wanted} ${store}`);
+  const wanted = isVersioned
+    ? `${name} ${version} in bin/k8s`
+    : `${name} in KUBEBUILDER_ASSETS, in bin/k8s, on the PATH`;
+  const found = findProgramIn(name, [...(assets ? [assets] : []), ...projectReleases, ...folders]);
+  return found ?? fail(`cannot find ${wanted} or in ${store}`);
 }

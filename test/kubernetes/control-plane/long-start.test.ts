@@ -1,17 +1,19 @@
 /** Starts of a real API server: from the bootstrap cache, on existing data, with auth, and from the installed package. */
 import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Kubernetes, type KubernetesOptions, startKubernetes } from 'kvorum/kubernetes';
-import { DEFAULT_FLAGS } from '../../../src/kubernetes/api-server.js';
 import { BootstrapCache } from '../../../src/kubernetes/bootstrap-cache.js';
+import { DEFAULT_FLAGS } from '../../../src/kubernetes/flags.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { installPackage } from '../../support/installed-package.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { temporaryDirectoryVariables } from '../../support/platform.js';
+import { POD_SPEC } from '../controllers/objects.js';
 import { CONFIG_MAPS, create, createFixtures, findStaleViews, openViews, runDirtyTest } from './dirty-test.js';
 import { createFakeApiServer } from './fake-api-server.js';
 
@@ -93,6 +95,33 @@ test('Kubernetes with the watch cache runs on a cluster with auth, by its certif
   }
   await k8s.close();
   assert.equal(cluster.closed, false);
+});
+
+test('flags replace the defaults that conflict with them', NEEDS_KUBERNETES, async t => {
+  const [config, key] = ['authorization.yaml', 'key.pem'].map(name => join(temporaryDirectory(t), name)) as [
+    string,
+    string,
+  ];
+  const type = { apiVersion: 'apiserver.config.k8s.io/v1beta1', kind: 'AuthorizationConfiguration' };
+  writeFileSync(config, JSON.stringify({ ...type, authorizers: [{ type: 'RBAC', name: 'rbac' }] }));
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(key, privateKey.export({ type: 'sec1', format: 'pem' }));
+  const apiServerFlags = {
+    'enable-admission-plugins': 'ServiceAccount',
+    'authorization-config': config,
+    'service-account-signing-key-file': key,
+  };
+  await using k8s = await start({ apiServerFlags, cacheDir: false });
+  const core = '/api/v1/namespaces/default';
+  const pod = await k8s.api.request<{ spec: { serviceAccountName: string } }>('POST', `${core}/pods`, {
+    body: { metadata: { name: 'a' }, spec: POD_SPEC },
+  });
+  assert.equal(pod.spec.serviceAccountName, 'default');
+  const tokenPath = `${core}/serviceaccounts/default/token`;
+  const { status } = await k8s.api.request<{ status: { token: string } }>('POST', tokenPath, { body: {} });
+  // The token is valid, and has no permissions.
+  const headers = { authorization: `Bearer ${status.token}` };
+  assert.equal((await k8s.api.send('GET', CONFIG_MAPS, { headers })).status, 403);
 });
 
 test('a flag that kube-apiserver rejects is reported with its error', NEEDS_KUBERNETES, async () => {

@@ -1,7 +1,7 @@
 /** Starts of Kubernetes that fail. They use the bundle, and need no kube-apiserver. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -79,6 +79,22 @@ test('a start that fails leaves nothing behind, and a running cluster usable', n
       `--etcd-servers=${cluster.endpoints}`,
       '--profiling=true',
     ]);
+  });
+
+  await t.test('a version that a program does not have is rejected before the program runs', async t => {
+    const binaries = createFakeApiServer(t, '[ "$1" = --version ] && echo Kubernetes v1.34.10+vendor || exit 7');
+    for (const name of ['kube-controller-manager', 'kube-scheduler'])
+      writeFileSync(join(binaries, name), '#!/bin/sh\necho Kubernetes v1.33.0\n', { mode: 0o755 });
+    const code = 'KVORUM_UNSUPPORTED_ENVIRONMENT';
+    for (const version of ['1.28', '1.3', '1.34.1'])
+      await assert.rejects(start(binaries, { version }), { code, message: new RegExp(`is ${version},.* 1\\.34\\.10`) });
+    await assert.rejects(start(binaries, { version: '1.34', controllers: true }), {
+      code,
+      message: /manager is 1\.33/,
+    });
+    await assert.rejects(start(createFakeApiServer(t, 'exit 1'), { version: '1.34' }), { code, message: /no version/ });
+    for (const version of ['1.34', 'v1.34.10', 'latest'])
+      await assert.rejects(start(binaries, { version }), { code: 'KVORUM_KUBERNETES_EXITED', message: /code 7/ });
   });
 
   await t.test('a port that another process has taken is replaced', async t => {
