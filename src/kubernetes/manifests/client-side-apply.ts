@@ -51,8 +51,8 @@ export async function applyObject(
   const original = readLastApplied(current.body as JsonObject);
   const withoutSystemFields = Object.fromEntries(SYSTEM_FIELDS.map(field => [field, undefined]));
   const patch = withMetadata(addRemovals(modified, original) as JsonObject, withoutSystemFields);
-  // A strategic merge keeps the list items of other writers. Without the schema it cannot remove an item, and it
-  // would combine two items with the same key. Otherwise the lists are replaced.
+  // A strategic merge keeps the list items of other writers, but removes no item and combines items with the same
+  // key. A merge patch replaces lists.
   if (!hasChangedList(modified, original) && !hasRepeatedMergeKey(modified)) {
     const type = 'application/strategic-merge-patch+json';
     const patched = await write('PATCH', path, patch, type);
