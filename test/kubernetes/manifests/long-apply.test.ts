@@ -41,6 +41,14 @@ const WEBHOOK = {
   ],
 };
 
+/** Returns a cluster-scoped CRD with a default that needs all 64 bits. */
+function describeGadgetCrd(): object {
+  const crd = describeCrd('Gadget', 'Cluster') as { spec: object };
+  const openAPIV3Schema = { type: 'object', properties: { limit: { type: 'integer', default: 2n ** 63n - 1n } } };
+  const versions = [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema } }];
+  return { ...crd, spec: { ...crd.spec, versions } };
+}
+
 test('manifests are created in the order of their dependencies, and survive a reset', NEEDS_KUBERNETES, async t => {
   const k8s = await start(
     t,
@@ -55,7 +63,7 @@ test('manifests are created in the order of their dependencies, and survive a re
       ...describeCrd('Widget'),
       status: { acceptedNames: { kind: '', plural: '' }, conditions: [], storedVersions: [] },
     },
-    describeCrd('Gadget', 'Cluster'),
+    describeGadgetCrd(),
   );
   const objects = new Objects(k8s, 'default');
   const widget = { path: '/apis/example.com/v1/namespaces/shop/widgets/w' };
@@ -63,7 +71,7 @@ test('manifests are created in the order of their dependencies, and survive a re
   await k8s.reset();
   const read = async (path: string): Promise<Created> => (await objects.read({ path })) ?? assert.fail(path);
   await read(widget.path);
-  await read('/apis/example.com/v1/gadgets/g');
+  assert.match((await k8s.api.send('GET', '/apis/example.com/v1/gadgets/g')).text, /"limit":9223372036854775807\b/);
   await read('/api/v1/namespaces/shop/serviceaccounts/default');
   assert.equal((await read('/api/v1/namespaces/default')).metadata.labels?.updated, 'true');
   const { labels } = (await read('/api/v1/nodes/kvorum')).metadata;
