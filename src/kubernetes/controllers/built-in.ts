@@ -92,7 +92,7 @@ export class BuiltInControllers implements Controller {
     if (object === undefined) return [];
     const now = formatTime(realClock.wallMs());
     const actions = this.#reconcilers.flatMap(reconciler => reconciler.reconcile(object, graph, now));
-    return actions.map(action => () => this.#sender.send(action));
+    return actions.map(action => () => this.#sender.send(action, () => this.#queue.isPaused));
   }
 
   #logFailure(uid: string, error: unknown, failures: number): void {

@@ -57,7 +57,15 @@ function collect(object: StoredObject, graph: ObjectGraph): Action[] {
     present.length > 0
       ? patchMetadata(object, { ownerReferences: present })
       : deleteDependent(object, states.includes('waiting'), graph);
-  return [{ ...action, absentOwners: select('unknown') }];
+  // One reference that cannot be resolved keeps the object as it is, whatever has become of the other owners.
+  const servedOwners = references.filter(reference => !needsNoLookup(reference, graph));
+  return [{ ...action, servedOwners, absentOwners: select('unknown') }];
+}
+
+/** Returns whether an owner was deleted in the version of `reference`, and its kind is built in or was deleted too. */
+function needsNoLookup(reference: OwnerReference, graph: ObjectGraph): boolean {
+  const deleted = graph.getDeletedOwner(reference.uid);
+  return deleted?.apiVersion === reference.apiVersion && graph.findDefinition(reference) === undefined;
 }
 
 function deleteDependent(object: StoredObject, isOwnerWaiting: boolean, graph: ObjectGraph): Action {

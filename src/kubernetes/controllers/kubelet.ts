@@ -2,6 +2,7 @@
  * The simulated node. It runs no containers: it reports the status that a kubelet would report if they all started.
  * It sets that status once, so a test can then change it, for example to make a pod fail.
  */
+import { createEvent } from './events.js';
 import {
   type Condition,
   type Container,
@@ -37,11 +38,11 @@ export function describeNode(now: string): object {
 export const kubelet: Reconciler = {
   reconcile(pod, _graph, now) {
     if (!isKind(pod, 'Pod') || pod.spec?.nodeName !== NODE_NAME) return [];
-    if (isTerminating(pod)) {
-      return (pod.metadata.deletionGracePeriodSeconds ?? 0) > 0 ? [deleteObject(pod, { gracePeriodSeconds: 0 })] : [];
-    }
+    if (isTerminating(pod)) return (pod.metadata.deletionGracePeriodSeconds ?? 0) > 0 ? [stopPod(pod, now)] : [];
     const { phase, containerStatuses } = pod.status ?? {};
-    if (phase === 'Pending' && containerStatuses === undefined) return [startPod(pod, now)];
+    if (phase === 'Pending' && containerStatuses === undefined) {
+      return [{ ...startPod(pod, now), events: createContainerEvents(pod, now, describeStart) }];
+    }
     return phase === 'Running' ? applyReadinessGates(pod, now) : [];
   },
 
@@ -78,6 +79,37 @@ function startPod(pod: Pod, now: string): Action {
     ),
     containerStatuses: pod.spec?.containers.map(container => describeContainer(container, !isJob, !isJob)),
   });
+}
+
+function stopPod(pod: Pod, now: string): Action {
+  const describeStop: DescribeStep = ({ name, restartPolicy }, isInit) =>
+    pod.status?.phase === 'Running' && (!isInit || restartPolicy === 'Always')
+      ? { Killing: `Stopping container ${name}` }
+      : {};
+  return { ...deleteObject(pod, { gracePeriodSeconds: 0 }), events: createContainerEvents(pod, now, describeStop) };
+}
+
+/** Returns the messages of a container's events by their reasons, in order. */
+type DescribeStep = (container: Container, isInit: boolean) => Readonly<Record<string, string>>;
+
+/** The node behaves as if it had every image already. */
+function describeStart({ name, image, imagePullPolicy }: Container): Record<string, string> {
+  const pull =
+    imagePullPolicy === 'Always'
+      ? { Pulling: `Pulling image "${image}"`, Pulled: `Successfully pulled image "${image}"` }
+      : { Pulled: `Container image "${image}" already present on machine` };
+  return { ...pull, Created: `Created container: ${name}`, Started: `Started container ${name}` };
+}
+
+function createContainerEvents(pod: Pod, now: string, describe: DescribeStep): object[] {
+  const source = { component: 'kubelet', host: NODE_NAME };
+  return (['initContainers', 'containers'] as const).flatMap(field =>
+    (pod.spec?.[field] ?? []).flatMap(container =>
+      Object.entries(describe(container, field === 'initContainers')).map(([reason, message]) =>
+        createEvent(pod, now, { source, reason, message, fieldPath: `spec.${field}{${container.name}}` }),
+      ),
+    ),
+  );
 }
 
 function applyReadinessGates(pod: Pod, now: string): Action[] {

@@ -4,7 +4,15 @@
  * One watch delivers all kinds in the order of their revisions, so the graph is always a past state of the whole store.
  * Unlike with one informer per kind, a dependent never appears before its owner.
  */
-import { groupKindOf, type KnownKinds, type StoredObject } from './objects.js';
+import {
+  CRD_KIND,
+  type CustomResourceDefinition,
+  groupKindOf,
+  groupOf,
+  type KnownKinds,
+  type StoredObject,
+  type TypeMeta,
+} from './objects.js';
 
 /** Sets of objects by a name. */
 class Index {
@@ -80,6 +88,11 @@ export class ObjectGraph {
 
   list<Kind extends keyof KnownKinds>(kind: Kind): KnownKinds[Kind][] {
     return this.#byKind.get(kind) as KnownKinds[Kind][];
+  }
+
+  /** Returns the definition of a custom kind, in whichever versions it has. */
+  findDefinition({ apiVersion, kind }: TypeMeta): CustomResourceDefinition | undefined {
+    return this.list(CRD_KIND).find(({ spec }) => spec?.group === groupOf(apiVersion) && spec.names.kind === kind);
   }
 
   listNamespace(namespace: string): StoredObject[] {

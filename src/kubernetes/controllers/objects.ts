@@ -45,6 +45,7 @@ interface Conditions {
 export interface Container {
   readonly name: string;
   readonly image?: string;
+  readonly imagePullPolicy?: string;
   readonly restartPolicy?: string;
 }
 
@@ -52,6 +53,11 @@ export interface SelectorRequirement {
   readonly key: string;
   readonly operator: string;
   readonly values?: readonly string[];
+}
+
+export interface LabelSelector {
+  readonly matchLabels?: Readonly<Record<string, string>>;
+  readonly matchExpressions?: readonly SelectorRequirement[];
 }
 
 interface NodeSelectorTerm {
@@ -91,6 +97,26 @@ interface DefinitionSpec {
   readonly versions: readonly { readonly name: string; readonly served: boolean; readonly storage: boolean }[];
 }
 
+interface VolumeSpec {
+  readonly volumeAttributesClassName?: string;
+  readonly claimRef?: Partial<ObjectMeta>;
+}
+
+interface ClaimStatus {
+  readonly currentVolumeAttributesClassName?: string;
+  readonly modifyVolumeStatus?: { readonly targetVolumeAttributesClassName?: string };
+}
+
+interface ResourceClaimStatus {
+  readonly reservedFor?: readonly { readonly apiGroup?: string; readonly resource: string; readonly uid: string }[];
+}
+
+export interface ClusterRole extends StoredObject {
+  readonly rules?: readonly object[];
+  readonly aggregationRule?: { readonly clusterRoleSelectors?: readonly LabelSelector[] };
+}
+
+export type PersistentVolumeClaim = StoredObject<{ readonly volumeAttributesClassName?: string }, ClaimStatus>;
 export type Pod = StoredObject<PodSpec, Conditions & { phase?: string; containerStatuses?: readonly unknown[] }>;
 export type Node = StoredObject<{ readonly unschedulable?: boolean; readonly taints?: readonly Taint[] }>;
 export type Namespace = StoredObject<{ readonly finalizers?: readonly string[] }, Conditions>;
@@ -102,12 +128,18 @@ export interface KnownKinds {
   readonly Node: Node;
   readonly Namespace: Namespace;
   readonly ServiceAccount: StoredObject;
-  readonly PersistentVolume: StoredObject<unknown, { readonly phase?: string }>;
-  readonly PersistentVolumeClaim: StoredObject;
+  readonly PersistentVolume: StoredObject<VolumeSpec, { readonly phase?: string }>;
+  readonly PersistentVolumeClaim: PersistentVolumeClaim;
+  readonly 'VolumeAttributesClass.storage.k8s.io': StoredObject;
+  readonly 'ResourceClaim.resource.k8s.io': StoredObject<unknown, ResourceClaimStatus>;
+  readonly 'ServiceCIDR.networking.k8s.io': StoredObject<{ readonly cidrs?: readonly string[] }>;
+  readonly 'IPAddress.networking.k8s.io': StoredObject;
+  readonly 'ClusterRole.rbac.authorization.k8s.io': ClusterRole;
   readonly 'CustomResourceDefinition.apiextensions.k8s.io': CustomResourceDefinition;
 }
 
 export const CRD_KIND = 'CustomResourceDefinition.apiextensions.k8s.io';
+export const CLUSTER_ROLE_KIND = 'ClusterRole.rbac.authorization.k8s.io';
 
 const KNOWN_KINDS: Readonly<Record<keyof KnownKinds, true>> = {
   Pod: true,
@@ -116,6 +148,11 @@ const KNOWN_KINDS: Readonly<Record<keyof KnownKinds, true>> = {
   ServiceAccount: true,
   PersistentVolume: true,
   PersistentVolumeClaim: true,
+  'VolumeAttributesClass.storage.k8s.io': true,
+  'ResourceClaim.resource.k8s.io': true,
+  'ServiceCIDR.networking.k8s.io': true,
+  'IPAddress.networking.k8s.io': true,
+  [CLUSTER_ROLE_KIND]: true,
   [CRD_KIND]: true,
 };
 

@@ -15,6 +15,10 @@ export interface Action {
   readonly target: TypeMeta & { readonly metadata: { readonly name?: string; readonly namespace?: string } };
   readonly subresource?: string;
   readonly body: object;
+  /** Events about the target, which are created after the request has succeeded. */
+  readonly events?: readonly object[];
+  /** The request is sent only if the API server serves the kind of each of these owners, in the version that it names. */
+  readonly servedOwners?: readonly OwnerReference[];
   /** Owners that are not in the graph. The request is sent only if the API server confirms that they do not exist. */
   readonly absentOwners?: readonly OwnerReference[];
 }

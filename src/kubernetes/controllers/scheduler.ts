@@ -1,16 +1,11 @@
 /** Binds pods to the simulated node. It applies node selectors, node affinity and taints, and no other constraint. */
+import { createEvent } from './events.js';
 import { mergeConditions, NODE_NAME } from './kubelet.js';
-import {
-  findCondition,
-  isKind,
-  isTerminating,
-  type Node,
-  type Pod,
-  type SelectorRequirement,
-  type Taint,
-} from './objects.js';
+import { findCondition, isKind, isTerminating, type Node, type Pod, type Taint } from './objects.js';
 import { patchStatus, type Reconciler } from './reconciler.js';
+import { matchesLabels, satisfies } from './selectors.js';
 
+const SOURCE = { component: 'default-scheduler' };
 const CORDON: Taint = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
 
 export const scheduler: Reconciler = {
@@ -18,13 +13,16 @@ export const scheduler: Reconciler = {
     if (!isKind(pod, 'Pod') || !awaitsScheduling(pod)) return [];
     const message = explainUnschedulable(pod, graph.find('Node', NODE_NAME));
     if (message === undefined) {
-      const { name, uid } = pod.metadata;
+      const { name, namespace, uid } = pod.metadata;
       const body = { metadata: { name, uid }, target: { kind: 'Node', name: NODE_NAME } };
-      return [{ method: 'POST', target: pod, subresource: 'binding', body }];
+      const assigned = `Successfully assigned ${namespace}/${name} to ${NODE_NAME}`;
+      const events = [createEvent(pod, now, { source: SOURCE, reason: 'Scheduled', message: assigned })];
+      return [{ method: 'POST', target: pod, subresource: 'binding', body, events }];
     }
     if (findCondition(pod, 'PodScheduled')?.message === message) return [];
     const condition = { type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message };
-    return [patchStatus(pod, { conditions: mergeConditions(pod, now, [condition]) })];
+    const events = [createEvent(pod, now, { source: SOURCE, type: 'Warning', reason: 'FailedScheduling', message })];
+    return [{ ...patchStatus(pod, { conditions: mergeConditions(pod, now, [condition]) }), events }];
   },
 
   listAffected: (changed, graph) => (isKind(changed, 'Node') ? graph.list('Pod').filter(awaitsScheduling) : []),
@@ -54,32 +52,14 @@ function tolerates(pod: Pod, taint: Taint): boolean {
 }
 
 function selects(pod: Pod, node: Node): boolean {
-  const labels = new Map(Object.entries(node.metadata.labels ?? {}));
-  if (Object.entries(pod.spec?.nodeSelector ?? {}).some(([key, value]) => labels.get(key) !== value)) return false;
+  if (!matchesLabels(node, { matchLabels: pod.spec?.nodeSelector ?? {} })) return false;
   const required = pod.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   if (required === undefined) return true;
   return required.nodeSelectorTerms.some(
     ({ matchExpressions = [], matchFields = [] }) =>
       matchExpressions.length + matchFields.length > 0 &&
-      matchExpressions.every(requirement => satisfies(labels.get(requirement.key), requirement)) &&
+      matchesLabels(node, { matchExpressions }) &&
       // The only field that a term can select is metadata.name.
       matchFields.every(requirement => satisfies(node.metadata.name, requirement)),
   );
-}
-
-function satisfies(value: string | undefined, { operator, values = [] }: SelectorRequirement): boolean {
-  switch (operator) {
-    case 'In':
-      return value !== undefined && values.includes(value);
-    case 'NotIn':
-      return value === undefined || !values.includes(value);
-    case 'Exists':
-      return value !== undefined;
-    case 'DoesNotExist':
-      return value === undefined;
-    case 'Gt':
-      return Number(value) > Number(values[0]);
-    default:
-      return Number(value) < Number(values[0]);
-  }
 }

@@ -11,9 +11,10 @@ import { garbageCollector } from './garbage-collector.js';
 import { describeNode, kubelet, NODE_NAME } from './kubelet.js';
 import { defaultServiceAccounts, namespaceDeletion } from './namespaces.js';
 import type { Node } from './objects.js';
+import { protection } from './protection.js';
 import type { Reconciler } from './reconciler.js';
+import { roleAggregation } from './role-aggregation.js';
 import { scheduler } from './scheduler.js';
-import { volumeProtection } from './volume-protection.js';
 
 /** Resolves when the controllers run. If it rejects, none does. */
 export type StartControllers = (context: ControlPlaneContext, signal: AbortSignal) => Promise<Controller[]>;
@@ -37,9 +38,10 @@ function selectReconcilers(options: KubernetesOptions): Reconciler[] {
   // The real programs replace everything but the kubelet.
   if (options.controllers) return select(options.node, kubelet);
   return [
+    roleAggregation,
     ...select(options.garbageCollection, garbageCollector),
     ...select(options.namespaceDeletion, namespaceDeletion),
-    ...select(options.garbageCollection !== false || options.namespaceDeletion !== false, volumeProtection),
+    ...select(options.garbageCollection !== false || options.namespaceDeletion !== false, protection),
     ...select(options.serviceAccounts, defaultServiceAccounts),
     ...select(options.node, scheduler, kubelet),
   ];

@@ -97,7 +97,7 @@ export class StoreMirror {
       toPlainJson(new Map([...decoded].filter(([name]) => names.includes(name)))) as object;
     const object = pick('apiVersion', 'kind', 'metadata') as StoredObject;
     if (!isWellFormed(object)) return undefined;
-    return isKnownKind(object) ? { ...object, ...pick('spec', 'status') } : object;
+    return isKnownKind(object) ? { ...object, ...pick('spec', 'status', 'rules', 'aggregationRule') } : object;
   }
 
   #warnOfUnreadable(key: string): void {

@@ -36,6 +36,10 @@ export class WorkQueue {
     return this.#active.size === 0;
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   /** The number of tasks that have succeeded. */
   get succeededCount(): number {
     return this.#succeededCount;

@@ -4,7 +4,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import { type Kubernetes, startKubernetes } from 'kvorum/kubernetes';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
-import { eventually } from '../../support/wait.js';
+import { eventually, eventuallyResolves } from '../../support/wait.js';
 import { describeCrd } from './crd.js';
 import { type Created, FINALIZER, Objects, ownedBy } from './objects.js';
 import { runScenarios } from './run-scenarios.js';
@@ -54,6 +54,37 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
     const dependent = await objects.create('ConfigMap', 'dependent', ownedBy(await objects.create('Gadget', 'next')));
     await objects.delete(crd);
     await objects.waitUntilGone(crd, dependent);
+  });
+
+  // Not a scenario, because the real controller waits for 10 s.
+  testAfterReset('protect a service CIDR while it alone has the address of a service', async () => {
+    const finalizers = ['networking.k8s.io/service-cidr-finalizer'];
+    const createRange = (name: string, cidr: string) =>
+      objects.create('ServiceCIDR', name, { finalizers }, { spec: { cidrs: [cidr] } });
+    const [wide, narrow] = [await createRange('wide', '10.9.0.0/23'), await createRange('narrow', '10.9.0.0/24')];
+    const spec = { clusterIP: '10.9.0.7', ports: [{ port: 80 }] };
+    // The API server's allocator learns of the ranges from an informer.
+    const service = await eventuallyResolves(() => objects.create('Service', 'web', {}, { spec }));
+    await objects.delete(narrow);
+    await objects.waitUntilGone(narrow);
+    await objects.delete(wide);
+    await k8s.checkpoint();
+    assert.equal(summarize(await objects.read(wide)), `terminating finalizer=${finalizers[0]}`);
+    await objects.delete(service);
+    await objects.waitUntilGone(wide);
+  });
+
+  testAfterReset('protect a resource claim while a pod has reserved it', async () => {
+    const finalizers = ['resource.kubernetes.io/delete-protection'];
+    const claim = await objects.create('ResourceClaim', 'gpu', { finalizers }, { spec: {} });
+    const pod = await objects.createPod('web');
+    const reservedFor = [{ resource: 'pods', name: 'web', uid: pod.metadata.uid }];
+    await objects.patch(claim, { status: { allocation: {}, reservedFor } }, '/status');
+    await objects.delete(claim);
+    await k8s.checkpoint();
+    assert.equal(summarize(await objects.read(claim)), `terminating finalizer=${finalizers[0]}`);
+    await objects.delete(pod);
+    await objects.waitUntilGone(claim);
   });
 
   testAfterReset('finish before a checkpoint, so that a reset has nothing to do', async () => {

@@ -18,12 +18,25 @@ export interface Status {
 /** An object with the path at which it was created. */
 export type Created = StoredObject<{ readonly nodeName?: string }, Status> & { readonly path: string };
 
+export interface ListedEvent {
+  readonly type: string;
+  readonly reason: string;
+  readonly message: string;
+  readonly reportingComponent: string;
+  readonly involvedObject: { readonly fieldPath?: string };
+}
+
 /** The API version, the plural, and whether the kind is namespaced. */
 const KINDS = {
   Namespace: ['v1', 'namespaces', false],
   ConfigMap: ['v1', 'configmaps', true],
   Pod: ['v1', 'pods', true],
   PersistentVolumeClaim: ['v1', 'persistentvolumeclaims', true],
+  PersistentVolume: ['v1', 'persistentvolumes', false],
+  Service: ['v1', 'services', true],
+  VolumeAttributesClass: ['storage.k8s.io/v1', 'volumeattributesclasses', false],
+  ResourceClaim: ['resource.k8s.io/v1', 'resourceclaims', true],
+  ServiceCIDR: ['networking.k8s.io/v1', 'servicecidrs', false],
   ClusterRole: ['rbac.authorization.k8s.io/v1', 'clusterroles', false],
   Deployment: ['apps/v1', 'deployments', true],
   Job: ['batch/v1', 'jobs', true],
@@ -73,6 +86,13 @@ export class Objects {
   async patch({ path }: Pick<Created, 'path'>, body: object, subresource = ''): Promise<void> {
     const headers = subresource === '' ? {} : { 'content-type': 'application/strategic-merge-patch+json' };
     await this.#api.request('PATCH', `${path}${subresource}`, { body, headers });
+  }
+
+  /** Resolves with the events of `object`, by their names, once one of them has `reason`. */
+  waitForEvent({ metadata }: Created, reason: string): Promise<ListedEvent[]> {
+    const path = `/api/v1/namespaces/${metadata.namespace}/events?fieldSelector=involvedObject.uid=${metadata.uid}`;
+    const list = async () => (await this.#api.request<{ items: ListedEvent[] }>('GET', path)).items;
+    return eventually(list, events => events.some(event => event.reason === reason));
   }
 
   async removeFinalizers(object: Created): Promise<void> {

@@ -3,6 +3,8 @@
  * namespace, waits for the changes that it expects, and returns the objects that must remain, with their end state.
  */
 import assert from 'node:assert/strict';
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterRole } from '../../../src/kubernetes/controllers/objects.js';
 import { type Created, FINALIZER, type Objects, ownedBy, referTo } from './objects.js';
 
 /** An object, and the expected result of {@link summarize} for it. */
@@ -12,6 +14,8 @@ type Scenario = (objects: Objects, namespace: Created) => Promise<readonly Remai
 const HELD = { finalizers: [FINALIZER] };
 const CLAIM = { spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } } };
 const mounting = (claimName: string): object => ({ volumes: [{ name: 'data', persistentVolumeClaim: { claimName } }] });
+const CLUSTER_ROLES = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
+const listRules = (role: ClusterRole): readonly object[] => role.rules ?? [];
 
 /** Returns the state of an object as far as the controllers decide it. */
 export function summarize(object: Created | undefined): string {
@@ -146,6 +150,133 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       [clusterScoped, 'exists owner=owner'],
       [ofUnknown, 'exists owner=unknown'],
     ];
+  },
+
+  async 'an object is kept as it is if one of its owners is in a version that is not served'(objects) {
+    const [widget, map] = [await objects.create('Widget', 'widget'), await objects.create('ConfigMap', 'map')];
+    const ofWidget = { ...referTo(widget), apiVersion: 'example.com/v1alpha1' };
+    const create = (name: string, ...ownerReferences: object[]) =>
+      objects.create('ConfigMap', name, { ownerReferences });
+    const living = { ...referTo(await objects.create('ConfigMap', 'living')), apiVersion: 'v2' };
+    const remaining: Remaining[] = [
+      [await create('custom', ofWidget), 'exists owner=widget'],
+      [await create('built-in', { ...referTo(map), apiVersion: 'v2' }), 'exists owner=map'],
+      [await create('never-existed', { ...ofWidget, name: 'absent', uid: 'absent' }), 'exists owner=absent'],
+      [await create('both-deleted', referTo(map), ofWidget), 'exists owner=map owner=widget'],
+      [await create('one-deleted', referTo(map), living), 'exists owner=map owner=living'],
+    ];
+    const ordinary = await create('ordinary', referTo(widget), referTo(map));
+    for (const owner of [widget, map]) await objects.delete(owner);
+    await objects.waitUntilGone(ordinary);
+    return remaining;
+  },
+
+  async 'admin, edit and view have the rules of the roles with their labels'(objects) {
+    const rule = { apiGroups: ['example.com'], resources: ['widgets'], verbs: ['get'] };
+    const labels = { 'rbac.authorization.k8s.io/aggregate-to-view': 'true' };
+    const source = await objects.create('ClusterRole', 'widgets', { labels }, { rules: [rule] });
+    for (const name of ['view', 'edit', 'admin']) {
+      const role = await objects.waitFor({ path: `${CLUSTER_ROLES}/${name}` }, current =>
+        listRules(current).some(other => isDeepStrictEqual(other, rule)),
+      );
+      const resources = listRules(role).flatMap(other => (other as typeof rule).resources);
+      const allowed = ['pods', 'secrets', 'rolebindings'].map(resource => resources.includes(resource));
+      assert.deepEqual(allowed, [true, name !== 'view', name === 'admin']);
+    }
+    return [[source, 'exists']];
+  },
+
+  async 'an aggregated role has the distinct rules of its sources, by selector and name, as they change'(objects) {
+    const key = objects.namespace;
+    const toRules = (...verbs: string[]) =>
+      verbs.map(verb => ({ verbs: [verb], apiGroups: [''], resources: ['pods'] }));
+    const create = (name: string, value: string, ...verbs: string[]) =>
+      objects.create('ClusterRole', name, { labels: { [key]: value } }, { rules: toRules(...verbs) });
+    const [, second, third] = [
+      await create('c', 'x', 'get'),
+      await create('b', 'y', 'list', 'get'),
+      await create('a', 'z', 'watch'),
+    ];
+    const clusterRoleSelectors = [{ matchLabels: { [key]: 'x' } }, { matchExpressions: [{ key, operator: 'Exists' }] }];
+    const fields = { aggregationRule: { clusterRoleSelectors }, rules: toRules('delete') };
+    const role = await objects.create('ClusterRole', 'all', { labels: { [key]: 'x' } }, fields);
+    const waitForVerbs = (...verbs: string[]) =>
+      objects.waitFor(role, current => isDeepStrictEqual(listRules(current), toRules(...verbs)));
+    await waitForVerbs('get', 'watch', 'list');
+    await objects.patch(third, { metadata: { labels: { [key]: null } } });
+    await waitForVerbs('get', 'list');
+    await objects.delete(second);
+    await waitForVerbs('get');
+    return [];
+  },
+
+  async 'a pod has the events of the scheduler and of each container, from its start to its deletion'(objects) {
+    const initContainers = [{ name: 'init', image: 'busybox:1' }];
+    const pod = await objects.waitForCondition(await objects.createPod('web', {}, { initContainers }), 'Ready');
+    await objects.delete(pod);
+    await objects.waitForEvent(pod, 'Scheduled');
+    const lines = (await objects.waitForEvent(pod, 'Killing')).map(
+      ({ type, reason, reportingComponent, involvedObject, message }) =>
+        `${type} ${reason} ${reportingComponent} ${involvedObject.fieldPath ?? 'pod'}: ${message}`,
+    );
+    // The real scheduler names its event at about the time at which the node starts the pod.
+    assert.deepEqual(
+      lines.toSorted((a, b) => Number(b.includes('scheduler')) - Number(a.includes('scheduler'))),
+      [
+        `Normal Scheduled default-scheduler pod: Successfully assigned ${objects.namespace}/web to kvorum`,
+        'Normal Pulled kubelet spec.initContainers{init}: Container image "busybox:1" already present on machine',
+        'Normal Created kubelet spec.initContainers{init}: Created container: init',
+        'Normal Started kubelet spec.initContainers{init}: Started container init',
+        'Normal Pulling kubelet spec.containers{web}: Pulling image "nginx"',
+        'Normal Pulled kubelet spec.containers{web}: Successfully pulled image "nginx"',
+        'Normal Created kubelet spec.containers{web}: Created container: web',
+        'Normal Started kubelet spec.containers{web}: Started container web',
+        'Normal Killing kubelet spec.containers{web}: Stopping container web',
+      ],
+    );
+    const pending = await objects.createPod('pending', {}, { nodeSelector: { disk: 'ssd' } });
+    assert.equal((await objects.waitForEvent(pending, 'FailedScheduling'))[0]?.type, 'Warning');
+    return [[pod, 'gone']];
+  },
+
+  async 'a volume attributes class is protected while a claim names it'(objects) {
+    const create = async (name: string): Promise<[Created, Created]> => {
+      const fields = { driverName: 'example.com', parameters: { iops: '1' } };
+      const attributes = await objects.create('VolumeAttributesClass', name, {}, fields);
+      const spec = { ...CLAIM.spec, volumeAttributesClassName: attributes.metadata.name };
+      const claim = await objects.create('PersistentVolumeClaim', name, {}, { spec });
+      return [attributes, claim];
+    };
+    const [[used], [released, claim]] = [await create('used'), await create('released')];
+    for (const object of [used, released, claim]) await objects.delete(object);
+    await objects.waitUntilGone(released);
+    return [[used, 'terminating finalizer=kubernetes.io/vac-protection']];
+  },
+
+  async 'a bound volume is protected while its claim exists'(objects) {
+    const create = async (name: string): Promise<[Created, Created]> => {
+      const common = { ...CLAIM.spec, storageClassName: objects.namespace };
+      const spec = { ...common, volumeName: `${objects.namespace}-${name}` };
+      const claim = await objects.create('PersistentVolumeClaim', name, {}, { spec });
+      const claimRef = { name, namespace: objects.namespace, uid: claim.metadata.uid };
+      const storage = { claimRef, capacity: { storage: '1Gi' }, csi: { driver: 'example.com', volumeHandle: name } };
+      const volume = await objects.create('PersistentVolume', name, {}, { spec: { ...common, ...storage } });
+      await objects.patch(volume, { status: { phase: 'Bound' } }, '/status');
+      return [volume, claim];
+    };
+    const [[used], [released, claim]] = [await create('used'), await create('released')];
+    for (const object of [used, released, claim]) await objects.delete(object);
+    await objects.waitUntilGone(released);
+    return [[used, 'terminating finalizer=kubernetes.io/pv-protection']];
+  },
+
+  async 'a resource claim that is not reserved, and a pod of no job, lose the finalizers of Kubernetes'(objects) {
+    const finalizers = ['resource.kubernetes.io/delete-protection'];
+    const claim = await objects.create('ResourceClaim', 'gpu', { finalizers }, { spec: {} });
+    const pod = await objects.createPod('tracked', { finalizers: ['batch.kubernetes.io/job-tracking'] });
+    for (const object of [claim, pod]) await objects.delete(object);
+    await objects.waitUntilGone(claim, pod);
+    return [];
   },
 
   async 'a namespace with a running pod, a claim and a custom resource finishes deleting'(objects, namespace) {
