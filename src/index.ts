@@ -38,20 +38,26 @@ export type { Logger } from 'pino';
 export * from './client/index.js';
 export type {
   AddMemberOptions,
-  Advanced,
-  AdvanceOptions,
-  AdvanceResult,
   Checkpoint,
   Cluster,
-  ClusterClientOptions,
   ClusterMember,
   DiskFaults,
   Faults,
   LinkFaults,
   MemberRef,
-  WaitForLeaderOptions,
 } from './host/cluster/cluster.js';
 export type { ClusterProxy, ProxyClientOptions } from './host/cluster/proxy.js';
+export type {
+  Advanced,
+  AdvanceOptions,
+  AdvanceResult,
+  ClusterClientOptions,
+  HealAllOptions,
+  TestCluster,
+  TestMember,
+  TestProxy,
+  WaitForLeaderOptions,
+} from './host/cluster/test-cluster.js';
 export type {
   ClusterOptions,
   ClusterTlsOptions,

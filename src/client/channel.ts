@@ -99,6 +99,18 @@ export interface StreamOptions {
   readonly elsewhere?: boolean;
 }
 
+/**
+ * The lease deadlines of one client.
+ *
+ * @internal
+ */
+export interface LeaseHolder {
+  /** The leases that the client keeps alive. */
+  readonly leaseIds: readonly bigint[];
+  /** Lets `durationMs` pass at once, during which all leases are renewed except those in `unrenewed`. */
+  advance(durationMs: number, unrenewed: ReadonlySet<bigint>): void;
+}
+
 /** The low-level transport of a client. It carries encoded protobuf messages. */
 export interface Channel {
   /**
@@ -107,6 +119,12 @@ export interface Channel {
    * @internal
    */
   readonly clock?: Clock;
+  /**
+   * The clients whose deadlines the cluster can advance. A client is in this set while it keeps a lease alive.
+   *
+   * @internal
+   */
+  readonly leaseHolders?: Set<LeaseHolder>;
   /**
    * Makes a unary call.
    *

@@ -15,7 +15,7 @@
  * stream. Releasing a lease therefore replaces the stream with one that renews only the remaining leases.
  */
 import { type Clock, defer, TIMER_MS_MAX, type Timer } from '../runtime/clock.js';
-import { type Channel, clockOf } from './channel.js';
+import { type Channel, clockOf, type LeaseHolder } from './channel.js';
 import { ClosedError } from './errors.js';
 import { type Renewal, RenewalStream } from './renewal-stream.js';
 import { backoffMs } from './scope.js';
@@ -48,7 +48,7 @@ const SILENCE = { minPart: 1 / 6, maxPart: 0.4, minMs: 500, roundTrips: 1.5 } as
 /** How often to check whether the machine was suspended. Timers do not count the time in suspension. */
 const SUSPEND_CHECK_INTERVAL_MS = 500;
 
-export class LeaseKeeper {
+export class LeaseKeeper implements LeaseHolder {
   readonly #channel: Channel;
   readonly #clock: Clock;
   readonly #leaseClock: SuspendAwareClock;
@@ -79,6 +79,7 @@ export class LeaseKeeper {
     const entry: Entry = { lease, ttlMs: ttlSeconds * 1000, renewedAtMs: validFromMs, renewAtMs: 0, timer: undefined };
     this.#entries.get(lease.id)?.timer?.close();
     this.#entries.set(lease.id, entry);
+    this.#channel.leaseHolders?.add(this);
     // Renew immediately, as etcd's Go client does, so that the server knows that a client keeps the lease alive.
     this.#renew(entry);
     // The renewal timers keep the process alive as long as there are leases.
@@ -99,12 +100,27 @@ export class LeaseKeeper {
     entry.timer?.close();
     this.#entries.delete(id);
     if (this.#entries.size > 0) return;
+    this.#channel.leaseHolders?.delete(this);
     this.#suspendTimer?.close();
     this.#suspendTimer = undefined;
     this.#retry?.close();
     this.#retry = undefined;
     this.#stopFailoverTimer();
     this.#cancelStreams(() => true);
+  }
+
+  get leaseIds(): bigint[] {
+    return [...this.#entries.keys()];
+  }
+
+  advance(durationMs: number, unrenewed: ReadonlySet<bigint>): void {
+    this.#leaseClock.advance(durationMs);
+    for (const entry of [...this.#entries.values()]) {
+      if (!unrenewed.has(entry.lease.id)) {
+        entry.renewedAtMs += durationMs;
+        entry.renewAtMs += durationMs;
+      } else if (this.#entries.has(entry.lease.id)) this.#onDue(entry);
+    }
   }
 
   /** Deferred, so that releasing many leases in a loop replaces the stream once. */

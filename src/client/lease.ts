@@ -158,10 +158,13 @@ export class Lease implements AsyncDisposable {
    */
   static async grant(context: LeaseContext, options: LeaseOptions, confirmation?: CallOptions): Promise<Lease> {
     const { channel, keeper } = context;
+    const clock = clockOf(channel);
+    // The keeper's clock can jump, which must not use up the call's timeout.
+    const calledAtMs = clock.nowMs();
     const requestedAtMs = keeper.nowMs();
     const lease = new Lease(context, await grantLease(channel, options));
     const elapsedMs = keeper.nowMs() - requestedAtMs;
-    const leftMs = (options.timeoutMs ?? Number.POSITIVE_INFINITY) - elapsedMs;
+    const leftMs = (options.timeoutMs ?? Number.POSITIVE_INFINITY) - (clock.nowMs() - calledAtMs);
     // The server has granted the lease at an unknown time during the call, which may have waited for a connection. If
     // counting from the start of the call leaves too little time, only a renewal can tell how long the lease is valid.
     if (elapsedMs <= (lease.ttlSeconds * 1000) / RENEWALS_PER_TTL) lease.#keep(requestedAtMs);

@@ -16,7 +16,7 @@ export class SuspendAwareClock {
   readonly #clock: Clock;
   /** Wall time minus monotonic time at the last reading. */
   #offsetMs: number;
-  #suspendedMs = 0;
+  #skippedMs = 0;
   #wasSuspended = false;
 
   constructor(clock: Clock) {
@@ -31,10 +31,15 @@ export class SuspendAwareClock {
     const gainedMs = offsetMs - this.#offsetMs;
     this.#offsetMs = offsetMs;
     if (gainedMs > DRIFT_MAX_MS) {
-      this.#suspendedMs += gainedMs;
+      this.#skippedMs += gainedMs;
       this.#wasSuspended = true;
     }
-    return monotonicMs + this.#suspendedMs;
+    return monotonicMs + this.#skippedMs;
+  }
+
+  /** Moves the clock forward. */
+  advance(durationMs: number): void {
+    this.#skippedMs += durationMs;
   }
 
   /** Returns true if the machine was suspended since the previous call. */

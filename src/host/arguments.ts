@@ -59,6 +59,13 @@ export function checkNoArgument(method: string, [argument]: readonly unknown[], 
   if (argument !== undefined) throw invalidArgument(`${method} takes no arguments; ${advice}`);
 }
 
+/** Checks a call of `member.pause()`. */
+export function checkCanPause(member: Named & { readonly running: boolean }, ignored: readonly unknown[]): void {
+  checkNoArgument('pause()', ignored, 'the pause lasts until resume()');
+  if (member.running) return;
+  throw new StartError('KVORUM_MEMBER_NOT_RUNNING', `member ${member.name} is not running; start it before pausing it`);
+}
+
 export function invalidArgument(message: string): StartError {
   return new StartError('KVORUM_INVALID_ARGUMENT', message);
 }

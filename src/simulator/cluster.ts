@@ -111,21 +111,6 @@ export class SimulatedCluster {
     return leaders.sort((a, b) => b.cells.get(Cell.term) - a.cells.get(Cell.term))[0];
   }
 
-  /** The leader, if it exchanges messages with a majority and all of those members follow it. */
-  get establishedLeader(): SimulatedMember | undefined {
-    const { leader } = this;
-    if (leader === undefined) return undefined;
-    const isOpen = (from: SimulatedMember, to: SimulatedMember): boolean => {
-      const { cut, dropPermille } = new LinkFaultCells(this.#links.get(`${from.position}>${to.position}`)!).get();
-      return !cut && dropPermille < 1_000;
-    };
-    const active = this.up.filter(({ pausedUntilMs }) => pausedUntilMs <= this.time.nowMs);
-    const connected = active.filter(other => other === leader || (isOpen(leader, other) && isOpen(other, leader)));
-    const hasQuorum = connected.includes(leader) && connected.length > this.present.length / 2;
-    const isFollowed = connected.every(({ cells }) => cells.get(Cell.leaderPosition) === leader.position);
-    return hasQuorum && isFollowed ? leader : undefined;
-  }
-
   log(text: string): void {
     this.#options.log?.(this.time.nowMs, text);
   }
@@ -207,7 +192,7 @@ export class SimulatedCluster {
 
   /** Pauses a member for `forMs`. As in a real cluster, this ends the idle time of all members. */
   pause(member: SimulatedMember, forMs: number): void {
-    this.#requestTicks();
+    this.requestTicks();
     this.hang(member, forMs);
   }
 
@@ -249,15 +234,12 @@ export class SimulatedCluster {
       const [from, to] = name.split('>').map(Number) as [number, number];
       new LinkFaultCells(link).set(faultsOf(from, to));
     }
-    this.#requestTicks();
+    this.requestTicks();
   }
 
-  /** Delivers the messages in transit on every link whose delay is above `delayMs`. */
-  endDelaysAbove(delayMs: number): void {
-    for (const link of this.#links.values()) {
-      const faults = new LinkFaultCells(link);
-      if (faults.get().delayMsMax > delayMs) faults.endDelays();
-    }
+  /** Returns the faults of the link from one member to another. After a change, call `requestTicks`. */
+  link(from: number, to: number): LinkFaultCells {
+    return new LinkFaultCells(this.#links.get(`${from}>${to}`)!);
   }
 
   /** Runs until `done` returns true. Returns false if `untilMs` is reached first. */
@@ -266,7 +248,8 @@ export class SimulatedCluster {
     return true;
   }
 
-  #requestTicks(): void {
+  /** Wakes all members. Idle ones would notice a fault late. */
+  requestTicks(): void {
     for (const { bell } of this.up) new Doorbell(bell).requestTicks();
   }
 

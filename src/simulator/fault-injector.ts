@@ -12,6 +12,7 @@ export class FaultInjector {
   readonly #cluster: SimulatedCluster;
   readonly #log: FaultLog;
   readonly #prng: Prng;
+  #isStopped = false;
 
   constructor(cluster: SimulatedCluster, log: FaultLog, prng: Prng) {
     this.#cluster = cluster;
@@ -21,17 +22,27 @@ export class FaultInjector {
 
   /** Schedules the next fault. The end of each fault schedules another. */
   schedule(): void {
-    this.#cluster.time.after(this.#prng.nextBelow(GAP_MS_MAX), () => this.#injectNext());
+    this.after(this.#prng.nextBelow(GAP_MS_MAX), () => this.#injectNext());
+  }
+
+  /** Runs `action` after `delayMs`, unless the injector has been stopped by then. */
+  after(delayMs: number, action: () => void): void {
+    this.#cluster.time.after(delayMs, () => this.#isStopped || action());
+  }
+
+  /** Begins and ends no more faults. The caller undoes the current one. */
+  stop(): void {
+    this.#isStopped = true;
   }
 
   #injectNext(): void {
-    const { members, leader, time } = this.#cluster;
+    const { members, leader } = this.#cluster;
     const anyMember = members[this.#prng.nextBelow(members.length)]!;
     // Faults of the leader find more bugs.
     const member = leader !== undefined && this.#prng.nextBelow(2) === 0 ? leader : anyMember;
     const durationMs = this.#prng.nextBelow(FAULT_MS_MAX);
     const end = this.#begin(member, durationMs);
-    time.after(durationMs, () => {
+    this.after(durationMs, () => {
       end();
       this.schedule();
     });

@@ -7,10 +7,12 @@
  *       await world.sleep(1_000);
  *     });
  */
+
+export type { TestCluster, TestMember, TestProxy } from '../internal.js';
 export type { LinkFaults } from '../transport/link-faults.js';
 export type { SimulationFailure } from './failure.js';
 export type { SimulateOptions } from './options.js';
 export { simulate } from './simulate.js';
-export type { World } from './world.js';
-export type { WorldCluster, WorldLeaderOptions, WorldMember } from './world-cluster.js';
-export type { WorldClientOptions, WorldProxy } from './world-proxy.js';
+export type { World, WorldClientOptions, WorldProxy } from './world.js';
+export type { WorldCluster, WorldLeaderOptions } from './world-cluster.js';
+export type { WorldMember } from './world-member.js';

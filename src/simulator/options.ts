@@ -1,6 +1,15 @@
-/** The arguments of `simulate`, and the checks that the simulator's functions share. */
-import { inspect } from 'node:util';
-import { didYouMean, invalidOption, StartError } from '../internal.js';
+/** The arguments of `simulate`. */
+import {
+  BOOLEAN,
+  checkOptionsArgument,
+  FUNCTION,
+  invalidArgument,
+  invalidOption,
+  mustBe,
+  NUMBER,
+  optionRules,
+  type ValueRule,
+} from '../internal.js';
 
 /** The options of `simulate`. */
 export interface SimulateOptions {
@@ -42,59 +51,31 @@ export interface Settings {
 const SEED_OFFSET_MAX = 10_000_000;
 /** Each pair of members has two rings, so memory grows with the square. */
 const MEMBERS_MAX = 32;
-const USAGE = 'call simulate({ seed: 1 }, async world => { ... })';
+const EXAMPLE = 'simulate({ seed: 1 }, async world => { ... })';
+
+const OPTIONS = optionRules<SimulateOptions>({
+  seed: NUMBER,
+  runs: integerUpTo(Number.MAX_SAFE_INTEGER),
+  members: integerUpTo(MEMBERS_MAX),
+  faults: BOOLEAN,
+  trace: FUNCTION,
+});
 
 /** Validates the arguments of `simulate` and applies the defaults. Throws StartError. */
 export function resolveSettings(options: SimulateOptions, scenario: unknown): Settings {
-  checkOptions(options, ['seed', 'runs', 'members', 'faults', 'trace'], USAGE);
-  if (typeof scenario !== 'function') throw invalidArgument('the scenario', 'a function', scenario, USAGE);
+  checkOptionsArgument(EXAMPLE, options, OPTIONS);
+  if (typeof scenario !== 'function')
+    throw invalidArgument(`the scenario ${mustBe(`a function, as in ${EXAMPLE}`, scenario)}`);
   const { seed, runs = 1, members = 3, faults = true, trace } = options;
-  if (!Number.isInteger(runs) || runs < 1)
-    throw invalidValue('runs', 'a positive integer', runs, 'omit it for one run');
   if (!Number.isInteger(seed) || !Number.isSafeInteger(Math.abs(seed) + runs + SEED_OFFSET_MAX)) {
     const remedy = 'use 1, or Number(process.env.SEED ?? 1) to take it from the environment';
-    throw invalidValue('seed', 'an integer between -9e15 and 9e15', seed, remedy);
-  }
-  if (!Number.isInteger(members) || members < 1 || members > MEMBERS_MAX) {
-    throw invalidValue('members', `an integer from 1 to ${MEMBERS_MAX}`, members, 'omit it for 3');
-  }
-  if (typeof faults !== 'boolean') {
-    throw invalidValue('faults', 'true or false', faults, 'inject specific faults through world.cluster');
-  }
-  if (trace !== undefined && typeof trace !== 'function') {
-    throw invalidValue('trace', 'a function', trace, 'use trace: console.log');
+    throw invalidOption(`seed must be an integer between -9e15 and 9e15, not ${seed}; ${remedy}`);
   }
   return { seed, runs, members, faults, trace };
 }
 
-/** Throws StartError unless `options` is a plain object whose properties are among `names`. */
-export function checkOptions(options: unknown, names: readonly string[], usage: string): void {
-  const isObject = Object.prototype.toString.call(options) === '[object Object]';
-  if (!isObject) throw invalidArgument('the options', 'an object', options, usage);
-  for (const [name, value] of Object.entries(options as object)) {
-    if (value === undefined || names.includes(name)) continue;
-    throw invalidOption(`there is no option ${name}${didYouMean(name, names) || `; there are ${names.join(', ')}`}`);
-  }
-}
-
-/** Throws StartError for an argument that `method` would ignore. */
-export function checkNoArgument(method: string, argument: unknown, remedy: string): void {
-  if (argument !== undefined)
-    throw new StartError('KVORUM_INVALID_ARGUMENT', `${method} takes no arguments; ${remedy}`);
-}
-
-/** Returns the error for an option with an invalid value. */
-export function invalidValue(name: string, expected: string, value: unknown, remedy: string): StartError {
-  return invalidOption(describeMismatch(name, expected, value, remedy));
-}
-
-/** Returns the error for an invalid argument. */
-export function invalidArgument(name: string, expected: string, value: unknown, remedy: string): StartError {
-  return new StartError('KVORUM_INVALID_ARGUMENT', describeMismatch(name, expected, value, remedy));
-}
-
-function describeMismatch(name: string, expected: string, value: unknown, remedy: string): string {
-  const isPromise = Object.prototype.toString.call(value) === '[object Promise]';
-  const given = isPromise ? 'a promise' : inspect(value, { depth: 0, breakLength: Number.POSITIVE_INFINITY });
-  return `${name} must be ${expected}, not ${given}; ${remedy}`;
+function integerUpTo(max: number): ValueRule {
+  const isValid = (value: number): boolean => Number.isInteger(value) && value >= 1 && value <= max;
+  return value =>
+    NUMBER(value) ?? (isValid(value as number) ? undefined : `must be an integer from 1 to ${max}, not ${value}`);
 }

@@ -8,7 +8,6 @@ import { Prng } from '../base/prng.js';
 import { KvorumError, nextRound, realClock } from '../internal.js';
 import { SimulatedCluster } from './cluster.js';
 import { describeFailure } from './failure.js';
-import { FaultInjector } from './fault-injector.js';
 import { FaultLog, formatSeconds } from './fault-log.js';
 import { inside, outside, type RunContext } from './node/context.js';
 import { ScenarioResources } from './node/resources.js';
@@ -73,13 +72,11 @@ export class Run implements RunContext {
 
   #start(scenario: Scenario): void {
     const cluster = this.#cluster;
-    const { seed, faults } = this.#settings;
     cluster.bootstrap();
     if (!cluster.run(this.time.nowMs + READY_MS_MAX, () => cluster.members.every(({ isReady }) => isReady))) {
       throw new KvorumError('KVORUM_SIMULATION_FAILED', 'the simulated cluster did not start; report this as a bug');
     }
     cluster.onEnd = member => void this.time.after(RESTART_DELAY_MS, () => cluster.start(member));
-    if (faults) new FaultInjector(cluster, this.#faultLog, new Prng(seed + 6_000_003)).schedule();
     Promise.resolve(scenario(createWorld(this, cluster, this.#faultLog, this.#settings))).then(
       () => {
         this.#hasReturned = true;

@@ -1,239 +1,221 @@
-/** The cluster as a scenario sees it. Its methods are named like those of a real cluster, but take effect at once. */
-import { StartError, sleep } from '../internal.js';
-import type { Faults } from '../transport/faults.js';
+/** The cluster as a scenario sees it. It runs the host's code for faults, time, proxies and rules on the virtual clock. */
+import { Prng } from '../base/prng.js';
 import {
-  DISTURB_SYNTAX,
-  type FaultSyntax,
-  LINK_FAULT_SYNTAX,
-  type LinkFaults,
-  resolveLinkFaults,
-} from '../transport/link-faults.js';
+  type AdvanceOptions,
+  type AdvanceResult,
+  type CallContext,
+  type Channel,
+  type ClusterClientOptions,
+  ClusterControls,
+  type EtcdClient,
+  type HealAllOptions,
+  type Interception,
+  Interceptor,
+  inProcessClient,
+  type MemberPort,
+  Proxies,
+  parseLinkFaults,
+  type Rule,
+  type RuleOptions,
+  SERVER_CONTEXT,
+  type TestCluster,
+  type TestProxy,
+  type Trace,
+  type TraceOptions,
+  type WaitForLeaderOptions,
+} from '../internal.js';
+import type { Faults } from '../transport/faults.js';
+import { DISTURB_SYNTAX, type FaultSyntax, LINK_FAULT_SYNTAX, type LinkFaults } from '../transport/link-faults.js';
+import { createSimulatedClient, untilEnd } from './client.js';
 import type { SimulatedCluster } from './cluster.js';
+import { FaultInjector } from './fault-injector.js';
 import type { FaultLog } from './fault-log.js';
-import type { SimulatedMember } from './member.js';
-import { checkNoArgument, checkOptions, invalidArgument, invalidValue } from './options.js';
+import type { RunContext } from './node/context.js';
+import type { Settings } from './options.js';
+import { scheduleProxyFaults } from './proxy-faults.js';
+import { HostedWorldMember, type WorldMember } from './world-member.js';
+import { WorldNetwork } from './world-network.js';
 
-const FOREVER_MS = 1e12;
-const LEADER_POLL_MS = 10;
-const LEADER_TIMEOUT_MS = 10_000;
-
-/** A member of a simulated cluster. */
-export interface WorldMember {
-  /** The member's name: `m1`, `m2` and so on. */
-  readonly name: string;
-  /** Whether the member is running. False between `kill` or `cutPower` and `start`. */
-  readonly running: boolean;
-  /** Stops the member at once, as `kill -9` does. It stays down until `start`. */
-  kill(): void;
-  /** Cuts the power of its machine: writes that were not synced are lost or torn. It stays down until `start`. */
-  cutPower(): void;
-  /** Starts the member from the contents of its disk. Does nothing if it is running. */
-  start(): void;
-  /** Freezes the member until `resume`, as `SIGSTOP` does. */
-  pause(): void;
-  /** Resumes a paused member. */
-  resume(): void;
-}
+/** Clients do not log in, because passwords are compared in worker threads. */
+const AUTH = { tokens: undefined, bcryptCost: 4, commonNames: false, log: { warn: () => {} } };
 
 /** The options of {@link WorldCluster.waitForLeader}. */
-export interface WorldLeaderOptions {
-  /** A member that does not count as the leader, such as the one that was just partitioned. */
-  readonly not?: WorldMember | string | undefined;
-  /**
-   * Maximum wait in simulated milliseconds.
-   *
-   * @default 10000
-   */
-  readonly timeoutMs?: number | undefined;
-  /** Aborts the wait, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal | undefined;
-}
+export type WorldLeaderOptions = WaitForLeaderOptions;
 
-/** A simulated cluster. Every method that takes a member also accepts its name. */
-export class WorldCluster {
+/** A simulated cluster. All its times are simulated. */
+export class WorldCluster implements TestCluster {
   /** All members, whether they are running or not. */
   readonly members: readonly WorldMember[];
-  readonly #cluster: SimulatedCluster;
+  readonly #run: RunContext;
   readonly #log: FaultLog;
-  readonly #healClients: () => void;
+  readonly #network: WorldNetwork;
+  readonly #randomFaults: FaultInjector;
+  readonly #proxies: Proxies;
+  readonly #interception: Interception;
+  readonly #controls: ClusterControls<HostedWorldMember>;
 
   /** @internal */
-  constructor(cluster: SimulatedCluster, log: FaultLog, healClients: () => void) {
-    this.#healClients = healClients;
-    this.#cluster = cluster;
+  constructor(run: RunContext, cluster: SimulatedCluster, log: FaultLog, { seed, faults }: Settings) {
+    const { clock } = cluster.time;
+    const members = cluster.members.map(member => new HostedWorldMember(cluster, member, log));
+    const record = (event: string): void => log.record(event);
+    const proxyPrng = new Prng(seed + 9_000_003);
+    this.members = members;
+    this.#run = run;
     this.#log = log;
-    this.members = cluster.members.map(member => createMember(cluster, member, log));
-  }
-
-  /**
-   * Looks up a member.
-   *
-   * @param name - The member's name, such as `m1`, or the member itself.
-   * @returns The member.
-   * @throws `KVORUM_UNKNOWN_MEMBER` if the cluster has no such member.
-   */
-  member(name: WorldMember | string): WorldMember {
-    return this.members[this.resolve(name).position]!;
-  }
-
-  /**
-   * Looks up the current leader without waiting. A partitioned leader counts until it steps down or is superseded.
-   *
-   * @returns The running leader with the highest term, or undefined if there is none.
-   */
-  leader(): WorldMember | undefined {
-    const { leader } = this.#cluster;
-    return leader === undefined ? undefined : this.members[leader.position];
-  }
-
-  /**
-   * Waits until a leader has a quorum and the members that it reaches follow it.
-   *
-   * @param options - A member to exclude, the timeout and an abort signal.
-   * @returns The leader.
-   * @throws `KVORUM_NO_LEADER` when `options.timeoutMs` elapses.
-   * @example
-   * const previous = await world.cluster.waitForLeader();
-   * world.cluster.partition([previous]);
-   * const next = await world.cluster.waitForLeader({ not: previous });
-   */
-  async waitForLeader(options: WorldLeaderOptions = {}): Promise<WorldMember> {
-    const usage = 'call waitForLeader({ not: member })';
-    if (this.members.includes(options as WorldMember)) {
-      throw invalidArgument('the argument', 'an options object', options, usage);
-    }
-    checkOptions(options, ['not', 'timeoutMs', 'signal'], usage);
-    const { not, timeoutMs = LEADER_TIMEOUT_MS, signal } = options;
-    if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) {
-      throw invalidValue('timeoutMs', 'a number of at least 0', timeoutMs, `omit it for ${LEADER_TIMEOUT_MS}`);
-    }
-    if (signal !== undefined && typeof signal?.addEventListener !== 'function') {
-      throw invalidValue('signal', 'an AbortSignal', signal, 'pass controller.signal');
-    }
-    const excluded = not === undefined ? undefined : this.resolve(not);
-    const { time } = this.#cluster;
-    for (const deadlineMs = time.nowMs + timeoutMs; ; ) {
-      const leader = this.#cluster.establishedLeader;
-      if (leader !== undefined && leader !== excluded) return this.members[leader.position]!;
-      if (time.nowMs >= deadlineMs) break;
-      await sleep(time.clock, Math.min(LEADER_POLL_MS, deadlineMs - time.nowMs), { signal });
-    }
-    const other = excluded === undefined ? '' : ` other than ${excluded.identity.name}`;
-    const remedy = 'check the faults, or raise timeoutMs';
-    throw new StartError(
-      'KVORUM_NO_LEADER',
-      `no leader${other} had a quorum within ${timeoutMs} simulated ms; ${remedy}`,
-    );
-  }
-
-  /**
-   * Cuts the links between the groups. Members that are not listed form one more group. Replaces all link faults.
-   *
-   * @param groups - Arrays of members or member names.
-   * @throws `KVORUM_INVALID_ARGUMENT` if a group is not an array, or a member is in two groups.
-   * @throws `KVORUM_UNKNOWN_MEMBER` if a member does not belong to this cluster.
-   * @example
-   * world.cluster.partition(['m1'], ['m2', 'm3']);
-   */
-  partition(...groups: readonly (readonly (WorldMember | string)[])[]): void {
-    const resolved = groups.map(group => {
-      if (Array.isArray(group)) return group.map(member => this.resolve(member));
-      throw invalidArgument('a group', 'an array of members', group, "call partition(['m1'], ['m2', 'm3'])");
+    this.#network = new WorldNetwork(cluster);
+    this.#randomFaults = new FaultInjector(cluster, log, new Prng(seed + 6_000_003));
+    if (faults) this.#randomFaults.schedule();
+    else this.#randomFaults.stop();
+    this.#proxies = new Proxies({
+      clock,
+      record,
+      onCreate: proxy => scheduleProxyFaults(proxy, this.#randomFaults, proxyPrng),
+      openChannel: (options, proxy) => this.#openUserChannel(options, proxy),
+      createClient: channel => this.#createUserClient(channel),
     });
-    const listed = resolved.flatMap(group => [...new Set(group)]);
-    if (new Set(listed).size < listed.length) {
-      throw new StartError('KVORUM_INVALID_ARGUMENT', 'a member can only be in one group of a partition');
-    }
-    const names = resolved.map(group => `[${group.map(({ identity }) => identity.name).join(', ')}]`);
-    this.#log.record(`the network was partitioned: ${names.join(' ')}`);
-    const groupOf = this.#cluster.members.map(member => resolved.findIndex(group => group.includes(member)));
-    this.#cluster.endDelaysAbove(0);
-    this.#cluster.setLinkFaults((from, to) => ({ cut: groupOf[from] !== groupOf[to] }));
+    // A wait that is pending at the end of the run never settles, so it must not keep the process alive.
+    const awaited = <Value>(work: Promise<Value>): Promise<Value> => untilEnd(run, work);
+    const interceptor = new Interceptor(clock, name => this.#proxies.find(name), awaited);
+    this.#interception = { interceptor, memberName: port => members.find(({ handle }) => handle.port === port)!.name };
+    this.#controls = new ClusterControls({
+      clock,
+      clockOffset: cluster.clockOffset,
+      network: this.#network,
+      membership: { members, voterIds: members.map(({ id }) => id) },
+      electionTimeoutMs: cluster.settings.electionTimeoutMs,
+      tokens: undefined,
+      interceptor,
+      record,
+      listProxies: () => this.proxies,
+      isClosed: () => false,
+      memberClient: port => createSimulatedClient(run, this.#openChannel(SERVER_CONTEXT, port)),
+      awaited,
+    });
   }
 
-  /**
-   * Sets the same faults on every link, in both directions. Replaces a partition.
-   *
-   * @param faults - Loss, delay, duplication, reordering, or `cut`.
-   * @throws `KVORUM_INVALID_OPTION` if a fault is unknown or out of range.
-   * @example
-   * world.cluster.setLinkFaults({ dropRate: 0.1, maxDelayMs: 50 });
-   */
-  setLinkFaults(faults: LinkFaults): void {
-    this.#setLinkFaults(faults, LINK_FAULT_SYNTAX);
+  /** @inheritDoc */
+  member(member: WorldMember | string): WorldMember {
+    return this.#controls.member(member);
+  }
+
+  /** @inheritDoc */
+  leader(): WorldMember | undefined {
+    return this.#controls.topology.leader();
+  }
+
+  /** @inheritDoc */
+  waitForLeader(options?: WaitForLeaderOptions): Promise<WorldMember> {
+    return this.#controls.waitForLeader(options);
+  }
+
+  /** @inheritDoc */
+  client(options: ClusterClientOptions = {}): EtcdClient {
+    return this.#createUserClient(this.#openUserChannel(options));
+  }
+
+  /** @inheritDoc */
+  partition(...groups: readonly (WorldMember | string | readonly (WorldMember | string)[])[]): void {
+    this.#controls.partition(groups);
+  }
+
+  /** @inheritDoc */
+  setLinkFaults(from: WorldMember | string, to: WorldMember | string, faults: LinkFaults): void;
+  /** @deprecated Name the sender and the receiver. This form sets the faults of every link, and ends a partition. */
+  setLinkFaults(faults: LinkFaults): void;
+  setLinkFaults(first: unknown, to?: unknown, faults?: LinkFaults): void {
+    if (to === undefined && faults === undefined) this.#setFaultsOfAllLinks(first, LINK_FAULT_SYNTAX);
+    else this.#controls.setLinkFaults(first, to, faults, LINK_FAULT_SYNTAX);
   }
 
   /** @deprecated Use {@link WorldCluster.setLinkFaults}, whose rates are from 0 to 1. */
   disturb(faults: Partial<Faults>): void {
-    this.#setLinkFaults(faults, DISTURB_SYNTAX);
-  }
-
-  #setLinkFaults(faults: object, syntax: FaultSyntax): void {
-    const usage = 'call setLinkFaults({ dropRate: 0.1 }), which applies to every link';
-    if (this.members.includes(faults as WorldMember))
-      throw invalidArgument('the argument', 'link faults', faults, usage);
-    checkOptions(faults, Object.values(syntax.names), usage);
-    const resolved = resolveLinkFaults(faults, syntax, (name, expected, value) =>
-      invalidValue(name, expected, value, 'omit it to leave this fault out'),
-    );
-    this.#log.record(`link faults were set: ${JSON.stringify(faults)}`);
-    this.#cluster.endDelaysAbove(resolved.delayMsMax);
-    this.#cluster.setLinkFaults(() => resolved);
+    this.#setFaultsOfAllLinks(faults, DISTURB_SYNTAX);
   }
 
   /**
-   * Ends the partition, all link faults and the faults of all proxies, and removes all rules. Whatever is held or delayed
-   * continues at once.
-   */
-  heal(): void;
-  heal(unexpected?: unknown): void {
-    checkNoArgument('heal()', unexpected, 'it heals all links');
-    this.#log.record('the network healed');
-    this.#cluster.endDelaysAbove(0);
-    this.#cluster.setLinkFaults(() => ({}));
-    this.#healClients();
-  }
-
-  /**
-   * Returns the simulator's state of a member that is given as an object or by name.
+   * Opens a proxy for one instance of an application. Unless the option `faults` is false, the proxy is cut, delayed and
+   * reset at random.
    *
-   * @internal
+   * @param name - 1 to 64 letters, digits, dots, dashes or underscores.
+   * @returns The new proxy, or the open one with this name.
+   * @throws `KVORUM_INVALID_ARGUMENT` if the name is invalid.
+   * @example
+   * const worker = await world.cluster.proxy('worker-1');
    */
-  resolve(member: WorldMember | string): SimulatedMember {
-    const position = this.members.findIndex(other => other === member || other.name === member);
-    if (position >= 0) return this.#cluster.members[position]!;
-    const names = this.members.map(({ name }) => name).join(', ');
-    if (typeof member === 'string') {
-      throw new StartError('KVORUM_UNKNOWN_MEMBER', `unknown member ${member}; the members are ${names}`);
-    }
-    if (typeof member?.kill === 'function') {
-      const message = `member ${member.name} belongs to another cluster or run; use its name`;
-      throw new StartError('KVORUM_UNKNOWN_MEMBER', message);
-    }
-    const remedy = `use one of ${names}, or the result of await waitForLeader()`;
-    throw invalidArgument('a member', 'a member object or a name', member, remedy);
+  proxy(name: string): Promise<TestProxy>;
+  proxy(name: string, ...ignored: unknown[]): Promise<TestProxy> {
+    return this.#proxies.open(name, ignored);
   }
-}
 
-function createMember(cluster: SimulatedCluster, member: SimulatedMember, log: FaultLog): WorldMember {
-  const { name } = member.identity;
-  const logged = (event: string, action: () => unknown) => (): void => {
-    log.record(`${name} ${event}`);
-    action();
-  };
-  return {
-    name,
-    get running() {
-      return member.isUp;
-    },
-    kill: logged('was killed', () => cluster.kill(member)),
-    cutPower: logged('lost power', () => cluster.cutPower(member)),
-    start: logged('started', () => cluster.start(member)),
-    pause(unexpected?: unknown) {
-      checkNoArgument('pause()', unexpected, 'call resume() after await world.sleep(ms)');
-      log.record(`${name} was paused`);
-      cluster.pause(member, FOREVER_MS);
-    },
-    resume: logged('resumed', () => cluster.resume(member)),
-  };
+  /** @internal */
+  openProxyAtOnce(name: string): TestProxy {
+    return this.#proxies.openAtOnce(name);
+  }
+
+  /** @inheritDoc */
+  get proxies(): TestProxy[] {
+    return this.#proxies.all;
+  }
+
+  /** @inheritDoc */
+  inject(options: RuleOptions): Rule {
+    return this.#controls.inject(options);
+  }
+
+  /** @inheritDoc */
+  get rules(): Rule[] {
+    return this.#interception.interceptor.rules;
+  }
+
+  /** @inheritDoc */
+  trace(options: TraceOptions = {}): Trace {
+    return this.#interception.interceptor.trace(options);
+  }
+
+  /** @inheritDoc */
+  advance(options: AdvanceOptions): Promise<AdvanceResult> {
+    return this.#controls.advance(options);
+  }
+
+  /** @inheritDoc */
+  heal(): void;
+  heal(...ignored: unknown[]): void {
+    this.#controls.heal(ignored);
+  }
+
+  /** @inheritDoc */
+  healAll(options?: HealAllOptions): Promise<void> {
+    return this.#controls.healAll(options, () => this.#randomFaults.stop());
+  }
+
+  #setFaultsOfAllLinks(options: unknown, syntax: FaultSyntax): void {
+    this.#network.setFaultsOfAll(parseLinkFaults(options, syntax));
+    this.#log.record(`link faults were set: ${JSON.stringify(options)}`);
+  }
+
+  #openUserChannel(options: ClusterClientOptions, proxy?: CallContext['proxy']): Channel {
+    const pinned = this.#controls.findPinned(options)?.handle.port;
+    return this.#openChannel({ ...SERVER_CONTEXT, proxy }, pinned, this.#interception);
+  }
+
+  #openChannel(context: CallContext, pinned: MemberPort | undefined, interception?: Interception): Channel {
+    const { clock } = this.#run.time;
+    const port = (): MemberPort => pinned ?? this.#controls.topology.preferredMember().handle.port;
+    const settings = {
+      context,
+      auth: AUTH,
+      clock,
+      interception,
+      isClosed: () => false,
+      failsOver: pinned === undefined,
+    };
+    // A call that is cut off when the run ends must not keep the process alive.
+    const { awaited: _awaited, ...channel } = inProcessClient(port, settings).channel;
+    return channel;
+  }
+
+  #createUserClient(channel: Channel): EtcdClient {
+    return createSimulatedClient(this.#run, { ...channel, leaseHolders: this.#controls.clock.leaseHolders });
+  }
 }

@@ -1,74 +1,39 @@
 /** The argument of a scenario. */
 import { Prng } from '../base/prng.js';
 import {
-  checkProxyName,
-  didYouMean,
+  type ClusterClientOptions,
   type EtcdClient,
-  type Interception,
-  Interceptor,
-  ProxyLink,
+  invalidArgument,
+  isRecord,
   type Rule,
   type RuleOptions,
-  StartError,
+  type TestProxy,
+  TIMEOUT,
   type Trace,
   type TraceOptions,
 } from '../internal.js';
-import { createSimulatedClient } from './client.js';
 import type { SimulatedCluster } from './cluster.js';
 import type { FaultLog } from './fault-log.js';
 import type { RunContext } from './node/context.js';
-import { checkOptions, invalidArgument, type Settings } from './options.js';
-import { scheduleProxyFaults } from './proxy-faults.js';
-import { WorldCluster, type WorldMember } from './world-cluster.js';
-import { createWorldProxy, type WorldClientOptions, type WorldProxy } from './world-proxy.js';
+import type { Settings } from './options.js';
+import { WorldCluster } from './world-cluster.js';
+import type { WorldMember } from './world-member.js';
 
 /** The simulated cluster, clock and random source of one run. */
 export interface World {
-  /** The members, and the methods for fault injection. */
+  /** The members, with the clients, proxies, rules and faults that a real cluster has too. */
   readonly cluster: WorldCluster;
   /** The simulated time in milliseconds, as `performance.now()` returns it. */
   readonly nowMs: number;
-  /**
-   * Creates a client with all permissions. Unless it is pinned to a member, each call goes to the current leader.
-   *
-   * @param options - The member to pin the client to.
-   * @returns A client that works until the run ends.
-   * @throws `KVORUM_UNKNOWN_MEMBER` if `options.member` is not a member of this cluster.
-   * @example
-   * const client = world.client({ member: 'm2' });
-   */
+  /** @deprecated Use {@link WorldCluster.client}. */
   client(options?: WorldClientOptions): EtcdClient;
-  /**
-   * Opens a proxy for one instance of an application. Unless the option `faults` is false, the proxy is cut, delayed and
-   * reset at random.
-   *
-   * @param name - 1 to 64 letters, digits, dots, dashes or underscores.
-   * @returns The new proxy, or the existing one with this name.
-   * @throws `KVORUM_INVALID_ARGUMENT` if the name is invalid.
-   * @example
-   * const client = world.proxy('worker-1').client();
-   */
+  /** @deprecated Use {@link WorldCluster.proxy}, which returns a promise. */
   proxy(name: string): WorldProxy;
-  /**
-   * Adds a rule that fails, delays or holds the matching requests of every client, as `cluster.inject()` does. A delay is
-   * in simulated time.
-   *
-   * @param options - Which requests match, and what happens to them.
-   * @returns The rule, which applies at once.
-   * @throws `KVORUM_INVALID_OPTION`, also for a failure that etcd cannot produce, or `KVORUM_UNKNOWN_PROXY`.
-   * @example
-   * world.inject({ method: 'Txn', error: 'timeout', when: 'after' });
-   */
+  /** @deprecated Use {@link WorldCluster.inject}. */
   inject(options: RuleOptions): Rule;
-  /** The rules that can still fire or that still hold or delay a request, oldest first. */
+  /** @deprecated Use {@link WorldCluster.rules}. */
   readonly rules: Rule[];
-  /**
-   * Starts recording the requests of every client, as `cluster.trace()` does. Times are simulated.
-   *
-   * @param options - Which requests to record; by default all except watch events and keep-alives.
-   * @returns The trace.
-   * @throws `KVORUM_INVALID_OPTION` or `KVORUM_UNKNOWN_PROXY`.
-   */
+  /** @deprecated Use {@link WorldCluster.trace}. */
   trace(options?: TraceOptions): Trace;
   /**
    * Waits in simulated time.
@@ -85,64 +50,70 @@ export interface World {
   random(): number;
 }
 
+/** @deprecated Use the options of {@link WorldCluster.client}. */
+export interface WorldClientOptions {
+  /** Pins the client to this member or member name. Undefined gives a client that is not pinned. */
+  readonly member?: WorldMember | string | undefined;
+}
+
+/** @deprecated Use {@link TestProxy}, as {@link WorldCluster.proxy} returns it. */
+export interface WorldProxy extends Pick<TestProxy, 'name' | 'isCut' | 'delayMs' | 'cut' | 'reset' | 'delay' | 'heal'> {
+  /** @deprecated Use {@link TestProxy.client}. */
+  client(options?: WorldClientOptions): EtcdClient;
+}
+
 /** Creates the world of a run. */
-export function createWorld(run: RunContext, cluster: SimulatedCluster, log: FaultLog, settings: Settings): World {
-  const { time } = cluster;
+export function createWorld(run: RunContext, simulated: SimulatedCluster, log: FaultLog, settings: Settings): World {
+  const { time } = simulated;
   const prng = new Prng(settings.seed + 7_000_003);
-  const proxyFaults = new Prng(settings.seed + 9_000_003);
-  const proxies = new Map<string, WorldProxy>();
-  const checkProxy = (name: string): void => {
-    if (proxies.has(name)) return;
-    checkProxyName(name);
-    const hint = didYouMean(name, proxies.keys()) || '; open it first with world.proxy(name)';
-    throw new StartError('KVORUM_UNKNOWN_PROXY', `there is no proxy ${name}${hint}`);
-  };
-  // A wait that is pending at the end of the run never settles, so it must not keep the process alive.
-  const interceptor = new Interceptor(time.clock, checkProxy, waiting => waiting);
-  const interception: Interception = {
-    interceptor,
-    memberName: port => cluster.members.find(member => member.port === port)!.identity.name,
-  };
-  const worldCluster = new WorldCluster(cluster, log, () => {
-    interceptor.removeRules();
-    for (const proxy of proxies.values()) proxy.heal();
-  });
-  const createClient = (options: WorldClientOptions = {}, proxy?: ProxyLink): EtcdClient => {
-    const usage = "call client({ member: 'm2' })";
-    if (worldCluster.members.includes(options as WorldMember)) {
-      throw invalidArgument('the argument', 'an options object', options, usage);
-    }
-    checkOptions(options, ['member'], usage);
-    const pinned = options.member === undefined ? undefined : worldCluster.resolve(options.member);
-    const port = () => (pinned ?? cluster.leader ?? cluster.up[0] ?? cluster.members[0]!).port;
-    return createSimulatedClient(run, port, interception, proxy);
-  };
-  const openProxy = (name: string): WorldProxy => {
-    checkProxyName(name);
-    const link = new ProxyLink(name, time.clock);
-    const proxy = createWorldProxy(link, log, options => createClient(options, link));
-    proxies.set(name, proxy);
-    if (settings.faults) scheduleProxyFaults(proxy, time, proxyFaults);
-    return proxy;
-  };
+  const cluster = new WorldCluster(run, simulated, log, settings);
+  const worldProxies = new Map<TestProxy, WorldProxy>();
   return {
-    cluster: worldCluster,
+    cluster,
     get nowMs() {
       return time.nowMs;
     },
-    client: options => createClient(options),
-    proxy: name => proxies.get(name) ?? openProxy(name),
-    inject: options => interceptor.inject(options),
-    get rules() {
-      return interceptor.rules;
+    client: options => cluster.client(toClientOptions(options)),
+    proxy(name) {
+      const proxy = cluster.openProxyAtOnce(name);
+      if (!worldProxies.has(proxy)) worldProxies.set(proxy, toWorldProxy(proxy));
+      return worldProxies.get(proxy) as WorldProxy;
     },
-    trace: (options = {}) => interceptor.trace(options),
+    inject: options => cluster.inject(options),
+    get rules() {
+      return cluster.rules;
+    },
+    trace: options => cluster.trace(options),
     async sleep(ms) {
-      if (typeof ms !== 'number' || Number.isNaN(ms)) {
-        throw invalidArgument('the duration', 'a number of milliseconds', ms, 'call world.sleep(1_000)');
-      }
+      const problem = TIMEOUT(ms);
+      if (problem !== undefined) throw invalidArgument(`the duration of sleep() ${problem}`);
       await new Promise<void>(resolve => void time.after(ms, resolve));
     },
     random: () => prng.nextFloat(),
+  };
+}
+
+/** The deprecated forms accept `{ member: undefined }`, which the cluster rejects. */
+function toClientOptions(options: WorldClientOptions | undefined): ClusterClientOptions | undefined {
+  if (!isRecord(options) || !('member' in options) || options.member !== undefined)
+    return options as ClusterClientOptions;
+  const { member: _member, ...rest } = options;
+  return rest;
+}
+
+function toWorldProxy(proxy: TestProxy): WorldProxy {
+  return {
+    name: proxy.name,
+    get isCut() {
+      return proxy.isCut;
+    },
+    get delayMs() {
+      return proxy.delayMs;
+    },
+    client: options => proxy.client(toClientOptions(options)),
+    cut: proxy.cut.bind(proxy),
+    reset: proxy.reset.bind(proxy),
+    delay: proxy.delay.bind(proxy),
+    heal: proxy.heal.bind(proxy),
   };
 }

@@ -109,6 +109,13 @@ export class LinkFaultCells {
     Atomics.store(control, CELL_ANY, any ? 1 : 0);
   }
 
+  /** Like `set`, but a shorter delay also releases the messages in transit. */
+  replace(faults: Partial<Faults>): void {
+    const isShorter = (faults.delayMsMax ?? 0) < this.get().delayMsMax;
+    this.set(faults);
+    if (isShorter) this.endDelays();
+  }
+
   /** Makes the messages that are being delayed due at the receiver's next drain. */
   endDelays(): void {
     // Atomic, because the receiver reads it.

@@ -1,6 +1,7 @@
 /** A small buffer of the state is committed late, and nothing that depends on the commit waits for it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Cell } from '../../src/transport/control.js';
 import { Method } from '../../src/wire/methods.js';
 import { Caller } from './caller.js';
 import { countSamples, KEY, type LoadFixture, withLoadFixture } from './load-fixture.js';
@@ -51,6 +52,8 @@ test('acknowledged puts that no state has committed survive a power cut of all m
     assert.deepEqual(countCommits(), before);
     for (const member of cluster.members) cluster.cutPower(member);
     for (const member of cluster.members) cluster.start(member);
-    fixture.until(() => cluster.establishedLeader !== undefined);
+    fixture.until(() =>
+      cluster.members.every(({ cells }) => cells.get(Cell.leaderPosition) === (cluster.leader?.position ?? Number.NaN)),
+    );
     for (const member of cluster.members) assert.equal(fixture.call(member, 'Range'), revision);
   }));

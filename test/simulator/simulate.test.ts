@@ -154,7 +154,7 @@ test('a pinned client only calls its member', async () => {
   });
 });
 
-test('the world rejects invalid arguments', async () => {
+test('the world rejects invalid arguments of the forms that a real cluster lacks', async () => {
   let stale: unknown;
   await simulate(CALM, async ({ cluster }) => {
     stale = cluster.member('m1');
@@ -162,17 +162,8 @@ test('the world rejects invalid arguments', async () => {
   await simulate(CALM, async ({ client, cluster, sleep }) => {
     const m1 = cluster.member('m1');
     const calls: readonly [string, (...args: never[]) => unknown, ...unknown[]][] = [
-      ['KVORUM_UNKNOWN_MEMBER', cluster.member, 'm9'],
       ['KVORUM_UNKNOWN_MEMBER', cluster.partition, [stale]],
-      ['KVORUM_UNKNOWN_MEMBER', cluster.waitForLeader, { not: 'm9' }],
       ['KVORUM_UNKNOWN_MEMBER', client, { member: 'm9' }],
-      ['KVORUM_INVALID_ARGUMENT', cluster.partition, m1],
-      ['KVORUM_INVALID_ARGUMENT', cluster.partition, [undefined]],
-      ['KVORUM_INVALID_ARGUMENT', cluster.partition, [cluster.waitForLeader()]],
-      ['KVORUM_INVALID_ARGUMENT', cluster.partition, [m1], ['m1']],
-      ['KVORUM_INVALID_ARGUMENT', cluster.setLinkFaults, m1, 'm2', {}],
-      ['KVORUM_INVALID_ARGUMENT', cluster.heal, m1],
-      ['KVORUM_INVALID_ARGUMENT', cluster.waitForLeader, m1],
       ['KVORUM_INVALID_ARGUMENT', m1.pause, 1_000],
       ['KVORUM_INVALID_ARGUMENT', client, 'm1'],
       ['KVORUM_INVALID_ARGUMENT', sleep, Number.NaN],
@@ -180,7 +171,6 @@ test('the world rejects invalid arguments', async () => {
       ['KVORUM_INVALID_OPTION', cluster.setLinkFaults, { dropRate: 1.5 }],
       ['KVORUM_INVALID_OPTION', cluster.setLinkFaults, { minDelayMs: 2, maxDelayMs: 1 }],
       ['KVORUM_INVALID_OPTION', cluster.disturb, { dropPermille: 0.5 }],
-      ['KVORUM_INVALID_OPTION', cluster.waitForLeader, { timeoutMs: Number.NaN }],
       ['KVORUM_INVALID_OPTION', client, { memebr: 'm1' }],
     ];
     for (const [code, method, ...args] of calls) {
@@ -216,5 +206,25 @@ test('heal() delivers the messages that the links are delaying', async () => {
     await sleep(300);
     cluster.heal();
     await client().put('k', 'v', { timeoutMs: 5_000 });
+  });
+});
+
+test('the deprecated forms of the world act on the same cluster, and keep their leniency', async () => {
+  await simulate(CALM, async world => {
+    const { cluster } = world;
+    const { client, cut, heal } = world.proxy('app');
+    assert.equal(world.proxy('app'), world.proxy('app'));
+    cut();
+    assert.equal((await cluster.proxy('app')).isCut, true);
+    heal();
+    for (const create of [client, world.client]) await create({ member: undefined }).put('k', 'v');
+    assert.deepEqual([world.inject({ hold: true, key: 'held' })], cluster.rules);
+    cluster.setLinkFaults({ cut: true });
+    cluster.partition();
+    await client().put('k', 'a partition replaces the faults of all links', { timeoutMs: 1_000 });
+    const { kill, pause } = cluster.member('m1');
+    void kill();
+    void pause();
+    await world.sleep(10);
   });
 });

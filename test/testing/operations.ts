@@ -64,6 +64,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     context.background(context.client.put('intercepted', 'v'));
   },
   heal: ({ cluster }) => cluster.heal(),
+  healAll: ({ cluster }) => cluster.healAll(),
   diskFaults: context =>
     anyMember(context).disk(pick(context, [{ full: true }, { failNextSync: true }, { delayMs: 60_000 }])),
   addMember: context => context.cluster.addMember({ learner: pick(context, [true, false]) }),
@@ -102,6 +103,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   },
   fork: async ({ cluster }) => await (await cluster.fork()).client().put('in the fork', 'v'),
   advance: context => context.cluster.advance({ seconds: pick(context, [1, 2 * HOUR_SECONDS, 10_000 * HOUR_SECONDS]) }),
+  advanceClients: context => context.cluster.advance({ seconds: pick(context, [1, 2 * HOUR_SECONDS]), clients: true }),
   lease: async ({ client }) =>
     await client.put('leased', 'v', { lease: await client.lease({ ttlSeconds: HOUR_SECONDS }) }),
   watch: ({ client, background }) => background(drain(client.watch({ prefix: '' }, { startRevision: 1 }))),

@@ -5,32 +5,23 @@
  * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
  * still in a socket buffer.
  */
-import { nextRound, sleep } from '../../runtime/clock.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { NUMBER } from '../../runtime/value-rules.js';
-import { ClockOffset } from '../../transport/clock-offset.js';
+import type { LeaseHolder } from '../../client/channel.js';
+import { type Clock, nextRound, sleep } from '../../runtime/clock.js';
+import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
+import type { ClockOffset } from '../../transport/clock-offset.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { invalidOption } from '../start-error.js';
-import type { LabRequests, LabResponse } from './lab-requests.js';
-import type { MemberSupervisor } from './supervisor.js';
+import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
+import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
+import type { HostedMember } from './topology.js';
 
-/** Options of {@link Cluster.advance}. */
-export interface AdvanceOptions {
-  /** The time to advance by, in seconds: above 0, and at most a hundred years. */
-  readonly seconds: number;
+export interface ClusterClockContext<Member> {
+  readonly clock: Clock;
+  readonly clockOffset: ClockOffset;
+  readonly membership: { readonly members: readonly Member[] };
+  readonly tokens: HostAuth['tokens'];
 }
-
-/** The result of {@link Cluster.advance}. */
-export interface AdvanceResult {
-  /** The ids of the leases that expired, in the order of their expiry. */
-  readonly expired: bigint[];
-  /** The ids of the leases that were renewed on the way, because a connected client keeps them alive. */
-  readonly keptAlive: bigint[];
-}
-
-/** @deprecated Use {@link AdvanceResult}. */
-export type Advanced = AdvanceResult;
 
 /** A hundred years. */
 const SECONDS_MAX = 3_155_760_000;
@@ -39,44 +30,68 @@ const ROUND_TRIP_MS_MAX = 1_000;
 /** How long clients are given to reopen their keep-alive streams after a member was lost. */
 const RECONNECT_MS = 200;
 
-const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({ seconds: NUMBER });
+const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({ seconds: NUMBER, clients: BOOLEAN });
 
-export class ClusterClock {
-  readonly offset = new ClockOffset();
-  readonly #requests: LabRequests;
-  readonly #members: readonly MemberSupervisor[];
-  readonly #tokens: HostAuth['tokens'];
+export class ClusterClock<Member extends HostedMember> {
+  /** The cluster's own clients that keep a lease alive. */
+  readonly leaseHolders = new Set<LeaseHolder>();
+  readonly #requests: LabRequests<Member>;
+  readonly #context: ClusterClockContext<Member>;
+  /** Whether a fault may have kept a lease holder from learning what the last `advance` did. */
+  #isReportPending = false;
 
-  constructor(requests: LabRequests, members: readonly MemberSupervisor[], { tokens }: HostAuth) {
+  constructor(requests: LabRequests<Member>, context: ClusterClockContext<Member>) {
     this.#requests = requests;
-    this.#members = members;
-    this.#tokens = tokens;
+    this.#context = context;
   }
 
-  async advance(options: AdvanceOptions): Promise<AdvanceResult> {
-    checkOptionsArgument('advance({ seconds: 60 })', options ?? {}, ADVANCE_OPTIONS);
-    const { seconds } = options ?? {};
+  async advance(options = {} as AdvanceOptions): Promise<AdvanceResult> {
+    checkOptionsArgument('advance({ seconds: 60 })', options, ADVANCE_OPTIONS);
+    const { seconds, clients } = options;
     if (!(seconds > 0 && seconds <= SECONDS_MAX)) {
       throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);
     }
+    const { clockOffset, tokens } = this.#context;
     return await this.#requests.enqueue(async () => {
-      const fromMs = this.offset.ms;
+      const fromMs = clockOffset.ms;
       try {
-        return await this.#advanceTo(fromMs + Math.ceil(seconds * 1_000));
+        return await this.#advanceBy(Math.ceil(seconds * 1_000), clients === true);
       } finally {
-        if (this.#tokens !== undefined) this.#tokens.clockOffsetMs += this.offset.ms - fromMs;
+        if (tokens !== undefined) tokens.clockOffsetMs += clockOffset.ms - fromMs;
       }
     });
   }
 
-  async #advanceTo(untilMs: number): Promise<AdvanceResult> {
+  /** Repeats the report of the last `advance` for the lease holders that a rule had cut off. Does not wait. */
+  resendReport(): void {
+    if (this.#isReportPending) for (const member of this.#members) this.#requests.post(member, reportRequestOf(member));
+  }
+
+  /** Waits until every lease holder has the report of the last `advance`. The cluster must have no faults. */
+  async completeReport(): Promise<void> {
+    if (this.#isReportPending) await this.#reportEndedLeases();
+    this.#isReportPending = false;
+  }
+
+  get #members(): readonly Member[] {
+    return this.#context.membership.members;
+  }
+
+  async #advanceBy(durationMs: number, movesClients: boolean): Promise<AdvanceResult> {
+    const { clock, clockOffset } = this.#context;
+    const untilMs = clockOffset.ms + durationMs;
     const expired: bigint[] = [];
     const keptAlive = new Set<bigint>();
-    let settledFor: MemberSupervisor | undefined;
-    while (this.offset.ms < untilMs) {
+    let settledFor: Member | undefined;
+    const settle = async (leader: Member): Promise<void> => {
+      if (leader !== settledFor) await this.#settleClients(leader);
+      settledFor = leader;
+    };
+    // The clients first, because in real time a holder also gives up before its lease expires and a successor begins.
+    if (movesClients) await this.#advanceClients(durationMs, settle);
+    while (clockOffset.ms < untilMs) {
       const step = await this.#requests.withLeader(async leader => {
-        if (leader !== settledFor) await this.#settleClients(leader);
-        settledFor = leader;
+        await settle(leader);
         return await this.#step(leader, untilMs);
       });
       for (const id of step.held) keptAlive.add(id);
@@ -84,56 +99,78 @@ export class ClusterClock {
         expired.push(id);
         keptAlive.delete(id);
       }
-      if (step.wait_ms > 0n) await sleep(realClock, Number(step.wait_ms));
+      if (step.wait_ms > 0n) await sleep(clock, Number(step.wait_ms));
     }
-    await this.#requests.catchUp();
-    if (expired.length > 0) await this.#reportExpired(expired);
+    this.#isReportPending = true;
+    await this.#reportEndedLeases();
     return { expired, keptAlive: [...keptAlive] };
   }
 
-  /** Without this, a client that was cut off would notice the expiry only at its next renewal, in real time. */
-  async #reportExpired(ids: bigint[]): Promise<void> {
-    const reports = this.#members.map(async member => {
-      const cut = cutStreamsOf(member);
-      if (cut.cut_streams.length === 0 || member.paused) return;
-      await member.handle.diskFaults.withoutDelay(this.#requests.send(member, { report_expired: { ids }, ...cut }));
+  async #advanceClients(durationMs: number, settle: (leader: Member) => Promise<void>): Promise<void> {
+    // The members may not list a lease that is granted from now on, but its client is connected.
+    const holders = [...this.leaseHolders];
+    const unrenewed = new Set(holders.flatMap(({ leaseIds }) => leaseIds));
+    const keptAlive = await this.#requests.withLeader(async leader => {
+      await settle(leader);
+      return await this.#listKeptAlive(this.#requests.topology.connectedTo(leader));
     });
-    // A member that has stopped meanwhile has ended its streams.
-    await Promise.allSettled(reports);
+    for (const id of keptAlive) unrenewed.delete(id);
+    for (const holder of holders) holder.advance(durationMs, unrenewed);
+  }
+
+  /** Without this, a client would notice that its lease has ended only at its next renewal, in real time. */
+  async #reportEndedLeases(): Promise<void> {
+    const requests = this.#requests;
+    const reached = await requests.catchUp(async member => {
+      const { expired } = await requests.send(member, reportRequestOf(member), {
+        timeoutMs: requests.topology.timeoutMs,
+      });
+      if (expired.length > 0) await this.#roundTrip([member]);
+    });
+    for (const member of this.#members) if (!reached.includes(member)) requests.post(member, reportRequestOf(member));
   }
 
   /** Waits until the keep-alive streams at the members are those that the clients intend to have. */
-  async #settleClients(leader: MemberSupervisor): Promise<void> {
+  async #settleClients(leader: Member): Promise<void> {
+    const { clock } = this.#context;
     const connected = this.#requests.topology.connectedTo(leader);
     for (const member of this.#members) if (!connected.includes(member)) member.handle.port.failOverStreams();
     const interruptedMs = Math.max(...this.#members.map(({ handle }) => handle.port.interruptedMs));
-    const reconnectMs = interruptedMs + RECONNECT_MS - realClock.nowMs();
-    if (reconnectMs > 0) await sleep(realClock, reconnectMs);
+    const reconnectMs = interruptedMs + RECONNECT_MS - clock.nowMs();
+    if (reconnectMs > 0) await sleep(clock, reconnectMs);
     // A client in this process may close a stream or its socket only in the next round of the event loop.
-    await nextRound(realClock);
+    await nextRound(clock);
+    await this.#roundTrip(connected);
+  }
+
+  async #roundTrip(members: readonly Member[]): Promise<void> {
     // The first ack can overtake frames that the client had queued.
-    const roundTrips = Promise.all(connected.map(member => member.roundTrip().then(() => member.roundTrip())));
-    await Promise.race([roundTrips, sleep(realClock, ROUND_TRIP_MS_MAX, { ref: false })]);
+    const roundTrips = Promise.all(members.map(member => member.roundTrip().then(() => member.roundTrip())));
+    await Promise.race([roundTrips, sleep(this.#context.clock, ROUND_TRIP_MS_MAX, { ref: false })]);
   }
 
-  async #step(leader: MemberSupervisor, untilMs: number): Promise<LabResponse> {
-    const requests = this.#requests;
-    const followers = requests.topology.connectedTo(leader).filter(member => member !== leader);
-    // A follower in a delayed sync would not respond for up to a minute.
-    const listKeptAlive = (member: MemberSupervisor): Promise<LabResponse> =>
-      member.handle.diskFaults.withoutDelay(requests.send(member, { list_held: true, ...silentStreamsOf(member) }));
-    const lists = await Promise.all(followers.map(listKeptAlive));
-    const pass = { until_ms: untilMs, held: lists.flatMap(({ held }) => held) };
-    return await requests.send(leader, { pass, ...silentStreamsOf(leader) });
+  async #step(leader: Member, untilMs: number): Promise<LabResponse> {
+    const followers = this.#requests.topology.connectedTo(leader).filter(member => member !== leader);
+    const pass = { until_ms: untilMs, held: await this.#listKeptAlive(followers) };
+    return await this.#requests.send(leader, { pass, ...silentStreamsOf(leader) });
+  }
+
+  async #listKeptAlive(members: readonly Member[]): Promise<bigint[]> {
+    // A member in a delayed sync would not respond for up to a minute.
+    const list = (member: Member): Promise<LabResponse> =>
+      member.handle.diskFaults.withoutDelay(
+        this.#requests.send(member, { list_held: true, ...silentStreamsOf(member) }),
+      );
+    return (await Promise.all(members.map(list))).flatMap(({ held }) => held);
   }
 }
 
-/** Returns the field of a request that lists the member's streams that a proxy has cut off. */
-function cutStreamsOf({ handle }: MemberSupervisor): { readonly cut_streams: bigint[] } {
-  return { cut_streams: handle.port.cutStreams().map(BigInt) };
-}
-
-/** Like `cutStreamsOf`, with the streams whose renewals a rule holds or fails. None of them keeps a lease alive. */
-function silentStreamsOf({ handle: { port } }: MemberSupervisor): { readonly cut_streams: bigint[] } {
+/** Returns the field of a request that lists the streams that keep no lease alive, because of a proxy or a rule. */
+function silentStreamsOf({ handle: { port } }: HostedMember): LabRequest {
   return { cut_streams: [...port.cutStreams(), ...port.stalledStreams()].map(BigInt) };
+}
+
+/** A proxy that is cut holds the report by itself, but a rule holds only responses to requests. */
+function reportRequestOf({ handle: { port } }: HostedMember): LabRequest {
+  return { report_ended: true, cut_streams: port.stalledStreams().map(BigInt) };
 }

@@ -37,7 +37,7 @@ export interface Checkpoint {
 }
 
 export class Checkpoints {
-  readonly #requests: LabRequests;
+  readonly #requests: LabRequests<MemberSupervisor>;
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
@@ -45,7 +45,12 @@ export class Checkpoints {
   /** Whether a Kubernetes API server runs on the cluster. */
   hasKubernetes = false;
 
-  constructor(requests: LabRequests, membership: MembershipManager, { tokens }: HostAuth, session: bigint) {
+  constructor(
+    requests: LabRequests<MemberSupervisor>,
+    membership: MembershipManager,
+    { tokens }: HostAuth,
+    session: bigint,
+  ) {
     this.#requests = requests;
     this.#membership = membership;
     this.#tokens = tokens;

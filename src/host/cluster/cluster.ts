@@ -5,30 +5,24 @@
  *     close:  endpoints send GOAWAY -> members commit and stop -> lock released
  *
  * The other files here implement its parts: acquiring resources (open.ts), membership changes (membership.ts), one
- * running member (supervisor.ts), the rings (mesh.ts, ring-reader.ts), link faults (partitions.ts), the leader and its
- * quorum (topology.ts), checkpoints.ts, advance.ts and backups.ts.
+ * running member (supervisor.ts), the rings (mesh.ts, ring-reader.ts), faults and time (controls.ts),
+ * checkpoints.ts and backups.ts.
  */
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
-import type { CallOptions } from '../../client/channel.js';
-import { ClosedError, type EtcdClient } from '../../client/client.js';
+import type { Channel } from '../../client/channel.js';
+import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
 import { holdProcess, keepAliveUntil, releaseProcess } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { DURATION, describeType, NUMBER, SIGNAL } from '../../runtime/value-rules.js';
+import { describeType, SIGNAL } from '../../runtime/value-rules.js';
+import { ClockOffset } from '../../transport/clock-offset.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { createDoorbell } from '../../transport/doorbell.js';
 import type { Faults as PermilleFaults } from '../../transport/faults.js';
 import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, type LinkFaults } from '../../transport/link-faults.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import {
-  checkNoArgument,
-  checkOptionsArgument,
-  findMember,
-  invalidArgument,
-  MEMBER,
-  nullableRules,
-} from '../arguments.js';
+import { checkNoArgument, checkOptionsArgument, invalidArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
@@ -47,17 +41,16 @@ import { MemberThreads } from '../member/thread.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
-import { type AdvanceOptions, type AdvanceResult, ClusterClock } from './advance.js';
 import { Backups } from './backups.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';
+import { ClusterControls } from './controls.js';
 import { createSupervisor } from './create-supervisor.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
-import { LabRequests } from './lab-requests.js';
 import { type AddMemberOptions, MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
 import { type ClusterParts, type ClusterVariant, deferredMembers, openCluster } from './open.js';
-import { Partitions } from './partitions.js';
+import { PendingChanges } from './pending-changes.js';
 import { Proxies } from './proxies.js';
 import type { ClusterProxy } from './proxy.js';
 import { Recorder } from './recorder.js';
@@ -66,11 +59,17 @@ import { Replacer } from './replacer.js';
 import { ResourceScope } from './resource-scope.js';
 import { RingReader } from './ring-reader.js';
 import { startMembers } from './start-members.js';
-import { CLOSE_GRACE_MS, type ClusterMember, type MemberRef, MemberSupervisor } from './supervisor.js';
-import { Topology } from './topology.js';
+import { CLOSE_GRACE_MS, type ClusterMember, type MemberRef, type MemberSupervisor } from './supervisor.js';
+import type {
+  AdvanceOptions,
+  AdvanceResult,
+  ClusterClientOptions,
+  HealAllOptions,
+  TestCluster,
+  WaitForLeaderOptions,
+} from './test-cluster.js';
 
 export type { LinkFaults } from '../../transport/link-faults.js';
-export type { Advanced, AdvanceOptions, AdvanceResult } from './advance.js';
 export type { Checkpoint } from './checkpoints.js';
 export type { AddMemberOptions } from './membership.js';
 export type { ClusterMember, DiskFaults, MemberRef } from './supervisor.js';
@@ -78,34 +77,8 @@ export type { ClusterMember, DiskFaults, MemberRef } from './supervisor.js';
 /** @deprecated Use {@link LinkFaults} with {@link Cluster.setLinkFaults}. */
 export type Faults = PermilleFaults;
 
-/** Options of {@link Cluster.waitForLeader}. */
-export interface WaitForLeaderOptions {
-  /** Waits for a leader other than this member. Undefined is allowed, so that `cluster.leader()` can be passed. */
-  readonly not?: MemberRef | undefined;
-  /**
-   * How long to wait.
-   *
-   * @default 10 s, or four election timeouts if that is longer
-   */
-  readonly timeoutMs?: number;
-  /** Aborts the wait, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal | undefined;
-  /**
-   * Waits for a leader of a later term.
-   *
-   * @internal
-   */
-  readonly afterTerm?: number;
-}
-
-/** Options of {@link Cluster.client}. */
-export interface ClusterClientOptions {
-  /** Sends every call to this member, even while it is down, paused or partitioned. By default calls go to the leader. */
-  readonly member?: MemberRef;
-}
-
 /** A running cluster, as {@link startCluster} returns it. */
-export class Cluster {
+export class Cluster implements TestCluster {
   /** The members, in the order in which they were added. */
   readonly members: readonly ClusterMember[];
   /** The directory of the cluster's data. */
@@ -121,20 +94,18 @@ export class Cluster {
   readonly #membership: MembershipManager;
   readonly #supervisors: readonly MemberSupervisor[];
   readonly #damage: DamageReport;
-  readonly #partitions: Partitions;
   readonly #proxies: Proxies;
   readonly #interceptor = new Interceptor(realClock, name => this.#proxies.find(name));
   readonly #ringReader: RingReader;
   readonly #mesh: Mesh;
-  readonly #topology: Topology;
-  readonly #labRequests: LabRequests;
+  readonly #controls: ClusterControls<MemberSupervisor>;
   readonly #checkpoints: Checkpoints;
   readonly #replacer: Replacer;
   readonly #recorder: Recorder;
-  readonly #clock: ClusterClock;
   readonly #log: Log;
   readonly #remote: RemoteMembers | undefined;
   readonly #hostDoorbell = createDoorbell();
+  readonly #pending = new PendingChanges(() => this.#scope !== undefined);
   #scope: ResourceScope | undefined;
   #closed: () => void;
   #backups: Backups | undefined;
@@ -159,20 +130,23 @@ export class Cluster {
     const { logger } = log;
     const hostDoorbell = this.#hostDoorbell;
     const mesh = new Mesh();
+    const clockOffset = new ClockOffset();
+    const record = (event: string): void => logger.info(event);
     this.#proxies = new Proxies({
-      logger,
-      addToScope: dispose => this.#openScope?.add(dispose),
-      createClient: (pinning, proxy) => this.#userClient(pinning, proxy),
+      clock: realClock,
+      record,
+      onCreate: proxy => this.#openScope?.add(() => proxy.close()),
+      openChannel: (pinning, proxy) => this.#openUserChannel(pinning, proxy),
+      createClient: channel => this.#createUserClient(channel),
     });
     const createMember = (identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor => {
-      const clockOffset = this.#clock.offset.buffer;
       const context = { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads };
       const member = createSupervisor(
         { ...context, damage: this.#damage, replacer: this.#replacer, interceptor: this.#interceptor, remote },
         identity,
         endpoint,
       );
-      this.#proxies.addMember(identity.id, endpoint, member.whenRemoved);
+      this.#proxies.addMember(identity.id, endpoint, member.whenRemoved, logger);
       endpoint.onListeningChange = updateRecord;
       updateRecord();
       return member;
@@ -192,7 +166,6 @@ export class Cluster {
     this.#supervisors = membership.members;
     this.#damage = new DamageReport(membership, directory);
     this.#mesh = mesh;
-    this.#partitions = new Partitions(mesh, membership.members);
     this.#ringReader = new RingReader(
       hostDoorbell,
       membership.members,
@@ -205,15 +178,26 @@ export class Cluster {
     this.tls = tls?.credentials;
     this.dataDir = directory.path;
     this.members = membership.members;
-    const { electionTimeoutMs } = resolved.settings;
-    this.#topology = new Topology(mesh, membership, electionTimeoutMs, () => this.closed);
-    this.#labRequests = new LabRequests(this.#topology, electionTimeoutMs, this.#confirmApplied.bind(this));
-    this.#checkpoints = new Checkpoints(this.#labRequests, membership, auth, bootstrap.session);
-    this.#clock = new ClusterClock(this.#labRequests, membership.members, auth);
-    const { durable } = resolved.settings;
+    const { electionTimeoutMs, durable } = resolved.settings;
+    this.#controls = new ClusterControls({
+      clock: realClock,
+      clockOffset,
+      network: mesh,
+      membership,
+      electionTimeoutMs,
+      tokens: auth.tokens,
+      interceptor: this.#interceptor,
+      record,
+      listProxies: () => this.proxies,
+      isClosed: () => this.closed,
+      memberClient: port => this.#clientWith(SERVER_CONTEXT, port),
+      awaited: keepAliveUntil,
+    });
+    const { requests } = this.#controls;
+    this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session);
     this.#replacer = new Replacer({
       membership,
-      requests: this.#labRequests,
+      requests,
       damage: this.#damage,
       directory,
       durable,
@@ -283,51 +267,19 @@ export class Cluster {
     return this.insecureListenerWarning;
   }
 
-  /**
-   * Returns the member that believes it leads and has the highest term, or undefined during an election. A leader that
-   * was just partitioned still counts; {@link Cluster.waitForLeader} waits for one with a quorum.
-   */
+  /** @inheritDoc */
   leader(): ClusterMember | undefined {
-    return this.#topology.leader();
+    return this.#controls.topology.leader();
   }
 
-  /**
-   * Waits until a leader has a quorum and the members that it reaches follow it.
-   *
-   * @param options - A member to exclude, and a timeout.
-   * @returns The leader.
-   * @throws {@link StartError} with `KVORUM_NO_LEADER` at the timeout.
-   * @example
-   * const previous = await cluster.waitForLeader();
-   * cluster.partition([previous]);
-   * const next = await cluster.waitForLeader({ not: previous });
-   */
-  async waitForLeader(options: WaitForLeaderOptions = {}): Promise<ClusterMember> {
-    const types = nullableRules({ not: MEMBER, timeoutMs: DURATION, signal: SIGNAL, afterTerm: NUMBER });
-    checkOptionsArgument("waitForLeader({ not: 'm1' })", options, types);
-    const { not, timeoutMs = this.#topology.timeoutMs, signal, afterTerm = 0 } = options;
-    // A previous leader may have been removed since.
-    const excluded =
-      not instanceof MemberSupervisor && not.removed ? not : not === undefined ? undefined : this.member(not);
-    const isWanted = (leader: MemberSupervisor): boolean => leader !== excluded && leader.term > afterTerm;
-    const leader = await this.#topology.waitForLeader(realClock.nowMs() + timeoutMs, isWanted, signal);
-    if (leader !== undefined) return leader;
-    const wanted = excluded === undefined ? 'no leader' : `no leader other than ${excluded.name}`;
-    const roles = this.#supervisors.map(({ name, role }) => `${name} ${role}`).join(', ');
-    throw new StartError('KVORUM_NO_LEADER', `${wanted} had a quorum within ${timeoutMs} ms (${roles})`);
+  /** @inheritDoc */
+  waitForLeader(options?: WaitForLeaderOptions): Promise<ClusterMember> {
+    return this.#controls.waitForLeader(options);
   }
 
-  /**
-   * Returns a member by its name or hexadecimal id.
-   *
-   * @param member - The name or the id, or the member itself.
-   * @returns The member.
-   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`.
-   * @example
-   * await cluster.member('m2').kill();
-   */
+  /** @inheritDoc */
   member(member: MemberRef): ClusterMember {
-    return findMember(this.#supervisors, member);
+    return this.#controls.member(member);
   }
 
   /**
@@ -338,7 +290,7 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_MEMBER_EXISTS`, or {@link EtcdError} if the cluster rejects the change.
    */
   addMember(options: AddMemberOptions = {}): Promise<ClusterMember> {
-    return keepAliveUntil(this.#proxies.follow(this.#membership.add(options)));
+    return this.#pending.addMembershipChange(this.#proxies.follow(this.#membership.add(options)));
   }
 
   /**
@@ -348,7 +300,7 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
   removeMember(member: MemberRef): Promise<void> {
-    return keepAliveUntil(this.#proxies.follow(this.#membership.remove(member)));
+    return this.#pending.addMembershipChange(this.#proxies.follow(this.#membership.remove(member)));
   }
 
   /**
@@ -364,8 +316,12 @@ export class Cluster {
    *   if (member.damage !== undefined) await cluster.replaceMember(member);
    * }
    */
-  async replaceMember(member: MemberRef): Promise<ClusterMember> {
-    const found = findMember(this.#supervisors, member);
+  replaceMember(member: MemberRef): Promise<ClusterMember> {
+    return this.#pending.addTransfer(this.#replaceMember(member));
+  }
+
+  async #replaceMember(member: MemberRef): Promise<ClusterMember> {
+    const found = this.#controls.member(member);
     await this.#replacer.replace(found);
     return found;
   }
@@ -377,7 +333,16 @@ export class Cluster {
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the cluster rejects the change.
    */
   promoteMember(member: MemberRef): Promise<void> {
-    return keepAliveUntil(this.#membership.promote(member));
+    return this.#pending.addMembershipChange(this.#membership.promote(member));
+  }
+
+  /**
+   * Whether `addMember`, `removeMember` or `promoteMember` has steps left.
+   *
+   * @internal
+   */
+  get isChangingMembership(): boolean {
+    return this.#pending.hasMembershipChange;
   }
 
   /**
@@ -386,41 +351,28 @@ export class Cluster {
    * @param to - The member, its name or its hexadecimal id.
    * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or {@link EtcdError} if the transfer fails.
    */
-  async moveLeader(to: MemberRef): Promise<void> {
+  moveLeader(to: MemberRef): Promise<void> {
+    return this.#pending.addTransfer(this.#moveLeader(to));
+  }
+
+  async #moveLeader(to: MemberRef): Promise<void> {
     const request = encode('etcdserverpb.MoveLeaderRequest', { targetID: BigInt(`0x${this.member(to).id}`) });
     await this.#clientWith(SERVER_CONTEXT).channel.unary(Method.MoveLeader, request);
   }
 
-  /**
-   * Partitions the network between the groups. Members that are not listed form one more group, so
-   * `partition([leader])` isolates the leader. It replaces the previous partition. Clients still reach every member.
-   *
-   * @param groups - Arrays of members or their names. A single member is a group of one.
-   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`, or `KVORUM_INVALID_ARGUMENT` if a member is in two groups.
-   * @example
-   * cluster.partition(['m1'], ['m2', 'm3']);
-   */
+  /** @inheritDoc */
   partition(...groups: readonly (MemberRef | readonly MemberRef[])[]): void {
-    this.#partitions.partition(groups);
+    this.#controls.partition(groups);
   }
 
-  /**
-   * Sets the faults of the messages from one member to another. They replace the link's previous faults.
-   *
-   * @param from - The sender, or its name.
-   * @param to - The receiver, or its name.
-   * @param faults - Loss, delay, duplication, reordering, or `cut`. `{}` clears the link's faults.
-   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER` or `KVORUM_INVALID_OPTION`.
-   * @example
-   * cluster.setLinkFaults('m1', 'm2', { dropRate: 0.1, minDelayMs: 20, maxDelayMs: 80 });
-   */
+  /** @inheritDoc */
   setLinkFaults(from: MemberRef, to: MemberRef, faults: LinkFaults): void {
-    this.#partitions.setLinkFaults(from, to, faults, LINK_FAULT_SYNTAX);
+    this.#controls.setLinkFaults(from, to, faults, LINK_FAULT_SYNTAX);
   }
 
   /** @deprecated Use {@link Cluster.setLinkFaults}, whose rates are from 0 to 1. */
   disturb(from: MemberRef, to: MemberRef, faults: Partial<Faults>): void {
-    this.#partitions.setLinkFaults(from, to, faults, DISTURB_SYNTAX);
+    this.#controls.setLinkFaults(from, to, faults, DISTURB_SYNTAX);
   }
 
   /**
@@ -435,10 +387,8 @@ export class Cluster {
    * worker.cut();
    */
   proxy(name: string): Promise<ClusterProxy>;
-  async proxy(name: string, ...ignored: unknown[]): Promise<ClusterProxy> {
-    if (ignored[0] !== undefined)
-      throw invalidArgument('proxy() takes only a name; call cut() or delay() on its result');
-    return await keepAliveUntil(this.#proxies.open(name));
+  proxy(name: string, ...ignored: unknown[]): Promise<ClusterProxy> {
+    return keepAliveUntil(this.#proxies.open(name, ignored));
   }
 
   /** The open proxies, in the order in which they were opened. */
@@ -446,20 +396,9 @@ export class Cluster {
     return this.#proxies.all;
   }
 
-  /**
-   * Adds a rule that fails, delays or holds the matching requests of every client: gRPC, the JSON gateway and
-   * {@link Cluster.client}. If several rules match a request, the oldest one that neither skips it nor is used up fires.
-   *
-   * @param options - Which requests match, and what happens to them.
-   * @returns The rule, which applies at once, also to watches and keep-alives that are already open.
-   * @throws {@link StartError} with `KVORUM_INVALID_OPTION`, also for a failure that etcd cannot produce, or with
-   * `KVORUM_UNKNOWN_PROXY` or `KVORUM_CLUSTER_CLOSED`.
-   * @example
-   * // The put is applied, but its client sees a timeout.
-   * cluster.inject({ method: 'Put', prefix: 'jobs/', error: 'timeout', when: 'after' });
-   */
+  /** @inheritDoc */
   inject(options: RuleOptions): Rule {
-    return this.#interceptor.inject(options);
+    return this.#controls.inject(options);
   }
 
   /** The rules that can still fire or that still hold or delay a request, oldest first. */
@@ -467,33 +406,22 @@ export class Cluster {
     return this.#interceptor.rules;
   }
 
-  /**
-   * Starts recording the requests of every client. Records have keys, but never values, passwords or tokens.
-   *
-   * @param options - Which requests to record; by default all except watch events and keep-alives.
-   * @returns The trace, which runs until its `stop` or until the cluster is closed.
-   * @throws {@link StartError} with `KVORUM_INVALID_OPTION`, `KVORUM_UNKNOWN_PROXY` or `KVORUM_CLUSTER_CLOSED`.
-   * @example
-   * const trace = cluster.trace({ prefix: 'jobs/' });
-   * await cluster.client().put('jobs/1', 'ready');
-   * const [{ method, key, revision }] = trace.stop();
-   */
+  /** @inheritDoc */
   trace(options: TraceOptions = {}): Trace {
     const trace = this.#interceptor.trace(options);
     this.#openScope?.add(() => trace.stop());
     return trace;
   }
 
-  /**
-   * Clears the partition, all link faults and the faults of all proxies, and removes all rules. Whatever is held or
-   * delayed continues immediately.
-   */
+  /** @inheritDoc */
   heal(): void;
   heal(...ignored: unknown[]): void {
-    checkNoArgument('heal()', ignored, 'it heals every link, and setLinkFaults(from, to, {}) heals one');
-    this.#partitions.heal();
-    this.#interceptor.removeRules();
-    this.#proxies.heal();
+    this.#controls.heal(ignored);
+  }
+
+  /** @inheritDoc */
+  healAll(options?: HealAllOptions): Promise<void> {
+    return keepAliveUntil(this.#controls.healAll(options, () => this.#pending.waitForTransfers()));
   }
 
   /**
@@ -522,7 +450,7 @@ export class Cluster {
     checkNoArgument('fork()', ignored, 'for other options, pass a snapshot to startCluster({ fromSnapshot })');
     if (this.closed) throw new ClosedError();
     const scope = this.#openScope;
-    const fill = (directory: DataDirectory) => forkStores(this.#labRequests, this.#membership, directory);
+    const fill = (directory: DataDirectory) => forkStores(this.#controls.requests, this.#membership, directory);
     const options = forkedOptions(this.#options, this.#resolved);
     const fork = await keepAliveUntil(
       Cluster.#start(options, new MemberThreads(options), { parent: { log: this.#log, fill } }),
@@ -531,43 +459,25 @@ export class Cluster {
     return fork;
   }
 
-  /**
-   * Advances the clock of leases, tokens and auto-compaction at once. A lease is renewed on the way if a client keeps it
-   * alive through a member that the leader reaches, and is not cut off by its proxy; the others expire in their order.
-   * Raft, requests and the network keep real time. Without a leader, the call first waits for an election.
-   *
-   * @param options - How much time passes.
-   * @returns The leases that expired, and those that were kept alive.
-   * @throws {@link StartError} with `KVORUM_INVALID_OPTION` or `KVORUM_NO_LEADER`.
-   * @example
-   * const { expired } = await cluster.advance({ seconds: 600 });
-   */
+  /** @inheritDoc */
   advance(options: AdvanceOptions): Promise<AdvanceResult> {
-    return this.#clock.advance(options);
+    return this.#controls.advance(options);
   }
 
-  /**
-   * Creates a client that reaches the members without sockets. It is closed with the cluster, or by its `close`. With
-   * auth enabled it has all permissions, because the program that runs the cluster is its administrator.
-   *
-   * @param options - A member to pin the client to.
-   * @returns The client.
-   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER`.
-   * @example
-   * const minority = cluster.client({ member: 'm3' });
-   */
+  /** @inheritDoc */
   client(options: ClusterClientOptions = {}): EtcdClient {
-    const client = this.#userClient(options);
+    return this.#createUserClient(this.#openUserChannel(options));
+  }
+
+  #openUserChannel(options: ClusterClientOptions, proxy?: CallContext['proxy']): Channel {
+    const pinned = this.#controls.findPinned(options)?.handle.port;
+    return this.#clientWith({ ...SERVER_CONTEXT, proxy }, pinned, this.#interception).channel;
+  }
+
+  #createUserClient(channel: Channel): EtcdClient {
+    const client = createClient({ ...channel, leaseHolders: this.#controls.clock.leaseHolders });
     this.#openScope?.add(() => client.close());
     return client;
-  }
-
-  #userClient(options: ClusterClientOptions, proxy?: CallContext['proxy']): EtcdClient {
-    const example = "client({ member: 'm2' })";
-    checkOptionsArgument(example, options, nullableRules({ member: MEMBER }));
-    // `{ member: cluster.leader() }` during an election must not give an unpinned client.
-    const pinned = 'member' in options ? findMember(this.#supervisors, options.member).handle.port : undefined;
-    return this.#clientWith({ ...SERVER_CONTEXT, proxy }, pinned, this.#interception);
   }
 
   get #interception(): Interception {
@@ -635,7 +545,7 @@ export class Cluster {
    * @internal
    */
   async clientOf(token: string | undefined, member?: MemberRef): Promise<EtcdClient> {
-    const pinned = member === undefined ? undefined : findMember(this.#supervisors, member).handle.port;
+    const pinned = member === undefined ? undefined : this.#controls.member(member).handle.port;
     return this.#clientWith({ principal: await principalOf(this.#auth, token) }, pinned);
   }
 
@@ -645,7 +555,7 @@ export class Cluster {
    * @internal
    */
   async applicationClientOf(token: string | undefined, member: MemberRef): Promise<EtcdClient> {
-    const pinned = findMember(this.#supervisors, member).handle.port;
+    const pinned = this.#controls.member(member).handle.port;
     return this.#clientWith({ principal: await principalOf(this.#auth, token) }, pinned, this.#interception);
   }
 
@@ -671,10 +581,11 @@ export class Cluster {
   async hashes(): Promise<ReadonlyMap<string, number>> {
     const { revision } = await this.#clientWith(SERVER_CONTEXT).getAll('\0', { countOnly: true });
     const active = this.#supervisors.filter(({ running, paused }) => running && !paused);
-    const hashes = active.map(async ({ name, handle }) => {
-      await this.#confirmApplied(handle.port);
+    const hashes = active.map(async member => {
+      const { name, handle } = member;
+      await this.#controls.requests.confirmApplied(member);
       const request = encode('etcdserverpb.HashKVRequest', { revision });
-      const response = await this.#memberClient(handle.port).channel.unary(Method.HashKv, request);
+      const response = await this.#clientWith(SERVER_CONTEXT, handle.port).channel.unary(Method.HashKv, request);
       const { hash } = decode('etcdserverpb.HashKVResponse', response);
       return [name, hash] as const;
     });
@@ -702,25 +613,14 @@ export class Cluster {
   }
 
   async #snapshot(path: string, options: { readonly signal?: AbortSignal }): Promise<SavedSnapshot> {
-    const port = this.#preferredPort();
-    await this.#confirmApplied(port, options);
+    const member = this.#controls.topology.preferredMember();
+    await this.#controls.requests.confirmApplied(member, options);
     try {
-      return await saveSnapshot(port, path, options.signal);
+      return await saveSnapshot(member.handle.port, path, options.signal);
     } catch (cause) {
       if (!(cause instanceof SnapshotFailure)) throw cause;
       throw new StartError('KVORUM_SNAPSHOT_FAILED', cause.message, { cause });
     }
-  }
-
-  /** Resolves when a member has applied everything that was committed before. */
-  async #confirmApplied(port: MemberPort, options: CallOptions = {}): Promise<void> {
-    const request = encode('etcdserverpb.MemberListRequest', { linearizable: true });
-    await this.#memberClient(port).channel.unary(Method.MemberList, request, options);
-  }
-
-  /** Returns a client that is pinned to one member and has all permissions. It retries reads after a leader change. */
-  #memberClient(port: MemberPort): EtcdClient {
-    return this.#clientWith(SERVER_CONTEXT, port);
   }
 
   /**
@@ -753,7 +653,7 @@ export class Cluster {
         ...parts,
         member: members[0] as MemberSupervisor,
         hostDoorbell: this.#hostDoorbell,
-      }) ?? startMembers(members, this.#damage, this.#topology, this.#membership));
+      }) ?? startMembers(members, this.#damage, this.#controls.topology, this.#membership));
       await loadInitialKeys?.(this.internalClient());
     } catch (error) {
       await this.#membership.close();
@@ -763,7 +663,7 @@ export class Cluster {
   }
 
   #preferredPort(): MemberPort {
-    return this.#topology.preferredMember().handle.port;
+    return this.#controls.topology.preferredMember().handle.port;
   }
 
   #keepProcessAlive(): void {

@@ -1,6 +1,7 @@
 /** Wires a new member into its cluster: boot config, links to the other members, and callbacks. */
 import type { Logger } from 'pino';
 import { EtcdError } from '../../client/client.js';
+import type { ClockOffset } from '../../transport/clock-offset.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import type { DoorbellBuffer } from '../../transport/doorbell.js';
 import { GrpcCode } from '../../wire/errors.js';
@@ -26,7 +27,7 @@ export interface MemberContext {
   readonly bootstrap: BootstrapResult;
   readonly mesh: Mesh;
   readonly hostDoorbell: DoorbellBuffer;
-  readonly clockOffset: SharedArrayBuffer;
+  readonly clockOffset: ClockOffset;
   readonly logger: Logger;
   readonly membership: MembershipManager;
   readonly damage: DamageReport;
@@ -58,7 +59,7 @@ export function createSupervisor(
     mayBootstrap: !(isInitial ? description.complete : known?.complete === true),
     doorbell: mesh.doorbell(position),
     hostDoorbell,
-    clockOffset,
+    clockOffset: clockOffset.buffer,
     peers: () => mesh.peersOf(position),
     ...bootstrap.bootConfig,
   };

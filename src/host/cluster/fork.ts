@@ -60,7 +60,7 @@ function forkedDescription<Description extends Omit<ClusterDescription, 'formatV
 
 /** Fills the fork's directory: one member creates all stores, with every write that was acknowledged until now. */
 export function forkStores(
-  requests: LabRequests,
+  requests: LabRequests<MemberSupervisor>,
   membership: MembershipManager,
   directory: DataDirectory,
 ): Promise<void> {

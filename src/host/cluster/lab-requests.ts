@@ -1,52 +1,52 @@
 /**
- * Sends the requests of checkpoints, forks, `advance` and `replaceMember` to the members.
+ * Sends the requests of checkpoints, forks, `advance`, `healAll` and `replaceMember` to the members.
  *
  * Operations run one at a time. A request goes to a leader that has a quorum, and is retried if that leader fails.
  */
 import { type CallOptions, EtcdError } from '../../client/channel.js';
-import { ClosedError } from '../../client/client.js';
+import { ClosedError, type EtcdClient } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
-import { keepAliveUntil } from '../../runtime/hold-process.js';
-import { realClock } from '../../runtime/real-clock.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
-import type { MemberSupervisor } from './supervisor.js';
-import type { Topology } from './topology.js';
+import type { HostedMember, Topology, TopologyContext } from './topology.js';
 
 export type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
 export type LabResponse = Message<'kvorumpb.LabResponse'>;
 
-/** Resolves when a member has applied everything that was committed before the call. */
-type ConfirmApplied = (port: MemberPort, options: CallOptions) => Promise<void>;
+export interface LabRequestsContext<Member> extends Pick<TopologyContext<Member>, 'clock' | 'electionTimeoutMs'> {
+  /** Returns a client that is pinned to one member, bypasses rules and retries reads. */
+  readonly memberClient: (port: MemberPort) => EtcdClient;
+  /** Receives the promises that a user waits for, and returns one that settles like them. */
+  readonly awaited: <Value>(work: Promise<Value>) => Promise<Value>;
+}
 
-const RETRY_MS = 20;
+export const RETRY_MS = 20;
 
-export class LabRequests {
-  readonly topology: Topology;
-  readonly #electionTimeoutMs: number;
-  readonly #confirmApplied: ConfirmApplied;
+export class LabRequests<Member extends HostedMember> {
+  readonly topology: Topology<Member>;
+  readonly #context: LabRequestsContext<Member>;
   readonly #operations = new SerialQueue();
 
-  constructor(topology: Topology, electionTimeoutMs: number, confirmApplied: ConfirmApplied) {
+  constructor(topology: Topology<Member>, context: LabRequestsContext<Member>) {
     this.topology = topology;
-    this.#electionTimeoutMs = electionTimeoutMs;
-    this.#confirmApplied = confirmApplied;
+    this.#context = context;
   }
 
   /** Runs `operation` after all earlier ones. The process stays alive until then. */
   enqueue<Result>(operation: () => Promise<Result>): Promise<Result> {
-    return keepAliveUntil(this.#operations.run(operation));
+    return this.#context.awaited(this.#operations.run(operation));
   }
 
   /** Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. */
-  async withLeader<Result>(attempt: (leader: MemberSupervisor) => Promise<Result>): Promise<Result> {
-    const deadlineMs = realClock.nowMs() + this.topology.timeoutMs;
+  async withLeader<Result>(attempt: (leader: Member) => Promise<Result>): Promise<Result> {
+    const { clock } = this.#context;
+    const deadlineMs = clock.nowMs() + this.topology.timeoutMs;
     let cause: EtcdError | undefined;
-    while (realClock.nowMs() < deadlineMs) {
+    while (clock.nowMs() < deadlineMs) {
       const leader = await this.topology.waitForLeader(deadlineMs);
       if (leader === undefined) break;
       try {
@@ -55,7 +55,7 @@ export class LabRequests {
         if (!(error instanceof EtcdError) || error instanceof ClosedError) throw error;
         cause = error;
       }
-      await sleep(realClock, RETRY_MS);
+      await sleep(clock, RETRY_MS);
     }
     const reason = cause?.message ?? 'no leader has a quorum';
     const message = `the cluster does not respond: ${reason}; start, resume or reconnect a majority of its members`;
@@ -63,9 +63,9 @@ export class LabRequests {
   }
 
   /** Sends one request to `member`. The default timeout allows for a slow disk, and for a retry at another leader. */
-  async send(member: MemberSupervisor, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
+  async send(member: Member, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
     const { port, diskFaults } = member.handle;
-    const timeout = options ?? { timeoutMs: 2 * (this.#electionTimeoutMs + diskFaults.delayMs) };
+    const timeout = options ?? { timeoutMs: 2 * (this.#context.electionTimeoutMs + diskFaults.delayMs) };
     const response = await callMember(
       port,
       Method.Lab,
@@ -76,16 +76,27 @@ export class LabRequests {
     return decode('kvorumpb.LabResponse', response);
   }
 
+  /** Sends a request that takes effect although it is canceled, as soon as `member` reads it. */
+  post(member: Member, request: LabRequest): void {
+    this.send(member, request, { timeoutMs: 1 }).catch(() => {});
+  }
+
+  /** Resolves when `member` has applied everything that was committed before the call. */
+  async confirmApplied(member: Member, options?: CallOptions): Promise<void> {
+    await this.#context.memberClient(member.handle.port).memberList(options);
+  }
+
   /**
    * Waits until the members that keep up with the leader have applied everything that is committed, and runs `next` for
-   * each. The others catch up when their faults end.
+   * each. Returns those members. The others catch up when their faults end.
    */
-  async catchUp(next?: (member: MemberSupervisor) => Promise<unknown>): Promise<void> {
+  async catchUp(next?: (member: Member) => Promise<unknown>): Promise<Member[]> {
     const { topology } = this;
     const leader = await this.withLeader(async found => found);
-    const catchUps = topology.keepingUpWith(leader).map(async member => {
+    const members = topology.keepingUpWith(leader);
+    const catchUps = members.map(async member => {
       try {
-        await this.#confirmApplied(member.handle.port, { timeoutMs: topology.timeoutMs });
+        await this.confirmApplied(member, { timeoutMs: topology.timeoutMs });
         await next?.(member);
       } catch (cause) {
         if (cause instanceof ClosedError) throw cause;
@@ -95,5 +106,6 @@ export class LabRequests {
       }
     });
     await Promise.all(catchUps);
+    return members;
   }
 }

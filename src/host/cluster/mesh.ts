@@ -13,6 +13,7 @@ import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/d
 import { type Faults, LinkFaultCells } from '../../transport/faults.js';
 import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/layout.js';
 import { releaseLink, takeLink } from '../member/pool.js';
+import type { Network } from './topology.js';
 
 /** The size of each ring between two members: two full appends of the largest request. */
 const PEER_RING_BYTES = 8 * 1024 * 1024;
@@ -25,7 +26,7 @@ interface Node {
   readonly to: Map<number, LinkBuffers>;
 }
 
-export class Mesh {
+export class Mesh implements Network {
   readonly #nodes = new Map<number, Node>();
   /** The group of each member during a partition, by position. */
   #groups = new Map<number, number>();
@@ -87,35 +88,26 @@ export class Mesh {
     return { position: other, id: peer.id, doorbell: peer.doorbell, fromPeer, toPeer, isRemote: peer.isRemote };
   }
 
-  /**
-   * Cuts exactly the links between members of different groups. Members in no group, now or later, form one together.
-   */
+  /** A member that joins later belongs to no group. */
   partition(groups: readonly (readonly number[])[]): void {
     this.#groups = new Map(groups.flatMap((group, at) => group.map(position => [position, at])));
     this.#applyPartition();
     this.#requestTicks();
   }
 
-  /** Returns the faults of the two links between two members. */
   faultsBetween(position: number, other: number): Faults[] {
     if (position === other) return [];
     const { fromPeer, toPeer } = this.between(position, other);
     return [fromPeer, toPeer].map(link => new LinkFaultCells(link).get());
   }
 
-  /** Clears partitions and all other faults. */
   heal(): void {
     this.#groups.clear();
     for (const [from, { to }] of this.#nodes) for (const other of to.keys()) this.setFaults(from, other, {});
   }
 
-  /** Sets the faults of the link from one member to another. A shorter delay releases the messages in transit. */
   setFaults(from: number, to: number, faults: Partial<Faults>): void {
-    const { toPeer } = this.between(from, to);
-    const link = new LinkFaultCells(toPeer);
-    const isShorter = (faults.delayMsMax ?? 0) < link.get().delayMsMax;
-    link.set(faults);
-    if (isShorter) link.endDelays();
+    new LinkFaultCells(this.between(from, to).toPeer).replace(faults);
     this.#requestTicks();
   }
 

@@ -4,8 +4,10 @@
  * Invariant: endpoints are opened and closed one at a time, so that every proxy has them in the order of the members.
  */
 
+import type { Logger } from 'pino';
 import { escapeLine } from '../../base/escape.js';
 import { didYouMean } from '../../base/nearest.js';
+import { invalidArgument } from '../arguments.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { checkProxyName } from '../proxy/link.js';
 import { StartError } from '../start-error.js';
@@ -40,10 +42,10 @@ export class Proxies {
   }
 
   /** Returns the proxy with this name, and opens it if there is none. Throws StartError. */
-  async open(name: string): Promise<RunningProxy> {
-    checkProxyName(name);
-    this.#checkOpen(name);
-    const proxy = this.#proxies.get(name) ?? this.#create(name);
+  async open(name: string, ignored: readonly unknown[]): Promise<RunningProxy> {
+    if (ignored[0] !== undefined)
+      throw invalidArgument('proxy() takes only a name; call cut() or delay() on its result');
+    const proxy = this.#findOrCreate(name);
     try {
       await this.#changes.run(() => this.#listen(proxy));
     } catch (error) {
@@ -55,13 +57,20 @@ export class Proxies {
     return proxy;
   }
 
+  /** Like `open`, for a cluster without endpoints. */
+  openAtOnce(name: string): RunningProxy {
+    const proxy = this.#findOrCreate(name);
+    this.#opened.add(proxy);
+    return proxy;
+  }
+
   /** Gives every proxy an endpoint for a member, until `whenRemoved` resolves. */
-  addMember(id: bigint, endpoint: Endpoint, whenRemoved: Promise<void>): void {
+  addMember(id: bigint, endpoint: Endpoint, whenRemoved: Promise<void>, logger: Logger): void {
     this.#endpoints.set(id, endpoint);
     for (const proxy of this.#proxies.values()) {
       this.#changes
         .run(() => this.#listen(proxy))
-        .catch(err => this.#context.logger.error({ err, proxy: proxy.name }, 'failed to open the endpoint of a proxy'));
+        .catch(err => logger.error({ err, proxy: proxy.name }, 'failed to open the endpoint of a proxy'));
     }
     void whenRemoved.then(() => {
       this.#endpoints.delete(id);
@@ -77,19 +86,21 @@ export class Proxies {
     return await this.#changes.run(async () => result);
   }
 
-  heal(): void {
-    for (const proxy of this.all) proxy.heal();
-  }
-
   close(): void {
     this.#isClosed = true;
     for (const proxy of [...this.#proxies.values()]) void proxy.close();
   }
 
+  #findOrCreate(name: string): RunningProxy {
+    checkProxyName(name);
+    this.#checkOpen(name);
+    return this.#proxies.get(name) ?? this.#create(name);
+  }
+
   #create(name: string): RunningProxy {
     const proxy = new RunningProxy(name, this.#context, () => this.#proxies.delete(name));
     this.#proxies.set(name, proxy);
-    this.#context.addToScope(() => proxy.close());
+    this.#context.onCreate(proxy);
     return proxy;
   }
 

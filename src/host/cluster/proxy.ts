@@ -1,9 +1,8 @@
-/** A proxy of a running cluster: its faults (proxy/link.ts), a listener for each member, and its in-process clients. */
+/** A real or simulated cluster's proxy: its faults (proxy/link.ts), a listener for each member, and its clients. */
 import { type InspectOptions, inspect } from 'node:util';
-import type { Logger } from 'pino';
 import type { Channel } from '../../client/channel.js';
-import { createClient, type EtcdClient } from '../../client/client.js';
-import { realClock } from '../../runtime/real-clock.js';
+import type { EtcdClient } from '../../client/client.js';
+import type { Clock } from '../../runtime/clock.js';
 import { checkNoArgument } from '../arguments.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { withProxyUrls } from '../endpoint/proxied-call.js';
@@ -13,88 +12,37 @@ import { ProxyLink } from '../proxy/link.js';
 import { ProxyListener } from '../proxy/listener.js';
 import { Relay } from '../proxy/relay.js';
 import { StartError } from '../start-error.js';
-import type { MemberRef } from './supervisor.js';
+import type { ClusterClientOptions, TestProxy } from './test-cluster.js';
 
 /** Options of {@link ClusterProxy.client}. */
-export interface ProxyClientOptions {
-  /** Sends every call to this member, even while it is down, paused or partitioned. By default calls go to the leader. */
-  readonly member?: MemberRef;
-}
+export interface ProxyClientOptions extends ClusterClientOptions {}
 
 /**
  * The network between one instance of an application and the cluster. Its faults affect only the clients that use its
  * endpoints or its `client()`. A member list that is requested through a proxy has the proxy's endpoints, so a client
  * with auto-sync stays behind it.
  */
-export interface ClusterProxy {
-  /** The proxy's name, by which rules and traces select its requests. */
-  readonly name: string;
+export interface ClusterProxy extends TestProxy {
   /**
    * The client URLs, one for each member, in the order of the members. They serve everything that the members' own
    * endpoints serve, with the same certificates and users.
    */
   readonly endpoints: string[];
-  /** Whether the proxy is cut. */
-  readonly isCut: boolean;
-  /** The latency that the proxy adds, in milliseconds. */
-  readonly delayMs: number;
   /** The number of open TCP connections to the proxy's endpoints. */
   readonly connections: number;
-  /** Whether the proxy or its cluster was closed. */
-  readonly closed: boolean;
-  /**
-   * Creates a client behind this proxy. Like `cluster.client()`, it needs no sockets and has all permissions. It is
-   * closed with the proxy, or by its `close`.
-   *
-   * @param options - A member to pin the client to.
-   * @returns The client.
-   * @throws {@link StartError} with `KVORUM_UNKNOWN_MEMBER` or `KVORUM_PROXY_CLOSED`.
-   */
-  client(options?: ProxyClientOptions): EtcdClient;
-  /**
-   * Stops all traffic in both directions until `heal`, pings included. Connections stay open, and new ones get no
-   * response. `cluster.advance()` expires the leases of the proxy's clients.
-   *
-   * @throws {@link StartError} with `KVORUM_PROXY_CLOSED`.
-   * @example
-   * worker.cut();
-   * await cluster.advance({ seconds: 60 }); // the worker's lock is free, and the worker does not know
-   */
-  cut(): void;
-  /**
-   * Closes the proxy's connections at once and discards the data in flight. A write in flight may have been applied.
-   * Clients can reconnect; a cut or a delay continues.
-   *
-   * @throws {@link StartError} with `KVORUM_PROXY_CLOSED`.
-   */
-  reset(): void;
-  /**
-   * Delays everything that the cluster sends to the proxy's clients, so that each call and each watch event takes that
-   * much longer. The order is preserved. It replaces the previous delay.
-   *
-   * @param delayMs - The latency in milliseconds, from 0 to 60000.
-   * @throws {@link StartError} with `KVORUM_INVALID_ARGUMENT` or `KVORUM_PROXY_CLOSED`.
-   */
-  delay(delayMs: number): void;
-  /** Ends the cut and the delay. As in TCP, the data that was held is delivered, in its order. */
-  heal(): void;
-  /**
-   * Closes the proxy's endpoints, connections and clients, and frees its name.
-   *
-   * @returns A promise that resolves when the proxy is closed.
-   */
-  close(): Promise<void>;
-  /** Calls {@link ClusterProxy.close}, for `await using`. */
-  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /** What a proxy needs of its cluster. */
 export interface ProxyContext {
-  readonly logger: Logger;
-  /** Calls `dispose` when the current test of a fixture ends. Does nothing outside of fixtures. */
-  readonly addToScope: (dispose: () => unknown) => void;
-  /** Creates an in-process client whose calls carry `proxy`. */
-  readonly createClient: (options: ProxyClientOptions, proxy: CallProxy) => EtcdClient;
+  readonly clock: Clock;
+  /** Records what the user did to the proxy, for the report of a failed test. */
+  readonly record: (event: string) => void;
+  /** Called for each new proxy. */
+  readonly onCreate: (proxy: TestProxy) => void;
+  /** Opens an in-process channel whose calls carry `proxy`. */
+  readonly openChannel: (options: ProxyClientOptions, proxy: CallProxy) => Channel;
+  /** Creates a client for the user. */
+  readonly createClient: (channel: Channel) => EtcdClient;
 }
 
 export class RunningProxy implements ClusterProxy {
@@ -110,7 +58,7 @@ export class RunningProxy implements ClusterProxy {
   constructor(name: string, context: ProxyContext, onClose: () => void) {
     this.name = name;
     this.#context = context;
-    this.#link = new ProxyLink(name, realClock);
+    this.#link = new ProxyLink(name, context.clock);
     this.#onClose = onClose;
   }
 
@@ -137,7 +85,7 @@ export class RunningProxy implements ClusterProxy {
   client(options: ProxyClientOptions = {}): EtcdClient {
     this.#checkOpen('create a client of');
     const link = this.#link;
-    const proxied = proxiedChannel(this.#context.createClient(options, link).channel, link);
+    const proxied = proxiedChannel(this.#context.openChannel(options, link), link);
     const channel: Channel = {
       ...proxied,
       unary: async (method, ...rest) => withProxyUrls(method, await proxied.unary(method, ...rest), link),
@@ -147,36 +95,34 @@ export class RunningProxy implements ClusterProxy {
       },
     };
     this.#clients.add(channel);
-    const client = createClient(channel);
-    this.#context.addToScope(() => client.close());
-    return client;
+    return this.#context.createClient(channel);
   }
 
   cut(...ignored: unknown[]): void {
     this.#checkOpen('cut');
     checkNoArgument('cut()', ignored, 'the proxy stays cut off from all members until heal()');
     this.#link.cut();
-    this.#context.logger.info({ proxy: this.name }, 'cut a proxy');
+    this.#record('was cut');
   }
 
   reset(...ignored: unknown[]): void {
     this.#checkOpen('reset');
     checkNoArgument('reset()', ignored, 'it closes all connections of the proxy');
     this.#link.reset();
-    this.#context.logger.info({ proxy: this.name }, 'reset the connections of a proxy');
+    this.#record('was reset');
   }
 
   delay(delayMs: number): void {
     this.#checkOpen('delay');
     this.#link.delay(delayMs);
-    this.#context.logger.info({ proxy: this.name, delayMs }, 'set the delay of a proxy');
+    this.#record(`was delayed by ${delayMs} ms`);
   }
 
   heal(...ignored: unknown[]): void {
     checkNoArgument('heal()', ignored, 'it ends the cut and the delay');
     const hadFaults = this.isCut || this.delayMs > 0;
     this.#link.heal();
-    if (hadFaults) this.#context.logger.info({ proxy: this.name }, 'healed a proxy');
+    if (hadFaults) this.#record('healed');
   }
 
   /** Opens the endpoint for a member, unless it is open. Throws StartError. */
@@ -216,6 +162,10 @@ export class RunningProxy implements ClusterProxy {
 
   [inspect.custom](_depth: number, options: InspectOptions): string {
     return inspect(this.toJSON(), { ...options, depth: 2 });
+  }
+
+  #record(event: string): void {
+    this.#context.record(`proxy ${this.name} ${event}`);
   }
 
   #checkOpen(action: string): void {

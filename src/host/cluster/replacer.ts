@@ -31,7 +31,7 @@ const POLL_MS = 2_000;
 /** The parts of the cluster that a replacement needs. */
 export interface ReplacerContext {
   readonly membership: MembershipManager;
-  readonly requests: LabRequests;
+  readonly requests: LabRequests<MemberSupervisor>;
   readonly damage: DamageReport;
   readonly directory: DataDirectory;
   readonly durable: boolean;

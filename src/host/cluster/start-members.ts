@@ -20,7 +20,7 @@ const MEMBER_TABLE_TIMEOUT_MS = 2_000;
 export async function startMembers(
   starting: readonly MemberSupervisor[],
   damage: DamageReport,
-  topology: Topology,
+  topology: Topology<MemberSupervisor>,
   membership: MembershipManager,
 ): Promise<void> {
   const deferredLogs = starting.map(member => member.deferDamageLog());
@@ -59,7 +59,7 @@ function compareCandidates(a: MemberReport, b: MemberReport): number {
 async function waitUntilReady(
   starting: readonly MemberSupervisor[],
   damage: DamageReport,
-  topology: Topology,
+  topology: Topology<MemberSupervisor>,
   membership: MembershipManager,
 ): Promise<void> {
   const startMs = realClock.nowMs();

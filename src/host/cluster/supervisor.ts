@@ -23,7 +23,7 @@ import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import type { ReplaceMember } from '../api/replace-member.js';
-import { checkNoArgument, checkOptionsArgument, nullableRules } from '../arguments.js';
+import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
@@ -33,6 +33,8 @@ import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
 import { invalidOption, StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
+import type { TestMember } from './test-cluster.js';
+import { type HostedMember, ROLE_NAMES } from './topology.js';
 
 /** The backoff before a member that keeps dying is restarted. It doubles from `first` to `last`. */
 const RESTART_BACKOFF_MS = { first: 100, last: 5_000 } as const;
@@ -41,7 +43,7 @@ const RESTART_BACKOFF_MS = { first: 100, last: 5_000 } as const;
 const DISK_DELAY_MS_MAX = 60_000;
 
 /** Maximum time that `member.start()` waits for the member to know a leader. */
-const START_READY_TIMEOUT_MS = 2_000;
+export const START_READY_TIMEOUT_MS = 2_000;
 
 /** After a member has run this long, its backoff is reset. */
 const BACKOFF_RESET_MS = 60_000;
@@ -55,17 +57,11 @@ export type { DiskFaults } from '../../transport/disk-faults.js';
 export type MemberRef = ClusterMember | string;
 
 /** One member of a cluster. */
-export interface ClusterMember {
-  /** The member's name, by default `m1`, `m2`, and so on. */
-  readonly name: string;
-  /** The member's id as etcdctl prints it, in lower-case hexadecimal. */
-  readonly id: string;
+export interface ClusterMember extends TestMember {
   /** The member's client URL, such as `http://127.0.0.1:2379`. */
   readonly endpoint: string;
   /** The URL of the additional listener for metrics; undefined without `listenMetricsUrls`. */
   readonly metricsUrl: string | undefined;
-  /** Whether the member's thread is running. */
-  readonly running: boolean;
   /** The damage to the member's files that keeps it down, with the file's path; undefined if none was found. */
   readonly damage: string | undefined;
   /**
@@ -83,18 +79,6 @@ export interface ClusterMember {
    */
   start(): Promise<void>;
   /**
-   * Stops the member immediately, as `kill -9` would stop its process. It stays down until `start`.
-   *
-   * @returns A promise that resolves when the member has stopped.
-   * @example
-   * const leader = await cluster.waitForLeader();
-   * await leader.kill();
-   * await cluster.waitForLeader({ not: leader });
-   */
-  kill(): Promise<void>;
-  /** Whether the member is paused. */
-  readonly paused: boolean;
-  /**
    * Pauses the member until `resume`, as SIGSTOP pauses a process. Its gRPC connections get no response, not even to a
    * ping. If it was the leader, the others elect a new one. /metrics still responds, and health checks fail. `stop`,
    * `kill` and a removal end the pause.
@@ -102,8 +86,6 @@ export interface ClusterMember {
    * @throws {@link StartError} with `KVORUM_MEMBER_NOT_RUNNING`.
    */
   pause(): Promise<void>;
-  /** Resumes a paused member. */
-  resume(): void;
   /**
    * Injects faults into the member's disk. They replace the previous ones and persist across restarts. A full disk
    * takes effect within 100 ms.
@@ -118,9 +100,6 @@ export interface ClusterMember {
 
 const DISK_FAULT_RULES = nullableRules<DiskFaults>({ delayMs: NUMBER, failNextSync: BOOLEAN, full: BOOLEAN });
 
-/** Indexed by the value of Cell.role. */
-const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
-
 /** The cluster's callbacks for one member. */
 export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members'> {
   /** Returns one line that describes the member's damage and the remedy. */
@@ -130,13 +109,12 @@ export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'mem
   readonly interceptor: Interceptor;
 }
 
-export class MemberSupervisor implements ClusterMember {
+export class MemberSupervisor implements ClusterMember, HostedMember {
   readonly name: string;
   readonly id: string;
   readonly handle: MemberHandle;
   /** Resolves when the member was removed from the cluster and its thread has exited. */
   readonly whenRemoved: Promise<void>;
-  /** The member was removed from the cluster, or is being removed. */
   removed = false;
   damage: string | undefined;
   readonly #describeDamage: () => string;
@@ -210,7 +188,6 @@ export class MemberSupervisor implements ClusterMember {
     return this.handle.state === 'up';
   }
 
-  /** The member's Raft term, as it last published it. */
   get term(): number {
     return this.handle.cells.get(Cell.term);
   }
@@ -245,6 +222,7 @@ export class MemberSupervisor implements ClusterMember {
     if (this.#isClosed) {
       throw new StartError('KVORUM_CLUSTER_CLOSED', `cannot start member ${this.name}: its cluster is closed`);
     }
+    if (!this.#shouldRun) this.#logger.info('starting the member');
     this.#shouldRun = true;
     this.#deaths = 0;
     await this.#transitions.run(() => this.#ensureRunning());
@@ -260,6 +238,7 @@ export class MemberSupervisor implements ClusterMember {
   }
 
   stop(): Promise<void> {
+    if (this.#shouldRun) this.#logger.info('stopping the member');
     this.#shouldRun = false;
     const stopped = this.#transitions.run(async () => {
       this.handle.port.endStreams();
@@ -290,6 +269,7 @@ export class MemberSupervisor implements ClusterMember {
   }
 
   kill(): Promise<void> {
+    if (this.#shouldRun) this.#logger.info('killing the member');
     this.#shouldRun = false;
     // Not queued, so that it interrupts a start or a graceful stop.
     void this.handle.crash();
@@ -302,13 +282,7 @@ export class MemberSupervisor implements ClusterMember {
   }
 
   async pause(...ignored: unknown[]): Promise<void> {
-    checkNoArgument('pause()', ignored, 'the pause lasts until resume()');
-    if (!this.running) {
-      throw new StartError(
-        'KVORUM_MEMBER_NOT_RUNNING',
-        `member ${this.name} is not running; start it before pausing it`,
-      );
-    }
+    checkCanPause(this, ignored);
     this.#endpoint.freeze();
     const paused = this.handle.pause();
     this.handle.port.failOverStreams();
@@ -334,7 +308,6 @@ export class MemberSupervisor implements ClusterMember {
     this.#logger.info({ delayMs, failNextSync, full }, 'set disk faults');
   }
 
-  /** Resolves when everything that the member's gRPC clients have sent so far is in its ring. */
   roundTrip(): Promise<void> {
     return this.#endpoint.roundTrip();
   }
@@ -365,7 +338,6 @@ export class MemberSupervisor implements ClusterMember {
     return inspect(this.toJSON(), { ...options, breakLength: Number.POSITIVE_INFINITY });
   }
 
-  /** The member's Raft role, or why it has none. */
   get role(): string | undefined {
     if (this.removed) return 'removed';
     if (!this.running) return this.damage === undefined ? 'down' : 'damaged';

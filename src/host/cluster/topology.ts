@@ -5,40 +5,75 @@
  * faults of all links, so it detects immediately that such a leader has no quorum.
  */
 import { ClosedError } from '../../client/client.js';
-import { sleep } from '../../runtime/clock.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { Cell, Role } from '../../transport/control.js';
-import type { MembershipManager } from './membership.js';
-import type { Mesh } from './mesh.js';
-import type { MemberSupervisor } from './supervisor.js';
+import { type Clock, sleep } from '../../runtime/clock.js';
+import { Cell, Role, type StatusCells } from '../../transport/control.js';
+import type { DiskFaultCells } from '../../transport/disk-faults.js';
+import type { Faults } from '../../transport/faults.js';
+import type { MemberPort } from '../member/port.js';
+import type { TestMember } from './test-cluster.js';
+
+/** The host's side of a real or a simulated member. */
+export interface HostedMember extends TestMember {
+  /** The member was removed from the cluster, or is being removed. */
+  readonly removed: boolean;
+  /** The member's Raft term, as it last published it. */
+  readonly term: number;
+  /** The member's Raft role, or why it has none. */
+  readonly role: string | undefined;
+  readonly handle: {
+    readonly position: number;
+    readonly port: MemberPort;
+    readonly cells: StatusCells;
+    readonly diskFaults: DiskFaultCells;
+  };
+  /** Resolves when the member's gRPC clients have received its responses, and their requests are in its ring. */
+  roundTrip(): Promise<void>;
+}
+
+/** The links between the members, which are named by their positions. */
+export interface Network {
+  /** Cuts exactly the links between members of different groups. Members in no group form one together. */
+  partition(groups: readonly (readonly number[])[]): void;
+  /** Replaces the faults of the link from one member to another. */
+  setFaults(from: number, to: number, faults: Partial<Faults>): void;
+  /** Returns the faults of the two links between two members. */
+  faultsBetween(position: number, other: number): Faults[];
+  /** Clears partitions and all other faults. */
+  heal(): void;
+}
+
+export interface TopologyContext<Member> {
+  readonly clock: Clock;
+  readonly network: Network;
+  readonly membership: { readonly members: readonly Member[]; readonly voterIds: readonly string[] };
+  readonly electionTimeoutMs: number;
+  readonly isClosed: () => boolean;
+}
+
+/** Indexed by the value of Cell.role. */
+export const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 
 /** How often the members' status cells are read during a wait. */
 const POLL_MS = 5;
 /** From this loss rate on, a member may take many seconds to catch up. */
 const LOSSY_PERMILLE = 300;
 
-export class Topology {
-  readonly #mesh: Mesh;
-  readonly #membership: MembershipManager;
-  readonly #electionTimeoutMs: number;
-  readonly #isClosed: () => boolean;
+export class Topology<Member extends HostedMember> {
+  readonly #context: TopologyContext<Member>;
 
-  constructor(mesh: Mesh, membership: MembershipManager, electionTimeoutMs: number, isClosed: () => boolean) {
-    this.#isClosed = isClosed;
-    this.#mesh = mesh;
-    this.#membership = membership;
-    this.#electionTimeoutMs = electionTimeoutMs;
+  constructor(context: TopologyContext<Member>) {
+    this.#context = context;
   }
 
   /** How long to wait for a leader, or for a member that is behind, unless the caller sets a timeout. */
   get timeoutMs(): number {
-    return Math.max(10_000, 4 * this.#electionTimeoutMs);
+    return Math.max(10_000, 4 * this.#context.electionTimeoutMs);
   }
 
   /** Returns the active member with the highest term among those that believe they lead. */
-  leader(): MemberSupervisor | undefined {
-    let leader: MemberSupervisor | undefined;
-    for (const member of this.#membership.members) {
+  leader(): Member | undefined {
+    let leader: Member | undefined;
+    for (const member of this.#context.membership.members) {
       if (!isActive(member) || member.handle.cells.get(Cell.role) !== Role.leader) continue;
       if (leader === undefined || member.term > leader.term) leader = member;
     }
@@ -46,18 +81,16 @@ export class Topology {
   }
 
   /** Returns the leader. Without one, returns another member, which is active if any is. */
-  preferredMember(): MemberSupervisor {
-    const { members } = this.#membership;
-    return (
-      this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as MemberSupervisor)
-    );
+  preferredMember(): Member {
+    const { members } = this.#context.membership;
+    return this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as Member);
   }
 
   /** Returns the leader if it is connected to a majority of the voters. */
-  #leaderWithQuorum(): MemberSupervisor | undefined {
+  #leaderWithQuorum(): Member | undefined {
     const leader = this.leader();
     if (leader === undefined || leader.removed) return undefined;
-    const { voterIds } = this.#membership;
+    const { voterIds } = this.#context.membership;
     const connected = this.connectedTo(leader).filter(({ id }) => voterIds.includes(id));
     return connected.length > voterIds.length / 2 ? leader : undefined;
   }
@@ -66,10 +99,10 @@ export class Topology {
    * Returns whether one of the other voters reaches a majority without `member`. If `member` is active, the cluster
    * may depend on it, so the others must also keep up with each other.
    */
-  hasQuorumWithout(member: MemberSupervisor): boolean {
-    const { voterIds, members } = this.#membership;
+  hasQuorumWithout(member: Member): boolean {
+    const { voterIds, members } = this.#context.membership;
     const voters = members.filter(other => other !== member && voterIds.includes(other.id));
-    const reaches = (from: MemberSupervisor, to: MemberSupervisor): boolean =>
+    const reaches = (from: Member, to: Member): boolean =>
       (isActive(member) ? this.keepingUpWith(from) : this.connectedTo(from)).includes(to);
     return voters.some(
       leader => voters.filter(other => reaches(leader, other) && reaches(other, leader)).length > voterIds.length / 2,
@@ -77,8 +110,8 @@ export class Topology {
   }
 
   /** Returns the active members that exchange messages with `leader`, including the leader. */
-  connectedTo(leader: MemberSupervisor): MemberSupervisor[] {
-    return this.#membership.members.filter(
+  connectedTo(leader: Member): Member[] {
+    return this.#context.membership.members.filter(
       member =>
         isActive(member) &&
         !member.removed &&
@@ -87,8 +120,8 @@ export class Topology {
   }
 
   /** Returns the connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */
-  keepingUpWith(leader: MemberSupervisor): MemberSupervisor[] {
-    const slowMs = this.#electionTimeoutMs / 2;
+  keepingUpWith(leader: Member): Member[] {
+    const slowMs = this.#context.electionTimeoutMs / 2;
     return this.connectedTo(leader).filter(member => {
       const { delayMs, isFull } = member.handle.diskFaults;
       const links = this.#faultsBetween(leader, member);
@@ -100,39 +133,41 @@ export class Topology {
   /**
    * Chooses the member that copies its state. The copy blocks its loop, which the cluster tolerates best in a follower.
    */
-  copySource(leader: MemberSupervisor): MemberSupervisor {
+  copySource(leader: Member): Member {
     return this.keepingUpWith(leader).find(member => member !== leader) ?? leader;
   }
 
   /**
    * Waits for a leader with a quorum that `isWanted` accepts, until the members that keep up with it follow it: a member
-   * that learns of a new leader fails its pending reads. Resolves with undefined at `deadlineMs` of the real clock.
+   * that learns of a new leader fails its pending reads. Resolves with undefined at `deadlineMs`.
    * Rejects with ClosedError when the cluster is closed, or with the signal's reason.
    */
   async waitForLeader(
     deadlineMs: number,
-    isWanted: (leader: MemberSupervisor) => boolean = () => true,
+    isWanted: (leader: Member) => boolean = () => true,
     signal?: AbortSignal,
-  ): Promise<MemberSupervisor | undefined> {
+  ): Promise<Member | undefined> {
+    const { clock, isClosed } = this.#context;
     for (;;) {
-      if (this.#isClosed()) throw new ClosedError();
+      if (isClosed()) throw new ClosedError();
       const leader = this.#leaderWithQuorum();
       if (leader !== undefined && isWanted(leader) && this.#isFollowed(leader)) return leader;
-      if (realClock.nowMs() >= deadlineMs) return undefined;
-      await sleep(realClock, POLL_MS, { signal });
+      const leftMs = deadlineMs - clock.nowMs();
+      if (leftMs <= 0) return undefined;
+      await sleep(clock, Math.min(POLL_MS, leftMs), { signal });
     }
   }
 
-  #isFollowed(leader: MemberSupervisor): boolean {
+  #isFollowed(leader: Member): boolean {
     const { position } = leader.handle;
     return this.keepingUpWith(leader).every(({ handle }) => handle.cells.get(Cell.leaderPosition) === position);
   }
 
-  #faultsBetween(one: MemberSupervisor, other: MemberSupervisor) {
-    return this.#mesh.faultsBetween(one.handle.position, other.handle.position);
+  #faultsBetween(one: Member, other: Member) {
+    return this.#context.network.faultsBetween(one.handle.position, other.handle.position);
   }
 }
 
-function isActive({ running, paused }: MemberSupervisor): boolean {
+function isActive({ running, paused }: HostedMember): boolean {
   return running && !paused;
 }

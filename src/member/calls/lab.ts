@@ -1,5 +1,5 @@
 /**
- * The lab's requests to one member: advancing time, and creating the stores of a forked cluster.
+ * The lab's requests to one member: advancing time, checking that it serves, and creating the stores of a forked cluster.
  *
  * Only leases, tokens and auto-compaction see the time jump. Raft, request timeouts and the network use real time, so a
  * jump does not depose the leader.
@@ -8,6 +8,7 @@
  *   host ─> the leader:         "advance the clock by up to 598 s; these leases are kept alive"
  *   leader: confirm the leadership ─> renew those leases ─> jump to the moment when the next lease is due
  *           ─> revoke it ─> applied ─> respond
+ *   host ─> every member:       "tell the clients which of their leases have ended"
  *
  * Leases thus expire in order, and a client that observes one expiry can act before the next. A lease is kept alive
  * (`held` in the messages) if a client with an open keep-alive stream has renewed it within its TTL: that client would
@@ -16,12 +17,14 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ClockOffset } from '../../transport/clock-offset.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
 import { encode, type Message } from '../../wire/schema.js';
 import type { IndexSnapshotWriter } from '../background/index-snapshot-writer.js';
 import type { PeriodicTasks } from '../background/periodic-tasks.js';
 import { forkMember, type OpenMember } from '../open.js';
 import type { OpenCall } from '../pending/open-calls.js';
-import { CallRead, type Reads } from '../pending/reads.js';
+import type { PeerCalls } from '../pending/peer-calls.js';
+import { CallRead, type Read, type Reads } from '../pending/reads.js';
 import type { LeaseCalls } from './lease.js';
 
 interface LabCallsContext {
@@ -29,6 +32,7 @@ interface LabCallsContext {
   readonly leases: LeaseCalls;
   readonly periodicTasks: PeriodicTasks;
   readonly reads: Reads;
+  readonly calls: PeerCalls;
   readonly indexSnapshots: IndexSnapshotWriter;
 }
 
@@ -46,6 +50,7 @@ export class LabCalls {
   #offsetMs: number;
   #realMs = 0;
   #jump: Jump | undefined;
+  #latestReport: Read | undefined;
 
   constructor(context: LabCallsContext) {
     this.#context = context;
@@ -74,10 +79,34 @@ export class LabCalls {
     call.reply(encode('kvorumpb.LabResponse', { held: this.#context.leases.keptAlive(this.#realMs, cutStreams) }));
   }
 
-  /** Tells the clients that were cut off during a jump which of their leases have expired. */
-  reportExpired(call: OpenCall, expired: readonly bigint[], cutStreams: ReadonlySet<number>): void {
-    this.#context.leases.repeatRenewals(new Set(expired), cutStreams, this.#realMs);
-    call.reply(EMPTY_BYTES);
+  /**
+   * Tells the clients which of their leases no longer exist, and responds with those leases. A member without a leader
+   * does so when it has one again, even if the host no longer waits.
+   */
+  reportEndedLeases(call: OpenCall, skippedStreams: ReadonlySet<number>): void {
+    const { leases, reads } = this.#context;
+    const isLatest = (): boolean => this.#latestReport === report;
+    const report: Read = {
+      get closed() {
+        return call.closed && !isLatest();
+      },
+      confirmed: () => call.reply(encode('kvorumpb.LabResponse', { expired: leases.reportEnded(skippedStreams) })),
+      failed: () => reads.add(report),
+    };
+    this.#latestReport = report;
+    reads.add(report);
+  }
+
+  /** Responds once the member has caught up. Fails while it rejects writes for lack of disk space. */
+  checkServing(call: OpenCall): void {
+    const { open, reads, calls } = this.#context;
+    // Until its timeout, a lost round of renewals would block all later ones.
+    calls.abandon(Method.LeaseKeepAlive);
+    const respond = (): void => {
+      if (open.log.isBackedUp || !open.state.store.admits(0)) call.end(EtcdErrorCode.NoSpace);
+      else call.reply(EMPTY_BYTES);
+    };
+    reads.add(new CallRead(call, respond));
   }
 
   /** Advances the cluster's clock by one step. Confirms leadership first, so that a deposed leader does not do so. */

@@ -89,11 +89,7 @@ class KeepAliveStream implements CallHandler {
   }
 
   message(payload: Uint8Array, nowMs: number): void {
-    this.leases.isCutOff = false;
-    this.renew(decode('etcdserverpb.LeaseKeepAliveRequest', payload).ID, nowMs);
-  }
-
-  renew(leaseId: bigint, nowMs: number): void {
+    const leaseId = decode('etcdserverpb.LeaseKeepAliveRequest', payload).ID;
     this.#pendingResponses += 1;
     this.#calls.renew({ stream: this, leaseId, startedMs: nowMs });
   }
@@ -155,7 +151,6 @@ export class LeaseCalls {
     const canRenew = (stream: KeepAliveStream): boolean => stream.canRenew && !cutStreams.has(stream.call.id);
     for (const stream of this.#streams) {
       const { leases } = stream;
-      leases.isCutOff = cutStreams.has(stream.call.id);
       leases.removeLapsed(nowMs);
       if (canRenew(stream)) for (const leaseId of leases.untilMs.keys()) keptAlive.add(leaseId);
     }
@@ -167,14 +162,17 @@ export class LeaseCalls {
   }
 
   /**
-   * Renews those of `leaseIds` that `streamIds` have renewed before. Their clients would have sent such renewals in
-   * the time that a clock jump has skipped.
+   * Sends each stream a TTL of 0 for the leases that it has renewed and that no longer exist, and returns those. Its
+   * client would have received that in the time that a clock jump has skipped. The member must have caught up.
    */
-  repeatRenewals(leaseIds: ReadonlySet<bigint>, streamIds: ReadonlySet<number>, nowMs: number): void {
-    for (const stream of this.#streams) {
-      if (!stream.canRenew || !streamIds.has(stream.call.id)) continue;
-      for (const leaseId of stream.leases.untilMs.keys()) if (leaseIds.has(leaseId)) stream.renew(leaseId, nowMs);
-    }
+  reportEnded(skippedStreams: ReadonlySet<number>): bigint[] {
+    const { lessor } = this.#context.open.state.applier;
+    const streams = [...this.#streams].filter(({ canRenew, call }) => canRenew && !skippedStreams.has(call.id));
+    return streams.flatMap(({ leases, call }) => {
+      const ended = leases.takeEnded(lessor);
+      for (const leaseId of ended) call.message(this.#keepAliveResponse(leaseId, UNKNOWN_LEASE));
+      return ended;
+    });
   }
 
   /** Serves a LeaseTimeToLiveRequest. Throws ProtoError. */

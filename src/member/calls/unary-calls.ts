@@ -253,11 +253,12 @@ export class UnaryCalls {
 
   #labRequest(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     const request = decode('kvorumpb.LabRequest', Buffer.from(payload));
-    const { pass, list_held: listKeptAlive, report_expired: expired, fork, keep } = request;
+    const { pass, list_held: listKeptAlive, fork, keep } = request;
     const cutStreams = new Set(request.cut_streams.map(Number));
     if (pass !== undefined) this.#context.lab.advanceTime(call, pass, cutStreams);
     else if (listKeptAlive !== undefined) this.#context.lab.listKeptAlive(call, cutStreams);
-    else if (expired !== undefined) this.#context.lab.reportExpired(call, expired.ids, cutStreams);
+    else if (request.report_ended !== undefined) this.#context.lab.reportEndedLeases(call, cutStreams);
+    else if (request.check_serving !== undefined) this.#context.lab.checkServing(call);
     else if (fork !== undefined) this.#context.lab.fork(call, fork);
     else if (keep === undefined) return this.#propose(InternalField.Lab, call, payload, nowMs);
     else return this.#proposeCheckpoint(call, request, nowMs);

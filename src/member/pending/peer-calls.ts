@@ -115,6 +115,11 @@ export class PeerCalls {
     this.#dropLost(({ to, isToLeader }) => isToLeader && to !== leader);
   }
 
+  /** Treats the requests of `method` as lost, because a fault that has just ended may have dropped them. */
+  abandon(method: number): void {
+    this.#dropLost(outstanding => outstanding.method === method);
+  }
+
   /** Treats requests that have timed out as lost. Called each tick. */
   tick(nowMs: number): void {
     this.#dropLost(({ deadlineMs }) => nowMs >= deadlineMs);

@@ -13,18 +13,19 @@ export const kvorumpb = {
     release: [5, 'uint32', 'oneof verb'],
     /** Releases the checkpoints of other sessions. */
     release_others: [6, 'bool', 'oneof verb'],
-    /** The next four actions are handled by the receiving member and are not written to the log. */
+    /** The next five actions are handled by the receiving member and are not written to the log. */
     pass: [7, 'kvorumpb.PassTime', 'oneof verb'],
     fork: [8, 'kvorumpb.Fork', 'oneof verb'],
     list_held: [10, 'bool', 'oneof verb'],
-    /** Renews these leases on `cut_streams`, so that their clients learn of the expiry when they are reachable again. */
-    report_expired: [11, 'kvorumpb.LeaseIds', 'oneof verb'],
-    /** Sent with `pass`, `list_held` and `report_expired`: the streams whose clients are cut off by a proxy. */
+    /** Tells the clients, except those of `cut_streams`, which of their leases no longer exist. */
+    report_ended: [13, 'bool', 'oneof verb'],
+    /** Succeeds once the member has applied everything that is committed, unless it rejects writes for lack of space. */
+    check_serving: [14, 'bool', 'oneof verb'],
+    /** Sent with `pass`, `list_held` and `report_ended`: the streams that a proxy or a rule cuts off. */
     cut_streams: [12, 'uint64', 'packed'],
     /** Sent with `keep`: the remaining lease times, which only the leader knows. */
     lease_times: [9, 'kvorumpb.LeaseTimes'],
   },
-  'kvorumpb.LeaseIds': { ids: [1, 'int64', 'packed'] },
   /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
   /** The data directories for the members of a forked cluster; with `rebuilt_term`, for members of this cluster. */

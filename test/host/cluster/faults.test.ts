@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
+import { createServer } from 'node:net';
 import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { type ClusterMember, GrpcCode } from 'kvorum';
+import { ClosedError, type ClusterMember, GrpcCode } from 'kvorum';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
-import { followerOf, leaderOf, startTestCluster, useTestCluster } from '../../support/cluster.js';
+import { followerOf, followersOf, leaderOf, startTestCluster, useTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { withDeadline } from '../../support/wait.js';
@@ -105,4 +106,40 @@ describe('link faults and pauses', () => {
     assert.equal(await cluster.client({ member: follower }).get('k', { serializable: true }), undefined);
     assert.throws(() => cluster.disturb(leader, follower, { dropPermille: 0.5 }), { code: 'KVORUM_INVALID_OPTION' });
   });
+});
+
+test('after healAll, a member whose disk was full, slow and failing accepts a write at once', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const [client, member] = [cluster.client(), cluster.member('m1')];
+  member.disk({ full: true });
+  await assert.rejects(
+    async () => {
+      for (let put = 0; put < 10_000; put += 1) await client.put('more', 'v'.repeat(1_000));
+    },
+    { code: GrpcCode.ResourceExhausted },
+  );
+  member.disk({ full: true, delayMs: 60_000, failNextSync: true });
+  await cluster.healAll();
+  await client.put('more', 'fits');
+});
+
+test('healAll names a member that cannot start and starts the others, and rejects once the cluster is closed', async t => {
+  const cluster = await startTestCluster(t);
+  const [blocked, other] = followersOf(cluster);
+  await Promise.all([blocked.stop(), other.kill()]);
+  const intruder = createServer().listen(Number(new URL(blocked.endpoint).port), '127.0.0.1');
+  await once(intruder, 'listening');
+  await assert.rejects(cluster.healAll(), { code: 'KVORUM_ADDRESS_IN_USE' }).finally(() => intruder.close());
+  assert.equal(other.running, true);
+  await cluster.healAll();
+  await cluster.close();
+  await assert.rejects(cluster.healAll(), ClosedError);
+});
+
+test('healAll rejects at its timeout if the members elect no leader', async t => {
+  const cluster = await startTestCluster(t);
+  const leader = leaderOf(cluster);
+  await leader.kill();
+  await assert.rejects(cluster.healAll({ timeoutMs: 100 }), { code: 'KVORUM_MEMBER_UNRESPONSIVE' });
+  assert.equal(leader.running, true);
 });

@@ -228,3 +228,19 @@ for (const [autoCompactionMode, autoCompactionRetention] of [
     }
   });
 }
+
+test('after advance(), a client on a socket knows that its lease was revoked, and keeps its own deadlines', async t => {
+  const cluster = await startTestCluster(t);
+  const proxy = await cluster.proxy('cut-off');
+  const [connected, cutOff] = [followerOf(cluster).endpoint, proxy.endpoints].map(endpoints => connect({ endpoints }));
+  assert.ok(connected !== undefined && cutOff !== undefined);
+  t.after(() => [connected, cutOff].map(client => client.close()));
+  const [revoked, expired] = [await connected.lease({ ttlSeconds: 600 }), await cutOff.lease({ ttlSeconds: 600 })];
+  await cluster.advance({ seconds: 1 });
+  await cluster.client().leaseRevoke(revoked.id);
+  proxy.cut();
+  await cluster.advance({ seconds: 3_600, clients: true });
+  assert.deepEqual([revoked.lost.aborted, expired.lost.aborted], [true, false]);
+  await cluster.healAll();
+  assert.equal(expired.lost.aborted, true);
+});

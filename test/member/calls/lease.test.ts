@@ -360,12 +360,19 @@ test('a keep-alive stream keeps a lease whose grant its follower applies late', 
   assert.deepEqual(fixture.leases.keptAlive(3, new Set()), [7n]);
 });
 
-test('a keep-alive stream that is cut off keeps the leases that expire in a clock jump, to report them', () => {
+test('a report tells a keep-alive stream once of each ended lease, also of those that a sweep has removed', () => {
   const fixture = renewManyOnFollower();
-  const cutStreams = new Set([1]);
-  fixture.leases.keptAlive(1, cutStreams);
+  fixture.takeResponses();
+  for (const id of [1n, 2n]) fixture.lessor.grant(id, 600n);
   fixture.confirmed(1);
-  fixture.leases.repeatRenewals(new Set(MANY_IDS), cutStreams, 2);
-  fixture.turn(2);
-  assert.deepEqual(fixture.sent[1]?.payload, fixture.sent[0]?.payload);
+  fixture.lessor.remove(2n);
+  assert.deepEqual(fixture.leases.reportEnded(new Set([1])), [], 'the stream is skipped');
+  const ended = [...MANY_IDS.slice(2), 2n];
+  assert.deepEqual(fixture.leases.reportEnded(new Set()), ended);
+  assert.deepEqual(
+    fixture.takeResponses(),
+    ended.map(id => `1: ${id}=0`),
+  );
+  assert.deepEqual(fixture.leases.reportEnded(new Set()), []);
+  assert.deepEqual(fixture.leases.keptAlive(2, new Set()), [1n]);
 });

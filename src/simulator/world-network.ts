@@ -1,0 +1,51 @@
+/** The links of a simulated cluster, as a scenario changes them. */
+import type { Network } from '../internal.js';
+import type { Faults } from '../transport/faults.js';
+import type { SimulatedCluster } from './cluster.js';
+
+export class WorldNetwork implements Network {
+  readonly #cluster: SimulatedCluster;
+  /** The links that were given their own faults. A partition keeps those, and replaces the faults of all links. */
+  readonly #individual = new Set<string>();
+
+  constructor(cluster: SimulatedCluster) {
+    this.#cluster = cluster;
+  }
+
+  partition(groups: readonly (readonly number[])[]): void {
+    const groupOf = (position: number): number => groups.findIndex(group => group.includes(position));
+    this.#replaceAll((from, to) => ({
+      ...(this.#individual.has(`${from}>${to}`) && this.#cluster.link(from, to).get()),
+      cut: groupOf(from) !== groupOf(to),
+    }));
+  }
+
+  setFaults(from: number, to: number, faults: Partial<Faults>): void {
+    this.#individual.add(`${from}>${to}`);
+    this.#cluster.link(from, to).replace(faults);
+    this.#cluster.requestTicks();
+  }
+
+  setFaultsOfAll(faults: Partial<Faults>): void {
+    this.#individual.clear();
+    this.#replaceAll(() => faults);
+  }
+
+  faultsBetween(position: number, other: number): Faults[] {
+    return position === other
+      ? []
+      : [this.#cluster.link(position, other).get(), this.#cluster.link(other, position).get()];
+  }
+
+  heal(): void {
+    this.setFaultsOfAll({});
+  }
+
+  #replaceAll(faultsOf: (from: number, to: number) => Partial<Faults>): void {
+    const positions = this.#cluster.members.map(({ position }) => position);
+    for (const from of positions) {
+      for (const to of positions) if (from !== to) this.#cluster.link(from, to).replace(faultsOf(from, to));
+    }
+    this.#cluster.requestTicks();
+  }
+}
