@@ -37,12 +37,12 @@ export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixture
       { scope: 'worker' },
     ],
     kvorumSession: [
-      async ({ kvorumPool, onTestFailed }, use) => {
+      async ({ kvorumPool, onTestFailed, task }, use) => {
         const session = await TestSession.begin(kvorumPool, { baseline: pool.initial, slot: pool.primary });
         let log = '';
         onTestFailed(() => void process.stderr.write(log));
         await use(session);
-        log = session.log();
+        log = session.report(task.name);
         session.end();
       },
       { auto: true },

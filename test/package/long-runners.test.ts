@@ -24,8 +24,8 @@ const failingUseCluster = (test: string): string => `import { useCluster } from 
   const etcd = useCluster({ members: 1 });
   ${test}('fails', async () => { throw new Error(await etcd.client.get('left')); });`;
 
-const CLUSTER_LOG_LINE = /restored a checkpoint/;
-const FAILURE_REPORT = /restored a checkpoint.*Last requests of the failed test:.* Range left /s;
+const REPORT_TITLE = /Failed test: /;
+const FAILURE_REPORT = /Failed test: fails\n\nLast requests of the failed test:.* Range left /s;
 
 test('vitest: the fixture provides a clean cluster and prints its log on failure', async t => {
   const text = `import { test } from 'kvorum/testing/vitest';${dirtyThenClean('client', '{ client }')}`;
@@ -42,7 +42,7 @@ test('vitest: the fixture provides a clean cluster and prints its log on failure
   const good = await project.run('run', 'a.test', 'b.test', '--testTimeout=120000');
   assert.equal(good.code, 0, good.output);
   assert.match(good.output, /Tests +4 passed/);
-  assert.doesNotMatch(good.output, CLUSTER_LOG_LINE);
+  assert.doesNotMatch(good.output, REPORT_TITLE);
   for (const name of ['failing', 'use-cluster']) {
     const bad = await project.run('run', name, '--testTimeout=120000');
     assert.equal(bad.code, 1);
@@ -60,7 +60,7 @@ test('Playwright: the fixture provides a clean cluster and prints its log on fai
   const good = await project.run('test', 'a.spec', 'b.spec', '--timeout=120000', '--workers=2');
   assert.equal(good.code, 0, good.output);
   assert.match(good.output, /4 passed/);
-  assert.doesNotMatch(good.output, CLUSTER_LOG_LINE);
+  assert.doesNotMatch(good.output, REPORT_TITLE);
   const bad = await project.run('test', 'failing', '--timeout=120000');
   assert.equal(bad.code, 1);
   assert.match(bad.output, FAILURE_REPORT);
@@ -84,7 +84,7 @@ test('jest: the kvorum preset provides a clean cluster and prints its log on fai
   const good = await project.run('--ci', '--testTimeout=120000', 'a.test', 'b.test');
   assert.equal(good.code, 0, good.output);
   assert.match(good.output, /Tests: +6 passed, 6 total/);
-  assert.doesNotMatch(good.output, /restored a checkpoint|did not exit|force exited/);
+  assert.doesNotMatch(good.output, /Failed test: |did not exit|force exited/);
   const bad = await project.run('--ci', 'failing');
   assert.equal(bad.code, 1);
   assert.match(bad.output, FAILURE_REPORT);
@@ -100,7 +100,7 @@ test('node:test: useCluster provides a clean cluster in ES modules and CommonJS'
   const good = await project?.run('--test');
   assert.equal(good?.code, 0, good?.output);
   assert.match(good?.output ?? '', /# pass 4/);
-  assert.doesNotMatch(good?.output ?? '', CLUSTER_LOG_LINE);
+  assert.doesNotMatch(good?.output ?? '', REPORT_TITLE);
   const bad = await project?.run('--test', 'failing.mjs');
   assert.equal(bad?.code, 1);
   assert.match(bad?.output ?? '', FAILURE_REPORT);

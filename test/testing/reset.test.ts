@@ -118,6 +118,40 @@ test('a failed test prints its own last requests, including those without a resp
   assert.doesNotMatch(lines.join(), /secret|passing|seed/);
 });
 
+test('a failed test prints its name and its faults, and nothing of the reset before it', async t => {
+  const { etcd, hooks } = await startedFixture(t, { setup });
+  await follower(etcd.cluster).kill();
+  await hooks.afterEach();
+  const context = { name: 'survives a partition' };
+  await hooks.beforeEach(context);
+  const { cluster } = etcd;
+  const { name } = follower(cluster);
+  cluster.partition(name);
+  cluster.inject({ method: 'Put', error: 'timeout' });
+  (await cluster.proxy('worker')).cut();
+  await cluster.member(name).kill();
+  const write = t.mock.method(process.stderr, 'write', () => true);
+  await hooks.afterEach(Object.assign(context, { error: new Error('on purpose') }));
+  write.mock.restore();
+  const report = String(write.mock.calls[0]?.arguments[0]);
+  const events = [
+    `partitioned: \\[${name}\\]`,
+    'rule 1 was added',
+    'proxy worker was cut',
+    `${name} killing the member`,
+  ];
+  assert.match(report, new RegExp(`^Failed test: survives a partition\n.*${events.join('.*')}`, 's'));
+  assert.doesNotMatch(report, /restored a checkpoint|starting the member|healed/);
+});
+
+test('the fixture leaves the methods of the cluster as they are', async t => {
+  const { etcd } = await startedFixture(t, { members: 1 });
+  assert.deepEqual(
+    Object.getOwnPropertyNames(etcd.cluster).filter(name => name in Object.getPrototypeOf(etcd.cluster)),
+    [],
+  );
+});
+
 test('a replacement has the same ports, and the data of setup and of the before hook, after', async t => {
   const { etcd, hooks, nextTest } = manualFixture(t, { setup, strictReconfigCheck: false });
   await hooks.before();

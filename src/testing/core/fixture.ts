@@ -12,6 +12,9 @@ import { beginSetup, fixturesOf, type SetupSession, TestSession } from './sessio
 /** A suite or a test of a runner. */
 export interface Task {
   readonly parent?: Task | null | undefined;
+  readonly name?: string | undefined;
+  /** The name in mocha. */
+  readonly title?: string | undefined;
 }
 
 const currentTask = new AsyncLocalStorage<Task | undefined>();
@@ -111,9 +114,9 @@ export class Fixture {
     return session;
   }
 
-  /** Prints the cluster's log and the last requests of `test`, unless the test has ended. */
+  /** Prints the name, the cluster's log and the last requests of `test`, unless the test has ended. */
   printLog(test: Task): void {
-    const log = this.#tests.get(test)?.log();
+    const log = this.#tests.get(test)?.report(test.name ?? test.title);
     if (log) process.stderr.write(log);
   }
 

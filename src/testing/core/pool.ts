@@ -87,7 +87,6 @@ export class ClusterPool {
   async prepare(slot: Slot, baseline: Baseline): Promise<RunningCluster> {
     await this.#closePredecessor();
     const previous = slot.running;
-    previous?.log?.mark();
     if (previous !== undefined && (await previous.reset(baseline))) return previous;
     slot.running = undefined;
     await previous?.close();
@@ -95,7 +94,6 @@ export class ClusterPool {
     slot.running = running;
     slot.endpoints = running.initialEndpoints;
     // The first test sees a restored cluster, like every other test.
-    running.log?.mark();
     await running.reset(baseline);
     return running;
   }

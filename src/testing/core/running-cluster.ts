@@ -1,7 +1,7 @@
 /**
  * One cluster of a fixture, from its start to its close, with a checkpoint for each baseline that it can be reset to.
  *
- *     reset: close the test's clients -> clear faults -> start members -> let every member catch up -> restore
+ *     reset: close the test's clients -> healAll, after which every member has caught up -> restore
  *
  * Members catch up before the restore, because a write that waited at a paused or partitioned member would otherwise
  * be applied after it. If Kubernetes runs on the cluster, its checkpoints replace the cluster's.
@@ -20,8 +20,6 @@ type Scope = ReturnType<Cluster['openScope']>;
 /** A cluster that has not recovered after this time is replaced. */
 const RECOVERY_TIMEOUT_MS = 20_000;
 const RETRY_DELAY_MS = 20;
-/** These take several steps. If a test does not await one, its last step could affect the next test. */
-const MEMBERSHIP_METHODS = ['addMember', 'removeMember', 'promoteMember'] as const;
 
 interface Saved {
   readonly baseline: Baseline;
@@ -45,8 +43,6 @@ export class RunningCluster {
   readonly #suiteScopes: Scope[] = [];
   #disposals: Promise<unknown> = Promise.resolve();
   #initialMembership = '';
-  #pendingMembershipChanges = 0;
-  #pendingLeaderTransfers: Promise<unknown> = Promise.resolve();
 
   private constructor(cluster: Cluster, log: ClusterLog | undefined, kubernetes: Kubernetes | undefined) {
     this.cluster = cluster;
@@ -55,7 +51,6 @@ export class RunningCluster {
     this.requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
     this.initialEndpoints = cluster.endpoints;
     this.#client = cluster.internalClient();
-    this.#trackOperations();
   }
 
   /** Starts a cluster, optionally with Kubernetes. Its log is collected unless `options` say where or what to log. */
@@ -82,7 +77,7 @@ export class RunningCluster {
 
   /** Clears all faults, and waits until every member has caught up. */
   async recover(): Promise<void> {
-    await withTimeout(signal => retry(() => this.#clearFaults().then(() => this.#catchUp()), signal));
+    await withTimeout(() => this.#heal());
   }
 
   /** Records the current state as `baseline`. With `withSnapshot`, other clusters can start from it, too. */
@@ -155,40 +150,24 @@ export class RunningCluster {
   }
 
   /** Recovers the cluster. Returns false as soon as it turns out to be closed, or to have another membership. */
-  #recoverUnchanged(membership: string | undefined, signal: AbortSignal): Promise<boolean> {
-    const isUnchanged = async (): Promise<boolean> =>
-      !this.cluster.closed && this.#pendingMembershipChanges === 0 && (await this.#membership()) === membership;
-    return retry(async () => {
-      if (this.cluster.closed) return false;
-      await this.#clearFaults();
-      // Checked first as well, because a changed cluster may have no quorum to catch up with.
-      if (!(await isUnchanged())) return false;
-      await this.#catchUp();
-      return await isUnchanged();
-    }, signal);
-  }
-
-  async #clearFaults(): Promise<void> {
+  async #recoverUnchanged(membership: string | undefined, signal: AbortSignal): Promise<boolean> {
     const { cluster } = this;
-    // The proxies of hooks stay open. Writes that they hold must not reach the next test.
-    for (const proxy of cluster.proxies) if (proxy.isCut) proxy.reset();
-    cluster.heal();
-    const starts = cluster.members.map(async member => {
-      member.disk({});
-      member.resume();
-      await member.start();
-    });
-    for (const result of await Promise.allSettled(starts)) {
-      const isRemoved = result.status === 'rejected' && result.reason?.code === 'KVORUM_MEMBER_REMOVED';
-      if (result.status === 'rejected' && !isRemoved) throw result.reason;
-    }
+    // The last step of a change that the test has not awaited could affect the next test.
+    const isUnchanged = async (): Promise<boolean> =>
+      !cluster.closed && !cluster.isChangingMembership && (await this.#membership()) === membership;
+    if (cluster.closed) return false;
+    const healed = this.#heal();
+    // Checked meanwhile, because a changed cluster may have no quorum to recover with.
+    const check = retry(isUnchanged, signal);
+    if (!(await Promise.race([check, healed.then(() => check)]))) return false;
+    await healed;
+    return await retry(isUnchanged, signal);
   }
 
-  async #catchUp(): Promise<void> {
-    await Promise.all([this.#disposals, this.#pendingLeaderTransfers]);
-    await this.cluster.hashes();
-    if (this.cluster.members.every(({ running, paused }) => running && !paused)) return;
-    throw new KvorumError('KVORUM_MEMBER_NOT_RUNNING', 'a member stopped again while the fixture reset the cluster');
+  async #heal(): Promise<void> {
+    // The proxies of hooks stay open. Writes that they hold must not reach the next test.
+    for (const proxy of this.cluster.proxies) if (proxy.isCut) proxy.reset();
+    await Promise.all([this.cluster.healAll({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
   }
 
   /** Describes the members, as the host and as the cluster list them. Needs no quorum. */
@@ -197,38 +176,11 @@ export class RunningCluster {
     const members = listed.map(({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls}`);
     return [...members.sort(), ...this.cluster.members.map(({ id }) => id)].join('\n');
   }
-
-  #trackOperations(): void {
-    for (const name of MEMBERSHIP_METHODS) {
-      observe(this.cluster, name, async settled => {
-        this.#pendingMembershipChanges += 1;
-        await settled;
-        this.#pendingMembershipChanges -= 1;
-      });
-    }
-    // Replacing the leader transfers its leadership, too.
-    for (const name of ['moveLeader', 'replaceMember'] as const) {
-      observe(this.cluster, name, settled => {
-        this.#pendingLeaderTransfers = Promise.all([this.#pendingLeaderTransfers, settled]);
-      });
-    }
-  }
 }
 
 /** Loads the code of Kubernetes only for a test that uses it. */
 async function startKubernetes(options: KubernetesOptions): Promise<Kubernetes> {
   return await (await import('kvorum/kubernetes')).startKubernetes(options);
-}
-
-/** Calls `listener` at each call of the method `name`, with a promise that resolves when the call has settled. */
-function observe(cluster: Cluster, name: keyof Cluster, listener: (settled: Promise<unknown>) => void): void {
-  const method = cluster[name] as (...args: unknown[]) => Promise<unknown>;
-  const value = (...args: unknown[]): Promise<unknown> => {
-    const result = method.apply(cluster, args);
-    listener(result.catch(() => undefined));
-    return result;
-  };
-  Object.defineProperty(cluster, name, { value, configurable: true, writable: true });
 }
 
 /** Repeats `operation` until it succeeds or `signal` is aborted. A member can still crash from an injected fault. */

@@ -1,5 +1,6 @@
 /** The exclusive use of one cluster by a test, or by the beforeAll hooks of a suite. */
 import type { Cluster, EtcdClient } from 'kvorum';
+import { escapeLine } from '../../base/escape.js';
 import type { FixtureGetters, LazyKubernetes } from '../types.js';
 import type { Baseline } from './baseline.js';
 import { endedError, KubernetesSession } from './kubernetes-session.js';
@@ -43,6 +44,7 @@ export class TestSession implements FixtureGetters {
     this.#kubernetes = kubernetes;
     this.running = running;
     this.#scope = running.cluster.openScope();
+    running.log?.mark();
     running.requests.mark();
   }
 
@@ -80,12 +82,17 @@ export class TestSession implements FixtureGetters {
     return this.cluster.endpoints;
   }
 
+  /** Returns the report for the failed test `name`, or an empty string if the test has ended or has done nothing. */
+  report(name: string | undefined): string {
+    const log = this.#scope.isClosed ? '' : this.#readLogs();
+    return log === '' || name === undefined ? log : `Failed test: ${escapeLine(name)}\n\n${log}`;
+  }
+
   /** Returns the cluster's log and its last requests since the test began. */
-  log(): string {
-    if (this.#scope.isClosed) return '';
+  #readLogs(): string {
     const { log, requests, kubernetes } = this.running;
     const title = kubernetes === undefined ? 'Cluster log' : 'kubernetes.cluster log';
-    return [log?.read(title), requests.read(), this.#kubernetes.session?.log()].filter(Boolean).join('\n');
+    return [log?.read(title), requests.read(), this.#kubernetes.session?.report(undefined)].filter(Boolean).join('\n');
   }
 
   /** Closes the test's clients and returns the cluster to the pool. */

@@ -12,7 +12,9 @@ const HOOK_NAMES = ['before', 'beforeEach', 'afterEach', 'after'] as const;
 interface Context {
   readonly error?: unknown;
   readonly signal?: AbortSignal;
-  readonly currentTest?: { readonly state?: string };
+  readonly name?: string;
+  readonly task?: { readonly name: string };
+  readonly currentTest?: { readonly state?: string; readonly title: string };
 }
 
 export function registerHooks(hooks: Hooks, fixture: Fixture, close: () => Promise<void>): void {
@@ -23,7 +25,7 @@ export function registerHooks(hooks: Hooks, fixture: Fixture, close: () => Promi
   let test: Task = {};
   /** The context of the test that is between its beforeEach and afterEach hooks. */
   let running: Context | undefined;
-  const beforeEach = async (args: unknown[]): Promise<void> => {
+  const beforeEach = async (args: unknown[], self: unknown): Promise<void> => {
     const [context] = args as Context[];
     if (context !== undefined && running !== undefined && running.signal?.aborted !== true) {
       throw new KvorumError(
@@ -34,7 +36,7 @@ export function registerHooks(hooks: Hooks, fixture: Fixture, close: () => Promi
     running = context;
     // The previous test ends only now, because the user's afterEach hooks may run after the fixture's.
     fixture.endTest(test);
-    test = {};
+    test = { name: context?.task?.name ?? context?.name ?? (self as Context | undefined)?.currentTest?.title };
     await fixture.beginTest(test);
   };
   const afterEach = async (args: unknown[], self: unknown): Promise<void> => {

@@ -50,7 +50,8 @@ export class PlaywrightWorker {
     if (!this.#isInTest && info !== this.#test) return await this.#provideToBeforeAll(info, path, use);
     const session = await TestSession.begin(this.#pool, this.#startingPoint);
     await use(session);
-    if (this.#isInTest && info.status !== info.expectedStatus) process.stderr.write(session.log());
+    if (this.#isInTest && info.status !== info.expectedStatus)
+      process.stderr.write(session.report(info.titlePath.at(-1)));
     session.end();
   }
 

@@ -7,6 +7,7 @@ import { type UserFunction, withoutParameters } from './user-functions.js';
 
 /** A file, a suite or a test. */
 interface VitestTask {
+  readonly name: string;
   readonly suite?: VitestTask;
   readonly file: VitestTask & { readonly filepath: string };
   readonly tasks?: readonly VitestTask[];
@@ -77,7 +78,7 @@ function unsupported(reason: string): KvorumError {
 }
 
 function toTask(task: VitestTask): Task {
-  const known = tasks.get(task) ?? { parent: task.suite && toTask(task.suite) };
+  const known = tasks.get(task) ?? { name: task.name, parent: task.suite && toTask(task.suite) };
   tasks.set(task, known);
   return known;
 }
