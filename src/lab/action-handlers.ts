@@ -3,7 +3,8 @@ import type { Cluster, LinkFaults } from '../host/cluster/cluster.js';
 import type { ActionBody, ActionName } from './actions.js';
 import { formatLeaseId, parseLeaseId } from './encoding.js';
 import { findProxy } from './proxies.js';
-import { findMember, type LabContext } from './state.js';
+import type { ActionEvent } from './responses.js';
+import { findMember, type LabContext, listMembers } from './state.js';
 
 /** Two lists of this many ids fit in a response. */
 const LEASE_IDS_MAX = 100_000;
@@ -18,8 +19,8 @@ type ActionHandlers = {
 };
 
 export const ACTION_HANDLERS: ActionHandlers = {
-  kill: ({ cluster }, { member }) => findMember(cluster, member).kill(),
-  stop: ({ cluster }, { member }) => findMember(cluster, member).stop(),
+  kill: ({ cluster }, { member }) => listInactiveAfter(cluster, findMember(cluster, member).kill()),
+  stop: ({ cluster }, { member }) => listInactiveAfter(cluster, findMember(cluster, member).stop()),
   start: ({ cluster }, { member }) => findMember(cluster, member).start(),
   pause: ({ cluster }, { member }) => findMember(cluster, member).pause(),
   resume: async ({ cluster }, { member }) => findMember(cluster, member).resume(),
@@ -33,7 +34,7 @@ export const ACTION_HANDLERS: ActionHandlers = {
   mend: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
   partition: async ({ cluster }, { groups }) =>
     cluster.partition(...groups.map(group => group.map(name => findMember(cluster, name)))),
-  heal: async ({ cluster }) => cluster.heal(),
+  heal: async ({ cluster }, { all }) => listInactiveAfter(cluster, all === true ? cluster.healAll() : cluster.heal()),
   disk: async ({ cluster }, { member, ...faults }) => findMember(cluster, member).disk(faults),
   advance: async (context, { seconds }) => {
     const { expired, keptAlive } = await context.cluster.advance({ seconds });
@@ -58,6 +59,16 @@ export const ACTION_HANDLERS: ActionHandlers = {
   'remove-rule': async ({ rules }, { rule }) => rules.remove(rule),
   'clear-rules': async ({ rules }) => rules.clear(),
 };
+
+/** Returns the names of the members that are down or paused once `action` has completed. */
+async function listInactiveAfter(cluster: Cluster, action: unknown): Promise<Pick<ActionEvent, 'down' | 'paused'>> {
+  await action;
+  const members = listMembers(cluster).filter(({ removed }) => !removed);
+  return {
+    down: members.filter(({ running }) => !running).map(({ name }) => name),
+    paused: members.filter(({ paused }) => paused).map(({ name }) => name),
+  };
+}
 
 /** Returns the ids as the field `name`, and their number as `nameCount` if the list is truncated. */
 function leaseList(name: string, ids: readonly bigint[]): object {

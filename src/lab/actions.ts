@@ -82,7 +82,18 @@ export const ACTIONS = {
     ({ groups }) =>
       `cluster.partition(${groups.map(group => `[${group.map(toVariableName).join(', ')}]`).join(', ')});`,
   ),
-  heal: defineAction('clear the faults of all links and proxies, and remove all rules', {}, () => 'cluster.heal();'),
+  heal: defineAction(
+    'clear the faults of all links and proxies, and remove all rules',
+    {
+      all: {
+        kind: 'boolean',
+        description: 'also clear disk faults, and resume and start all members',
+        isOptional: true,
+        flag: 'all',
+      },
+    },
+    ({ all }) => (all === true ? 'await cluster.healAll();' : 'cluster.heal();'),
+  ),
   disk: defineAction(
     "set a member's disk faults, replacing earlier ones",
     {

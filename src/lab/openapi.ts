@@ -228,8 +228,13 @@ const RESULT_FIELDS: Readonly<Record<string, Schema>> = {
   keptAliveCount: count,
 };
 
-/** The response fields of the actions for proxies and rules. */
-const CLIENT_RESULT_FIELDS: Readonly<Record<string, Readonly<Record<string, Schema>>>> = {
+const INACTIVE_MEMBERS = { down: list(text), paused: list(text) };
+
+/** The further response fields of single actions. */
+const RESULT_FIELDS_BY_ACTION: Readonly<Record<string, Readonly<Record<string, Schema>>>> = {
+  kill: INACTIVE_MEMBERS,
+  stop: INACTIVE_MEMBERS,
+  heal: INACTIVE_MEMBERS,
   proxy: { endpoints: list(text) },
   inject: { rule: count },
   'release-held': { request: count },
@@ -386,5 +391,5 @@ function requestBody(fields: Fields): object {
 
 function actionResponseSchema(name: string, fields: Fields): Schema {
   const common = { id: count, verb: oneOf(name), body: bodySchema(fields), tookMs: number };
-  return name in CLIENT_ACTIONS ? object({ ...common, ...CLIENT_RESULT_FIELDS[name] }) : object(common, RESULT_FIELDS);
+  return object({ ...common, ...RESULT_FIELDS_BY_ACTION[name] }, name in CLIENT_ACTIONS ? {} : RESULT_FIELDS);
 }

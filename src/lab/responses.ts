@@ -378,6 +378,9 @@ export interface ActionEvent {
   readonly expired?: readonly string[];
   /** Total number of expired leases. Present if `expired` is truncated. */
   readonly expiredCount?: number;
+  /** In `done` of `kill`, `stop` and `heal`: the names of the members that stay down, and of those that stay paused. */
+  readonly down?: readonly string[];
+  readonly paused?: readonly string[];
   /** In `done` of `add`: the name of the new member. */
   readonly member?: string;
   /** In `done` of `inject`: the number of the new rule. */

@@ -1,6 +1,7 @@
 /**
  * The cluster state for `GET /lab/state`. It is read from shared memory, so it is available even if no member responds.
  */
+import { findMember as findByNameOrId } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { MemberView } from '../host/metrics/member-view.js';
@@ -56,21 +57,13 @@ export function findLeader(cluster: Pick<Cluster, 'members' | 'leader'>): Member
   return listMembers(cluster).find(member => member === leader);
 }
 
-/** Finds a member by name or hexadecimal ID, or as `leader`. Throws LabError if there is none. */
+/** Finds a member by name or hexadecimal ID, or as `leader`. Throws StartError or LabError if there is none. */
 export function findMember(cluster: Pick<Cluster, 'members' | 'leader'>, nameOrId: string): MemberSupervisor {
-  const supervisors = listMembers(cluster);
-  const member = supervisors.find(({ name, id }) => name === nameOrId || id === nameOrId);
-  if (member !== undefined) return member;
-  if (nameOrId === 'leader') {
-    const leader = findLeader(cluster);
-    if (leader !== undefined) return leader;
-    throw new LabError(409, 'member', 'there is no leader; name a member, or wait for one with kvorum lab leader');
-  }
-  throw new LabError(
-    404,
-    'member',
-    `unknown member ${nameOrId}; available members: ${supervisors.map(({ name }) => name).join(', ')}`,
-  );
+  const members = listMembers(cluster);
+  if (nameOrId !== 'leader' || members.some(({ name }) => name === nameOrId)) return findByNameOrId(members, nameOrId);
+  const leader = findLeader(cluster);
+  if (leader !== undefined) return leader;
+  throw new LabError(409, 'member', 'there is no leader; name a member, or wait for one with kvorum lab leader');
 }
 
 /** Returns the leader, or else any running member. Throws LabError if there is none. */

@@ -62,7 +62,10 @@ const ACTION_SENTENCES: { readonly [Name in ActionName]: (result: ActionResult) 
     const groups = (body.groups as readonly string[][]).map(formatList);
     return `partitioned ${groups.join(' from ')}${groups.length === 1 ? ' from the other members' : ''}`;
   },
-  heal: () => 'cleared the faults of all links and proxies, and removed all rules',
+  heal: ({ body }) =>
+    body.all === true
+      ? 'cleared all faults; every member serves'
+      : 'cleared the faults of all links and proxies, and removed all rules',
   disk: ({ body: { member, ...disk } }) => {
     const faults = listFaults({ name: String(member), disk }, []);
     return faults.length === 0 ? `cleared the disk faults of ${member}` : `set on ${member}: ${faults.join(', ')}`;
@@ -123,7 +126,20 @@ const QUERY_FORMATS: { readonly [Name in Exclude<QueryName, 'openapi'>]: (respon
 
 export function formatActionResult(name: ActionName, response: unknown, paint: Paint): string {
   const result = response as ActionResult;
-  return `${paint(undefined, ACTION_SENTENCES[name](result))} ${paint('dim', `(${result.tookMs} ms)`)}`;
+  const sentence = `${paint(undefined, ACTION_SENTENCES[name](result))} ${paint('dim', `(${result.tookMs} ms)`)}`;
+  const remaining = [
+    ...describeInactive(result.down, 'down', 'start'),
+    ...describeInactive(result.paused, 'paused', 'resume'),
+  ];
+  return [sentence, ...remaining.map(line => paint('yellow', line))].join('\n');
+}
+
+/** Returns a line about the members that stay in `state`, with the command that ends it. */
+function describeInactive(names: readonly string[] | undefined, state: string, action: ActionName): string[] {
+  const [first, second] = names ?? [];
+  if (names === undefined || first === undefined) return [];
+  const [verb, member] = second === undefined ? ['stays', shellQuote(first)] : ['stay', 'MEMBER'];
+  return [`${formatList(names)} ${verb} ${state} until kvorum lab ${action} ${member}, or kvorum lab heal --all`];
 }
 
 export function formatQueryResult(name: keyof typeof QUERY_FORMATS, response: unknown, paint: Paint): string {

@@ -4,7 +4,7 @@ import type { ClusterState } from '../../lab/responses.js';
 import { ActionButton, AmountPicker, language, setLanguage } from '../components/action.js';
 import { askFirst } from '../components/confirm.js';
 import { CopyButton } from '../components/copy-button.js';
-import { HealButton } from '../components/heal-button.js';
+import { HealAllButton, HealButton } from '../components/heal-button.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
@@ -39,6 +39,7 @@ function ClusterActions(state: ClusterState) {
       <h2>Whole cluster</h2>
       <div class="actions">
         <HealButton {...state} />
+        <HealAllButton {...state} />
         <AmountPicker
           label="Time to advance"
           value={seconds.value}
