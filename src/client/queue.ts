@@ -15,7 +15,7 @@
 import { concatBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../base/bytes.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
-import { withLockName } from '../wire/request-hints.js';
+import { Hint, withHint } from '../wire/request-hints.js';
 import { decode, encode, enums, type Message, type MessageInput } from '../wire/schema.js';
 import { type Channel, clockOf } from './channel.js';
 import { CompactedError, errorFromCode } from './errors.js';
@@ -223,7 +223,10 @@ async function txn(
   releasedName?: Uint8Array,
 ) {
   const request = encode('etcdserverpb.TxnRequest', { compare, success, failure });
-  const response = await store.request(Method.KvTxn, releasedName ? withLockName(request, releasedName) : request);
+  const response = await store.request(
+    Method.KvTxn,
+    releasedName ? withHint(request, Hint.LockName, releasedName) : request,
+  );
   const { header = EMPTY_HEADER, succeeded, responses } = decode('etcdserverpb.TxnResponse', response);
   return { header, succeeded, found: responses.map(({ response_range: range }) => range?.kvs[0]) };
 }

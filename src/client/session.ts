@@ -5,7 +5,7 @@
  * must be deleted (queue-keys.ts). Both continue in the background when the caller stops waiting.
  */
 import { Method } from '../wire/methods.js';
-import { withLockName } from '../wire/request-hints.js';
+import { Hint, withHint } from '../wire/request-hints.js';
 import { type CallOptions, type Channel, clockOf } from './channel.js';
 import { NoConnectionError } from './errors.js';
 import { type LeaseRef, toLeaseId } from './kv-requests.js';
@@ -65,7 +65,7 @@ function withNamedRevocations(channel: Channel, name: Uint8Array): Channel {
   return {
     clock: clockOf(channel),
     unary: (method, request, options) =>
-      channel.unary(method, method === Method.LeaseRevoke ? withLockName(request, name) : request, options),
+      channel.unary(method, method === Method.LeaseRevoke ? withHint(request, Hint.LockName, name) : request, options),
     stream: (method, listener, options) => channel.stream(method, listener, options),
   };
 }

@@ -11,6 +11,7 @@
  */
 import { compareBytes } from '../base/bytes.js';
 import { Method } from '../wire/methods.js';
+import { Hint, withHint } from '../wire/request-hints.js';
 import { decode, type Message } from '../wire/schema.js';
 import { type CallOptions, type Channel, clockOf, type EtcdError } from './channel.js';
 import { ClusterChangedError, CompactedError } from './errors.js';
@@ -122,7 +123,8 @@ export class WatchContinuity {
    * its revision is compacted, or another cluster has responded.
    */
   async #read(key: Uint8Array, settings: RangeSettings, signal: AbortSignal) {
-    const read = (options: CallOptions) => this.#channel.unary(Method.KvRange, encodeRange(key, settings), options);
+    const request = withHint(encodeRange(key, settings), Hint.Internal);
+    const read = (options: CallOptions) => this.#channel.unary(Method.KvRange, request, options);
     try {
       const bytes = await retryTransient(clockOf(this.#channel), { signal, inBackground: true }, read);
       const response = decode('etcdserverpb.RangeResponse', bytes);

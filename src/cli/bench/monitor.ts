@@ -1,7 +1,7 @@
 /** Polls the status of each member during a run, so that the report can show elections and members that were down. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { MemberStatus } from '../../client/client.js';
-import { connectTo, type Server } from '../connect/server.js';
+import { connectInternally, type Server } from '../connect/server.js';
 
 const POLL_INTERVAL_MS = 200;
 const POLL_TIMEOUT_MS = 2_000;
@@ -43,7 +43,7 @@ export function monitorMembers(
 }
 
 async function poll(server: Server, changes: StateChange[], signal: AbortSignal): Promise<void> {
-  let client = connectTo(server);
+  let client = connectInternally(server);
   const close = (): void => client.close();
   signal.addEventListener('abort', close);
   while (!signal.aborted) {
@@ -56,7 +56,7 @@ async function poll(server: Server, changes: StateChange[], signal: AbortSignal)
     if (status === undefined) {
       // A new client has no reconnection backoff, which would delay noticing a restart.
       close();
-      client = connectTo(server);
+      client = connectInternally(server);
     }
     await delay(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined);
   }

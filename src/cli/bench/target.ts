@@ -12,7 +12,7 @@ import { StartError } from '../../host/start-error.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { connectTo, type Server } from '../connect/server.js';
+import { connectInternally, connectTo, type Server } from '../connect/server.js';
 import { assessFsync, type Fsync, type Metrics, readMetrics } from '../connect/server-metrics.js';
 import { reclaimSpace } from '../reclaim/reclaim.js';
 import { collectStatus } from '../status/collect.js';
@@ -185,7 +185,7 @@ export class Target {
   }
 
   #callMember<Result>(endpoint: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
-    const client = connectTo({ ...this.#server, endpoints: [endpoint] });
+    const client = connectInternally({ ...this.#server, endpoints: [endpoint] });
     return call(client).finally(() => client.close());
   }
 

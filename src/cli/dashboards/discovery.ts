@@ -17,7 +17,7 @@ import {
   findRunningCluster,
   type RunningCluster,
 } from '../connect/running-cluster.js';
-import { connectTo, type Server } from '../connect/server.js';
+import { connectInternally, type Server } from '../connect/server.js';
 import { readTlsOptions, withRecordedTls } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';
 
@@ -82,7 +82,7 @@ export function followMemberList(first: ScrapedCluster, server: Server, signal: 
     for (const endpoint of new Set([...server.endpoints, ...last.targets.map(({ address }) => urlOf(address))])) {
       if (signal.aborted) return;
       try {
-        const client = clients.get(endpoint) ?? connectTo({ ...server, endpoints: [endpoint] });
+        const client = clients.get(endpoint) ?? connectInternally({ ...server, endpoints: [endpoint] });
         clients.set(endpoint, client);
         // Linearizable, because an isolated member may have an old list.
         last = { ...last, targets: toTargets(await client.memberList({ timeoutMs: REFRESH_INTERVAL_MS })) };
@@ -155,7 +155,7 @@ function toCluster(targets: readonly ScrapeTarget[], { tls }: Server): ScrapedCl
 
 /** Returns the members once all have published their client URLs, or undefined if no server listens. */
 async function listMembers(server: Server): Promise<Member[] | undefined> {
-  const client = connectTo(server);
+  const client = connectInternally(server);
   const untilMs = performance.now() + MEMBER_LIST_TIMEOUT_MS;
   const isTimedOut = (): boolean => performance.now() >= untilMs;
   try {

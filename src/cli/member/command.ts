@@ -17,7 +17,7 @@ import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
 import { DEFAULT_DATA_DIR, defaultDataDir, findTarget } from '../connect/running-cluster.js';
-import { accessFlags, connectTo, endpointsFlag } from '../connect/server.js';
+import { accessFlags, connectInternally, connectTo, endpointsFlag, type Server } from '../connect/server.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
@@ -84,7 +84,7 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
   const server = await prepareServer(await findTarget({ ...values, 'data-dir': values['data-dir'][0] }, process.env));
   const client = connectTo(server);
   try {
-    if (subcommand === 'add') await add(client, values['peer-urls']?.split(','), values.learner, print);
+    if (subcommand === 'add') await add(client, server, values['peer-urls']?.split(','), values.learner, print);
     else if (subcommand === 'list')
       for (const member of await client.memberList()) print.out(`${formatMember(member)}\n`);
     else if (subcommand === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
@@ -120,14 +120,16 @@ function resolveDataDirs(
 
 async function add(
   client: EtcdClient,
+  server: Server,
   peerUrls: readonly string[] | undefined,
   learner: boolean,
   print: Printer,
 ): Promise<void> {
-  const used = (await client.memberList()).flatMap(member => member.peerUrls);
+  using lister = connectInternally(server);
+  const used = (await lister.memberList()).flatMap(member => member.peerUrls);
   const { id } = await client.memberAdd(peerUrls ?? [freePeerUrl(used)], { learner });
   for (const untilMs = performance.now() + START_TIMEOUT_MS; performance.now() < untilMs; ) {
-    const added = (await client.memberList()).find(member => member.id === id);
+    const added = (await lister.memberList()).find(member => member.id === id);
     if (added !== undefined && added.name !== '') return print.out(`added ${formatMember(added)}\n`);
     await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
   }

@@ -17,7 +17,7 @@ import { StartError } from '../../host/start-error.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { MEMBER_REPLACE } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { connectTo, type Server } from '../connect/server.js';
+import { connectInternally, connectTo, type Server } from '../connect/server.js';
 import type { Printer } from '../terminal/printer.js';
 
 const POLL_MS = 100;
@@ -35,8 +35,9 @@ export async function replaceAtServer(
 ): Promise<void> {
   const request = encode('kvorumpb.MemberReplaceRequest', { member });
   const options = { timeoutMs: REPLACE_TIMEOUT_MS };
+  using lister = connectInternally(server);
   // This call has the usual timeout, so an unreachable server is reported soon.
-  const others = (await client.memberList()).filter(({ name, id }) => name !== member && id.toString(16) !== member);
+  const others = (await lister.memberList()).filter(({ name, id }) => name !== member && id.toString(16) !== member);
   const response = await client.channel.unary(MEMBER_REPLACE, request, options).catch(async error => {
     const endpoints = others.flatMap(({ clientUrls }) => clientUrls);
     const isOwnEndpoint = error instanceof EtcdError && error.code === GrpcCode.FailedPrecondition;

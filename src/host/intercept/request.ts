@@ -8,7 +8,7 @@ import {
   SortTarget,
 } from '../../wire/kv.js';
 import { ProtoError, ProtoReader } from '../../wire/proto.js';
-import { readLockName } from '../../wire/request-hints.js';
+import { Hint, readHint } from '../../wire/request-hints.js';
 import { decode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { ERRORS, METHOD_ERRORS } from './failures.js';
@@ -25,6 +25,8 @@ export interface RequestSummary {
   /** The name of a lock or election. */
   name: Uint8Array | undefined;
   lease: bigint;
+  /** Whether kvorum's client has made the request for itself. Nothing matches it then. */
+  isInternal: boolean;
   /** The errors with which etcd can fail this request, as `ERROR_BITS`. */
   errors: number;
 }
@@ -35,7 +37,7 @@ export function createSummary(
   keys: RequestKey[] = [],
   errors = METHOD_ERRORS[method],
 ): RequestSummary {
-  return { kind, method, keys, name: undefined, lease: 0n, errors };
+  return { kind, method, keys, name: undefined, lease: 0n, isInternal: false, errors };
 }
 
 /** Returns a key with its own copy of the bytes. */
@@ -68,6 +70,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'RangeStream': {
       const range = decodeRangeRequest(bytes);
       const { key, rangeEnd, serializable, revision } = range;
+      summary.isInternal = readHint(bytes, Hint.Internal) !== undefined;
       summary.name = findNameOfOwnerRead(range);
       summary.keys = [copyKey('get', key, rangeEnd)];
       summary.errors = (serializable ? ERRORS.local : ERRORS.read) | (revision > 0 ? ERRORS.history : 0);
@@ -80,7 +83,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     }
     case 'Txn':
       summary.errors = ERRORS.local;
-      summary.name = copyLockName(bytes);
+      summary.name = readHint(bytes, Hint.LockName);
       readTxn(summary, decodeTxnRequest(bytes));
       // A transaction with a write goes through the log, and is not a linearizable read.
       if (summary.keys.some(({ operation }) => operation === 'put' || operation === 'delete'))
@@ -94,7 +97,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'LeaseTimeToLive':
       // The id is the first field of all three.
       summary.lease = decode('etcdserverpb.LeaseRevokeRequest', bytes).ID;
-      if (summary.method === 'LeaseRevoke') summary.name = copyLockName(bytes);
+      if (summary.method === 'LeaseRevoke') summary.name = readHint(bytes, Hint.LockName);
       return;
     case 'MemberList':
       if (!decode('etcdserverpb.MemberListRequest', bytes).linearizable) summary.errors = ERRORS.local;
@@ -163,11 +166,6 @@ function findNameOfOwnerRead({ key, rangeEnd, limit, sortOrder, sortTarget }: Ra
   if (limit !== 1 || sortTarget !== SortTarget.Create || sortOrder !== SortOrder.Ascend) return undefined;
   const name = new Uint8Array(key.subarray(0, -1));
   return key.at(-1) === SLASH[0] && equalBytes(rangeEnd, concatBytes(name, AFTER_SLASH)) ? name : undefined;
-}
-
-function copyLockName(request: Uint8Array): Uint8Array | undefined {
-  const name = readLockName(request);
-  return name && new Uint8Array(name);
 }
 
 function readConcurrencyRequest(summary: RequestSummary, bytes: Uint8Array): void {

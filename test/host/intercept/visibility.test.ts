@@ -29,6 +29,20 @@ async function expectHeld<Result>(name: string, method: string, operation: () =>
 }
 
 for (const [transport, createClient] of Object.entries(CLIENTS)) {
+  test(`${transport}: the read with which a watch checks the store as it resumes uses up no rule`, async () => {
+    using client = createClient();
+    const watch = client.watch('resumed');
+    await watch.created;
+    const events = watch[Symbol.asyncIterator]();
+    await cluster.internalClient().put('resumed', 'first');
+    await events.next();
+    const rule = cluster.inject({ method: 'Range', error: 'no-leader' });
+    const disconnect = cluster.inject({ method: 'Watch', error: 'disconnect' });
+    await cluster.internalClient().put('resumed', 'second');
+    assert.equal((await withDeadline(events.next(), 'the second event')).value?.kv.value, 'second');
+    assert.deepEqual([disconnect.count, rule.count], [1, 0]);
+  });
+
   for (const [leaseKind, release] of [
     ['its own lease', 'LeaseRevoke'],
     ["the caller's lease", 'Txn'],
@@ -75,8 +89,13 @@ test("the probes of commands use up no rule, and a trace has only the command's 
   assert.equal(rule.count, 0);
   const { stderr } = await runKvorum(['put', 'key', 'value', '--data-dir', dataDir, '--command-timeout', '60s']);
   assert.match(stderr, /etcdserver: no leader/);
+  const next = recorded.inject({ error: 'no-leader' });
+  assert.match((await runKvorum(['member', 'add', '--data-dir', dataDir])).stderr, /etcdserver: no leader/);
   assert.deepEqual(
     trace.stop().map(record => [record.method, record.rule]),
-    [['Put', rule.id]],
+    [
+      ['Put', rule.id],
+      ['MemberAdd', next.id],
+    ],
   );
 });
