@@ -1,5 +1,4 @@
 /** Validates the arguments of real and simulated clusters at run time. Every check throws StartError. */
-import { didYouMean } from '../base/nearest.js';
 import { findProblem, type OptionRules, type optionRules } from '../runtime/option-rules.js';
 import { anyOf, isRecord, mustBe, OBJECT, orNull, type Rule, STRING } from '../runtime/value-rules.js';
 import { invalidOption, StartError } from './start-error.js';
@@ -24,8 +23,10 @@ export function findMember<Member extends Named>(members: readonly Member[], ref
   if (found !== undefined) return found;
   const names = members.map(({ name }) => name);
   if (typeof reference === 'string') {
-    const hint = didYouMean(reference, names) || `; the members are ${names.join(', ')}`;
-    throw new StartError('KVORUM_UNKNOWN_MEMBER', `there is no member ${reference}${hint}`);
+    throw new StartError(
+      'KVORUM_UNKNOWN_MEMBER',
+      `unknown member ${reference}; available members: ${names.join(', ')}`,
+    );
   }
   if (isMember(reference)) {
     const message = `member ${reference.name} was removed, or belongs to another cluster; pass one of cluster.members`;

@@ -2,7 +2,7 @@
  * `kvorum/simulator`: runs your code with the real client against a cluster whose faults depend on a seed.
  *
  *     await simulate({ seed: 1, runs: 100 }, async world => {
- *       const client = world.client();
+ *       const client = world.cluster.client();
  *       await client.put('greeting', 'hello');
  *       await world.sleep(1_000);
  *     });

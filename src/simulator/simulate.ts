@@ -22,7 +22,7 @@ let isRunning = false;
  * while another simulation runs in this thread.
  * @example
  * await simulate({ seed: 1, runs: 100 }, async world => {
- *   await runMyService(world.client());
+ *   await runMyService(world.cluster.client());
  * });
  */
 export async function simulate(options: SimulateOptions, scenario: (world: World) => unknown): Promise<string> {

@@ -42,6 +42,15 @@ test('the Cluster view shows three members, and a new leader after the links of 
     .first()
     .click();
   await page.getByText('The cluster tolerates 1 member failure.').waitFor();
+
+  await page
+    .getByRole('button', { name: /^m\d, follower, term/ })
+    .first()
+    .click();
+  await page.getByRole('button', { name: /^Pause/ }).click();
+  await page.getByRole('heading', { level: 1, name: /is paused/ }).waitFor();
+  await page.getByRole('button', { name: /^Undo all faults/ }).click();
+  await page.getByText('The cluster tolerates 1 member failure.').waitFor();
   assert.deepEqual(complaints, []);
 });
 

@@ -153,6 +153,17 @@ test("lab and get print readable, escaped text on a terminal, and a pipe gets JS
   const piped = Buffer.concat([Buffer.from(`${key}\n`), Uint8Array.of(0xff, 0x1b, 0x0a)]);
   assert.deepEqual((await runSubcommand(controlCommand('get'), ...get)).bytes, piped);
 
-  assert.match(await show('kill', 'leader'), /^killed m1 /);
+  assert.match(
+    await show('kill', 'leader'),
+    /^killed m1 .*\nm1 stays down until kvorum lab start m1, or .* heal --all\n$/,
+  );
   await assert.rejects(show('kill', 'leader'), { code: 'KVORUM_COMMAND_FAILED', message: /no leader/ });
+  assert.match(await show('heal'), /\nm1 stays down until kvorum lab start m1/);
+  assert.deepEqual(JSON.parse(await show('heal', '--json')).down, ['m1']);
+  assert.match(await show('heal', '--all'), /^cleared all faults.*\n$/);
+  await show('pause', 'm1');
+  assert.match(await show('heal'), /\nm1 stays paused until kvorum lab resume m1/);
+  const { down, paused } = JSON.parse(await show('heal', '--all', '--json'));
+  assert.deepEqual([down, paused], [[], []]);
+  assert.ok(await cluster.client().get(key));
 });

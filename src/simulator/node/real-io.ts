@@ -34,7 +34,7 @@ export function realIoError(operation: string, remedy: string, callee: (...args:
 /** The remedies that the errors name. */
 export const REMEDY = {
   mock: 'replace it with an in-memory fake, or do it before simulate()',
-  client: 'use world.client() for etcd, and an in-memory fake for other services',
+  client: 'use world.cluster.client() for etcd, and an in-memory fake for other services',
   sync: 'use the synchronous function, or do it before simulate()',
 } as const;
 
@@ -60,7 +60,7 @@ export function guardOpenHandles(patches: Patches): void {
   // The synchronous functions create the same async resource, but do not call this method.
   guard(findOwner(Gzip.prototype, '_transform'), '_transform', 'asynchronous zlib', REMEDY.sync);
   for (const key of ['setTimeout', 'setInterval', 'setImmediate']) {
-    guard(realClock, key, 'a call to a real cluster', 'use world.client()');
+    guard(realClock, key, 'a call to a real cluster', 'use world.cluster.client()');
   }
 }
 
