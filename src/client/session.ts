@@ -67,6 +67,7 @@ function withNamedRevocations(channel: Channel, name: Uint8Array): Channel {
     unary: (method, request, options) =>
       channel.unary(method, method === Method.LeaseRevoke ? withHint(request, Hint.LockName, name) : request, options),
     stream: (method, listener, options) => channel.stream(method, listener, options),
+    ...(channel.awaited && { awaited: channel.awaited.bind(channel) }),
   };
 }
 
