@@ -39,13 +39,17 @@ export class WorldNetwork implements Network {
 
   heal(): void {
     this.setFaultsOfAll({});
+    // A random fault may have replaced a delay whose messages are still in transit.
+    for (const [from, to] of this.#pairs) this.#cluster.link(from, to).endDelays();
+  }
+
+  get #pairs(): (readonly [from: number, to: number])[] {
+    const positions = this.#cluster.members.map(({ position }) => position);
+    return positions.flatMap(from => positions.filter(to => to !== from).map(to => [from, to] as const));
   }
 
   #replaceAll(faultsOf: (from: number, to: number) => Partial<Faults>): void {
-    const positions = this.#cluster.members.map(({ position }) => position);
-    for (const from of positions) {
-      for (const to of positions) if (from !== to) this.#cluster.link(from, to).replace(faultsOf(from, to));
-    }
+    for (const [from, to] of this.#pairs) this.#cluster.link(from, to).replace(faultsOf(from, to));
     this.#cluster.requestTicks();
   }
 }

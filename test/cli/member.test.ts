@@ -65,7 +65,7 @@ test("replace --endpoints needs root, and also works at the replaced member's ow
   const replace = (name: string, user: string) =>
     member('replace', name, '--endpoints', replaced.endpoint, '--user', `${user}:secret`);
   await assert.rejects(replace(other.name, 'ann'), { code: 'KVORUM_COMMAND_FAILED', message: /permission denied/ });
-  await assert.rejects(replace('m9', 'root'), { code: 'KVORUM_COMMAND_FAILED', message: /no member m9/ });
+  await assert.rejects(replace('m9', 'root'), { code: 'KVORUM_COMMAND_FAILED', message: /unknown member m9/ });
   await replace(replaced.name, 'root');
   assert.deepEqual(
     [other, replaced].map(({ name }) => previousFiles(cluster.dataDir, name).length),
