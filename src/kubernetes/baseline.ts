@@ -29,6 +29,10 @@ export interface Differences {
   readonly replaced?: readonly string[];
 }
 
+export interface Written {
+  readonly revision: number;
+}
+
 /** An address is older than its service, but is deleted after it. Otherwise the API server would allocate it again. */
 const ADDRESSES = `${REGISTRY}ipaddresses/`;
 
@@ -92,17 +96,21 @@ export class Baseline {
     return [...keys].filter(key => this.#objects.get(key)?.modRevision !== previous.#objects.get(key)?.modRevision);
   }
 
-  /** Sends the writes without waiting for each. If one fails, rejects after the others have settled. */
-  async revert({ added, changed, replaced = [] }: Differences): Promise<void> {
+  /**
+   * Sends the writes without waiting for each, and resolves with the revision of the last one. If one fails, rejects
+   * after the others have settled.
+   */
+  async revert({ added, changed, replaced = [] }: Differences): Promise<Written> {
     // A uid never changes, so a watch must see one object go before the other returns.
     if (replaced.length > 0) await settleAll(replaced.map(key => this.#store.delete(key)));
-    await settleAll([
+    return await settleAll([
       ...added.map(key => this.#store.delete(key)),
       ...changed.map(async key => {
         const saved = this.#objects.get(key) as SavedObject;
         const { revision, previous } = await this.#store.put(key, saved.value, { previous: true });
         saved.modRevision = revision;
         saved.createRevision = previous?.createRevision ?? revision;
+        return { revision };
       }),
     ]);
   }
@@ -123,6 +131,11 @@ function readUid(value: Uint8Array | undefined): unknown {
   return metadata instanceof Map ? metadata.get('uid') : undefined;
 }
 
-async function settleAll(writes: readonly Promise<unknown>[]): Promise<void> {
-  for (const result of await Promise.allSettled(writes)) if (result.status === 'rejected') throw result.reason;
+async function settleAll(writes: readonly Promise<Written>[]): Promise<Written> {
+  let revision = 0;
+  for (const result of await Promise.allSettled(writes)) {
+    if (result.status === 'rejected') throw result.reason;
+    revision = Math.max(revision, result.value.revision);
+  }
+  return { revision };
 }

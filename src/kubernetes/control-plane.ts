@@ -182,10 +182,11 @@ class ControlPlane {
   async #reset(store: EtcdClient, baseline: Baseline, barrier: InformerBarrier, signal: AbortSignal): Promise<void> {
     const forAll = (method: 'pause' | 'resume') =>
       orAborted(Promise.all(this.#controllers.map(controller => controller[method](signal))), signal);
+    const paused = forAll('pause');
     try {
-      await forAll('pause');
-      await resetTo(store, baseline, barrier, signal);
+      await resetTo({ store, baseline, barrier, paused }, signal);
     } catch (error) {
+      await paused.catch(() => {});
       if (!this.#lifetime.signal.aborted) await forAll('resume').catch(() => {});
       throw error;
     }

@@ -7,7 +7,7 @@
 import type { EtcdClient } from '../client/client.js';
 import type { ApiClient } from './api-client.js';
 import type { ApiServer } from './api-server.js';
-import type { Baseline } from './baseline.js';
+import type { Baseline, Written } from './baseline.js';
 import { type Probe, selectProbes } from './informer-probes.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
@@ -44,7 +44,11 @@ export class InformerBarrier {
     for (const key of keys) this.#pending.add(key);
   }
 
-  async wait(baseline: Baseline, signal: AbortSignal): Promise<void> {
+  /**
+   * `inFlight` stands for writes that have been sent. The markers follow them at once, which saves a round trip. If a
+   * marker overtakes one, as after a retry, the keys stay pending.
+   */
+  async wait(baseline: Baseline, signal: AbortSignal, inFlight?: Promise<Written>): Promise<void> {
     this.#count += 1;
     const keys = [...this.#pending];
     const probes = selectProbes({ keys, baseline, flags: this.#flags, usesRbac: this.#usesRbac, number: this.#count });
@@ -54,35 +58,29 @@ export class InformerBarrier {
     const write = () =>
       Promise.all(markers.map(([key, marker]) => this.#store.put(REGISTRY + key, JSON.stringify(marker))));
     // All at once, because each round of writes wakes the member and the API server.
-    const remove = async (): Promise<true> => {
-      const added = markerKeys.filter(key => !baseline.has(key));
-      await baseline.revert({ added, changed: markerKeys.filter(key => baseline.has(key)) });
-      return true;
-    };
+    const remove = () =>
+      baseline.revert({
+        added: markerKeys.filter(key => !baseline.has(key)),
+        changed: markerKeys.filter(key => baseline.has(key)),
+      });
     try {
-      await waitFor('the store', write, { signal });
-      await this.#waitForEffects(
-        probes.filter(probe => !probe.isLast),
-        signal,
-      );
-      await this.#waitForEffects(
-        probes.filter(probe => probe.isLast),
-        signal,
-      );
+      const [before, written] = await Promise.all([inFlight, waitFor('the store', write, { signal })]);
+      if (written.every(({ revision }) => revision > (before?.revision ?? 0))) {
+        await this.#waitForEffects(probes, signal);
+        this.#pending.clear();
+      }
     } catch (error) {
       // A checkpoint would keep the markers. If this fails too, the next reset deletes them like any other object.
       remove().catch(() => {});
       throw error;
     }
     await waitFor('the store', remove, { signal });
-    this.#pending.clear();
   }
 
   async #waitForEffects(probes: readonly Probe[], signal: AbortSignal): Promise<void> {
-    await Promise.all(
-      probes.map(({ subject, hasEffect }) =>
-        waitFor(`the API server to load the ${subject}`, () => hasEffect(this.#api), { signal }),
-      ),
-    );
+    const waitForEffect = ({ subject, hasEffect }: Probe) =>
+      waitFor(`the API server to load the ${subject}`, () => hasEffect(this.#api), { signal });
+    await Promise.all(probes.filter(({ isLast }) => !isLast).map(waitForEffect));
+    await Promise.all(probes.filter(({ isLast }) => isLast).map(waitForEffect));
   }
 }

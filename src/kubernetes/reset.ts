@@ -2,6 +2,7 @@
 import { escapeLine } from '../base/escape.js';
 import type { EtcdClient } from '../client/client.js';
 import { StartError } from '../host/start-error.js';
+import { realClock } from '../runtime/real-clock.js';
 import type { Baseline, Differences } from './baseline.js';
 import { DEFINITIONS, finishDeletion, isBeingDeleted } from './definitions.js';
 import type { InformerBarrier } from './informer-barrier.js';
@@ -10,30 +11,32 @@ import { waitFor } from './wait.js';
 const PASSES_MAX = 50;
 const KEYS_SHOWN_MAX = 3;
 
-export async function resetTo(
-  store: EtcdClient,
-  baseline: Baseline,
-  barrier: InformerBarrier,
-  signal: AbortSignal,
-): Promise<void> {
+export interface ResetParts {
+  readonly store: EtcdClient;
+  readonly baseline: Baseline;
+  readonly barrier: InformerBarrier;
+  /** Resolves when the controllers have no request in flight. The first pass does not wait for that. */
+  readonly paused: Promise<unknown>;
+}
+
+export async function resetTo({ store, baseline, barrier, paused }: ResetParts, signal: AbortSignal): Promise<void> {
+  // Idle controllers have paused by the next iteration of the event loop, and then one comparison suffices.
+  const nextIteration = new Promise<false>(resolve => realClock.setImmediate(() => resolve(false)));
+  const wasIdle = await Promise.race([paused.then(() => true), nextIteration]);
   for (let pass = 1; ; pass += 1) {
-    const revert = async (): Promise<string[]> => {
-      const differences = await compareAfterDeletions(store, baseline, signal);
-      const keys = [...differences.added, ...differences.changed];
-      signal.throwIfAborted();
-      // Before the writes, because one that fails at a leader change may still be applied.
-      barrier.add(keys);
-      await baseline.revert(differences);
-      return keys;
-    };
-    const keys = await waitFor('the store', revert, { signal });
-    if (keys.length === 0 && barrier.isEmpty) return;
+    if (pass === 2) await paused;
+    const differences = await waitFor('the store', () => compareAfterDeletions(store, baseline, signal), { signal });
+    const keys = [...differences.added, ...differences.changed];
+    if (keys.length === 0 && barrier.isEmpty && (wasIdle || pass > 1)) return;
     if (pass === PASSES_MAX) {
       const shown = escapeLine(keys.slice(0, KEYS_SHOWN_MAX).join(', '));
       const message = `cannot reset Kubernetes, because a client keeps writing ${shown}; stop it before the reset`;
       throw new StartError('KVORUM_KUBERNETES_BUSY', message);
     }
-    await barrier.wait(baseline, signal);
+    // Before the writes, because one that fails at a leader change may still be applied.
+    barrier.add(keys);
+    const reverted = waitFor('the store', () => baseline.revert(differences), { signal });
+    await barrier.wait(baseline, signal, reverted);
   }
 }
 
