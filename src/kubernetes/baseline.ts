@@ -8,7 +8,9 @@
  */
 import type { EtcdClient } from '../client/client.js';
 import type { KeyValue } from '../client/results.js';
+import type { StoredObject } from './controllers/objects.js';
 import { isServerLease, REGISTRY, readRestorableObjects } from './registry.js';
+import { toPlainJson } from './values/data.js';
 import { decodeObject } from './values/decoder.js';
 import { ENCRYPTED_PREFIX, startsWith } from './values/detect.js';
 
@@ -35,6 +37,11 @@ export interface Written {
 
 /** An address is older than its service, but is deleted after it. Otherwise the API server would allocate it again. */
 const ADDRESSES = `${REGISTRY}ipaddresses/`;
+/**
+ * Marks the API service that the API server derives from a definition. If the server has created it again, the new one
+ * stays: replacing it would remove the group from discovery for a moment.
+ */
+const DERIVED_LABEL = 'kube-aggregator.kubernetes.io/automanaged';
 
 export class Baseline {
   readonly revision: number;
@@ -79,14 +86,14 @@ export class Baseline {
       .filter(([key]) => !this.#objects.has(key) && !isServerLease(key))
       .sort(([, a], [, b]) => a.createRevision - b.createRevision)
       .map(([key]) => key);
-    const changed = [...this.#objects]
+    const written = [...this.#objects]
       .filter(([key, saved]) => current.get(key)?.modRevision !== saved.modRevision)
       .map(([key]) => key);
-    const areReplaced = await Promise.all(changed.map(key => this.#isReplaced(current.get(key))));
+    const changes = await Promise.all(written.map(key => this.#classify(current.get(key))));
     return {
       added: [...added.filter(key => !key.startsWith(ADDRESSES)), ...added.filter(key => key.startsWith(ADDRESSES))],
-      changed,
-      replaced: changed.filter((_, at) => areReplaced[at]),
+      changed: written.filter((_, at) => changes[at] !== 'derived'),
+      replaced: written.filter((_, at) => changes[at] === 'replaced'),
     };
   }
 
@@ -115,20 +122,22 @@ export class Baseline {
     ]);
   }
 
-  async #isReplaced(current: KeyValue | undefined): Promise<boolean> {
-    if (current === undefined) return false;
+  /** `current` is a saved key that has been written since, without its value; undefined if it has been deleted. */
+  async #classify(current: KeyValue | undefined): Promise<'changed' | 'replaced' | 'derived'> {
+    if (current === undefined) return 'changed';
     const saved = this.#objects.get(current.key) as SavedObject;
-    if (current.createRevision === saved.createRevision) return false;
+    if (current.createRevision === saved.createRevision) return 'changed';
+    const [before, now] = [saved.value, (await this.#store.get(current.key))?.valueBytes].map(readMetadata);
     // A reset to another checkpoint may have created the key again, with the same object.
-    const uid = readUid(saved.value);
-    return uid === undefined || uid !== readUid((await this.#store.get(current.key))?.valueBytes);
+    if (before !== undefined && before.uid === now?.uid) return 'changed';
+    return [before, now].every(metadata => metadata?.labels?.[DERIVED_LABEL] === 'true') ? 'derived' : 'replaced';
   }
 }
 
 /** Returns undefined for a value that is missing or encrypted. */
-function readUid(value: Uint8Array | undefined): unknown {
+function readMetadata(value: Uint8Array | undefined): StoredObject['metadata'] | undefined {
   const metadata = value && decodeObject(value)?.get('metadata');
-  return metadata instanceof Map ? metadata.get('uid') : undefined;
+  return metadata === undefined ? undefined : (toPlainJson(metadata) as StoredObject['metadata']);
 }
 
 async function settleAll(writes: readonly Promise<Written>[]): Promise<Written> {

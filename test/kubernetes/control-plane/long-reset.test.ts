@@ -212,6 +212,16 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     assert.deepEqual(changes, [`DELETED ${metadata.uid}`, `ADDED ${original}`]);
   });
 
+  test('keeps an API service that the API server has created again for a definition', async () => {
+    const path = '/apis/apiregistration.k8s.io/v1/apiservices/v1.example.test';
+    const readUid = async () => (await api.send<{ metadata: { uid?: string } }>('GET', path)).body.metadata.uid;
+    const original = await readUid();
+    await api.request('DELETE', path);
+    const derived = await eventually(readUid, uid => uid !== undefined && uid !== original);
+    await k8s.reset();
+    assert.equal(await readUid(), derived);
+  });
+
   test('fails with the name of a member that stays paused, and succeeds after it resumes', async () => {
     await runDirtyTest(api, 0);
     const leader = await k8s.cluster.waitForLeader();
