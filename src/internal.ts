@@ -7,7 +7,7 @@ export { KvorumError } from './base/errors.js';
 export { didYouMean } from './base/nearest.js';
 export type { Channel, ClientStream } from './client/channel.js';
 export { ClosedError, createClient, type EtcdClient } from './client/client.js';
-export { connect } from './client/connect.js';
+export { connectInternally } from './client/connect.js';
 export { orAborted } from './client/scope.js';
 export {
   checkCanPause,

@@ -1,6 +1,7 @@
 /** Creates clients for remote servers. */
 import { EtcdClient } from './client.js';
 import type { ConnectOptions } from './connect-options.js';
+import { nodeNetwork } from './grpc/network.js';
 import { RemoteChannel } from './remote.js';
 
 export type { ConnectOptions, TlsOptions } from './connect-options.js';
@@ -18,4 +19,13 @@ export type { ConnectOptions, TlsOptions } from './connect-options.js';
  */
 export function connect(options: ConnectOptions): EtcdClient {
   return new EtcdClient(new RemoteChannel(options));
+}
+
+/**
+ * Like {@link connect}, for requests that the user has not asked for. Rules and traces do not see them.
+ *
+ * @internal
+ */
+export function connectInternally(options: ConnectOptions): EtcdClient {
+  return new EtcdClient(new RemoteChannel(options, { ...nodeNetwork, isInternal: true }));
 }

@@ -1,7 +1,7 @@
 /** Gives the API server access to the cluster, or explains why it cannot have it. */
 import { readFileSync } from 'node:fs';
 import type { EtcdClient } from '../client/client.js';
-import { connect } from '../client/connect.js';
+import { connectInternally } from '../client/connect.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { optionOrFlag } from '../host/config/option-names.js';
@@ -62,7 +62,7 @@ async function checkPermission(flags: Flags): Promise<void> {
     }
   };
   const tls = { ca: read('etcd-cafile'), cert: read('etcd-certfile'), key: read('etcd-keyfile') };
-  const client = connect({ endpoints: String(flags['etcd-servers']).split(','), tls });
+  const client = connectInternally({ endpoints: String(flags['etcd-servers']).split(','), tls });
   try {
     // Neither branch changes anything, but both are authorized.
     await client.txn({ compare: [], success: [{ get: REGISTRY }], failure: [{ delete: { prefix: REGISTRY } }] });

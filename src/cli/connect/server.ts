@@ -2,11 +2,9 @@
  * Reads the connection settings of a command as etcdctl does: from --endpoints, --cacert, --cert, --key,
  * --insecure-skip-tls-verify, --user and --password, or from ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and so on.
  */
-import { EtcdClient } from '../../client/client.js';
-import type { ConnectOptions } from '../../client/connect.js';
+import type { EtcdClient } from '../../client/client.js';
+import { type ConnectOptions, connect, connectInternally as connectWithoutRules } from '../../client/connect.js';
 import { endpointsOf } from '../../client/connect-options.js';
-import { type Network, nodeNetwork } from '../../client/grpc/network.js';
-import { RemoteChannel } from '../../client/remote.js';
 import { invalidOption } from '../../host/start-error.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
@@ -42,17 +40,17 @@ export async function readServer(
 
 /** Returns a client of `server`. Throws StartError for an invalid endpoint. */
 export function connectTo(server: ConnectOptions): EtcdClient {
-  return createClient(server, nodeNetwork);
+  return withStartError(() => connect(server));
 }
 
 /** Like {@link connectTo}, for requests that the user has not asked for. Rules and traces do not see them. */
 export function connectInternally(server: ConnectOptions): EtcdClient {
-  return createClient(server, { ...nodeNetwork, isInternal: true });
+  return withStartError(() => connectWithoutRules(server));
 }
 
-function createClient(server: ConnectOptions, network: Network): EtcdClient {
+function withStartError(createClient: () => EtcdClient): EtcdClient {
   try {
-    return new EtcdClient(new RemoteChannel(server, network));
+    return createClient();
   } catch (error) {
     if (error instanceof TypeError) throw invalidOption(error.message.replace(/^connect: /, ''));
     throw error;
