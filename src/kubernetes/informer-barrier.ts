@@ -46,7 +46,7 @@ export class InformerBarrier {
 
   /**
    * `inFlight` stands for writes that have been sent. The markers follow them at once, which saves a round trip. If a
-   * marker overtakes one, as after a retry, the keys stay pending.
+   * marker may have overtaken one, the keys stay pending.
    */
   async wait(baseline: Baseline, signal: AbortSignal, inFlight?: Promise<Written>): Promise<void> {
     this.#count += 1;
@@ -55,8 +55,11 @@ export class InformerBarrier {
     const markers = probes.flatMap(probe => Object.entries(probe.markers));
     const markerKeys = markers.map(([key]) => REGISTRY + key);
     // The API server reads JSON as well as protobuf.
-    const write = () =>
-      Promise.all(markers.map(([key, marker]) => this.#store.put(REGISTRY + key, JSON.stringify(marker))));
+    let attempts = 0;
+    const write = () => {
+      attempts += 1;
+      return Promise.all(markers.map(([key, marker]) => this.#store.put(REGISTRY + key, JSON.stringify(marker))));
+    };
     // All at once, because each round of writes wakes the member and the API server.
     const remove = () =>
       baseline.revert({
@@ -65,7 +68,8 @@ export class InformerBarrier {
       });
     try {
       const [before, written] = await Promise.all([inFlight, waitFor('the store', write, { signal })]);
-      if (written.every(({ revision }) => revision > (before?.revision ?? 0))) {
+      // A failed attempt may have been applied, at an unknown revision.
+      if (before === undefined || (attempts === 1 && written.every(({ revision }) => revision > before.revision))) {
         await this.#waitForEffects(probes, signal);
         this.#pending.clear();
       }

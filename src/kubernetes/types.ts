@@ -125,17 +125,19 @@ export interface Kubernetes extends AsyncDisposable {
   readonly cluster: Cluster;
   /**
    * Makes the current objects the state that {@link Kubernetes.reset} returns to. The start takes the first checkpoint.
+   * Resolves when their roles, webhooks and policies are in force, and the API server no longer delays new CRDs.
    *
    * @returns The checkpoint, with which nested test suites can return to it after later ones.
-   * @throws {@link StartError} with `KVORUM_KUBERNETES_TIMEOUT`, `KVORUM_KUBERNETES_EXITED` or `KVORUM_CLUSTER_CLOSED`.
+   * @throws {@link StartError} with `KVORUM_KUBERNETES_TIMEOUT`, `KVORUM_KUBERNETES_EXITED` or `KVORUM_CLUSTER_CLOSED`,
+   * or with `KVORUM_MEMBER_UNRESPONSIVE` if a member stays paused or partitioned.
    */
   checkpoint(): Promise<KubernetesCheckpoint>;
   /**
    * Returns all objects to the last checkpoint, regardless of finalizers and webhooks. Watches stay open and receive
    * ordinary events. Resolves when the API server no longer acts on the previous objects.
    *
-   * @throws {@link StartError} with `KVORUM_KUBERNETES_TIMEOUT`, `KVORUM_KUBERNETES_EXITED` or `KVORUM_CLUSTER_CLOSED`,
-   * or with `KVORUM_KUBERNETES_BUSY` if a client keeps writing.
+   * @throws {@link StartError} as {@link Kubernetes.checkpoint} does, or with `KVORUM_KUBERNETES_BUSY` if a client keeps
+   * writing.
    * @example
    * beforeEach(() => k8s.reset());
    */
