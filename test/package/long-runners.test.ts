@@ -25,7 +25,7 @@ const failingUseCluster = (test: string): string => `import { useCluster } from 
   ${test}('fails', async () => { throw new Error(await etcd.client.get('left')); });`;
 
 const REPORT_TITLE = /Failed test: /;
-const FAILURE_REPORT = /Failed test: fails\n\nLast requests of the failed test:.* Range left /s;
+const FAILURE_REPORT = /Failed test: fails[\s#]+Last requests of the failed test:.* Range left /s;
 
 test('vitest: the fixture provides a clean cluster and prints its log on failure', async t => {
   const text = `import { test } from 'kvorum/testing/vitest';${dirtyThenClean('client', '{ client }')}`;
