@@ -53,7 +53,7 @@ for (const [transport, createClient] of Object.entries(CLIENTS)) {
       await client.status();
       link.delay(DELAY_MS);
       const received = transfer(client);
-      // The clock stands still, so no byte reaches the client and no HTTP/2 window is replenished.
+      // The virtual clock does not advance, so no byte reaches the client and no HTTP/2 window is replenished.
       const countHeld = (): number => [...link.connections][0]?.toClient.heldBytes ?? 0;
       await eventually(countHeld, bytes => bytes >= KEY_COUNT * VALUE_BYTES);
       assert.equal(time.dueMs, time.nowMs + DELAY_MS);
