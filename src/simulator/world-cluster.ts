@@ -47,6 +47,7 @@ export class WorldCluster implements TestCluster {
   /** All members, whether they are running or not. */
   readonly members: readonly WorldMember[];
   readonly #run: RunContext;
+  readonly #cluster: SimulatedCluster;
   readonly #log: FaultLog;
   readonly #network: WorldNetwork;
   readonly #randomFaults: FaultInjector;
@@ -62,6 +63,7 @@ export class WorldCluster implements TestCluster {
     const proxyPrng = new Prng(seed + 9_000_003);
     this.members = members;
     this.#run = run;
+    this.#cluster = cluster;
     this.#log = log;
     this.#network = new WorldNetwork(cluster);
     this.#randomFaults = new FaultInjector(cluster, log, new Prng(seed + 6_000_003));
@@ -201,7 +203,7 @@ export class WorldCluster implements TestCluster {
 
   #openChannel(context: CallContext, pinned: MemberPort | undefined, interception?: Interception): Channel {
     const { clock } = this.#run.time;
-    const port = (): MemberPort => pinned ?? this.#controls.topology.preferredMember().handle.port;
+    const port = (): MemberPort => pinned ?? this.#findPreferredMember().handle.port;
     const settings = {
       context,
       auth: AUTH,
@@ -213,6 +215,13 @@ export class WorldCluster implements TestCluster {
     // A call that is cut off when the run ends must not keep the process alive.
     const { awaited: _awaited, ...channel } = inProcessClient(port, settings).channel;
     return channel;
+  }
+
+  /** Clients are not told of a random pause, as in production. Leaving such a leader at once would hide their bugs. */
+  #findPreferredMember(): HostedWorldMember {
+    const { leader } = this.#cluster;
+    const member = leader && this.#controls.member(leader.identity.name);
+    return member?.isPausedAtRandom ? member : this.#controls.topology.preferredMember();
   }
 
   #createUserClient(channel: Channel): EtcdClient {

@@ -53,6 +53,11 @@ export class HostedWorldMember implements WorldMember, HostedMember {
     return this.running && this.#member.pausedUntilMs > this.#cluster.time.nowMs;
   }
 
+  /** Whether a random fault has paused the member. */
+  get isPausedAtRandom(): boolean {
+    return this.paused && this.#member.pausedUntilMs < FOREVER_MS;
+  }
+
   get removed(): boolean {
     return this.#member.isRemoved;
   }

@@ -228,3 +228,16 @@ test('the deprecated forms of the world act on the same cluster, and keep their 
     await world.sleep(10);
   });
 });
+
+test('a client keeps calling a leader that a random fault has paused', async () => {
+  await simulate({ seed: 1 }, async ({ cluster, sleep }) => {
+    let leader = cluster.leader();
+    for (; leader?.paused !== true; await sleep(10)) leader = cluster.leader();
+    const trace = cluster.trace();
+    void cluster.client().get('k');
+    assert.deepEqual(
+      trace.pending().map(({ member }) => member),
+      [leader.name],
+    );
+  });
+});
