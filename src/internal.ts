@@ -4,7 +4,6 @@
  * of all module state.
  */
 export { KvorumError } from './base/errors.js';
-export { didYouMean } from './base/nearest.js';
 export type { Channel, ClientStream } from './client/channel.js';
 export { ClosedError, createClient, type EtcdClient } from './client/client.js';
 export { connectInternally } from './client/connect.js';
