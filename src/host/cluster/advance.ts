@@ -69,7 +69,10 @@ export class ClusterClock<Member extends HostedMember> {
 
   /** Waits until every lease holder has the report of the last `advance`. The cluster must have no faults. */
   async completeReport(): Promise<void> {
-    if (this.#isReportPending) await this.#reportEndedLeases();
+    if (!this.#isReportPending) return;
+    await this.#reportEndedLeases();
+    // An earlier report, which a proxy has held or a heal has repeated, may still be in a socket.
+    await this.#roundTrip(this.#members);
     this.#isReportPending = false;
   }
 
