@@ -1,5 +1,5 @@
 /**
- * Writes the results of one `kvorum bench compare all` into docs/benchmarks.md and the README.
+ * Writes the results of one `kvorum bench compare all` into docs/measurements.md and the README.
  *
  *     npm run docs:benchmarks -- MAIN.json [LIGHT.json]   stores the figures in docs/benchmarks.json, and writes the pages
  *     npm run docs:benchmarks                             writes the pages again from docs/benchmarks.json
@@ -30,7 +30,7 @@ export interface Run extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'mach
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 export const RUN_FILE = inRepository('docs/benchmarks.json');
-export const PAGES = ['docs/benchmarks.md', 'README.md'].map(inRepository);
+export const PAGES = ['docs/measurements.md', 'README.md'].map(inRepository);
 
 const GENERATED = /(<!-- npm run docs:benchmarks \(([\w-]+)\) -->\n).*?(<!-- end -->)/gs;
 const COLUMNS = 135;
@@ -38,14 +38,10 @@ const COLUMNS = 135;
 const HEADLINES = [
   /^puts, one client$/,
   /^puts, one client, first /,
-  /^CPU time per mixed request/,
   /^puts, 1,000 in flight$/,
-  /^linearizable reads, 100 in flight$/,
-  /^achieved rate at /,
   /^p99 at /,
-  /^CPU time of an idle cluster$/,
+  /^CPU time per mixed request/,
   /^RSS of an idle cluster$/,
-  /^snapshot save$/,
 ];
 
 function readRun(path: string): Run {

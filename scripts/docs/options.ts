@@ -1,7 +1,6 @@
 /** Regenerates the tables of docs/options.md from the option schema: `npm run docs:options`. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { variableOf } from '../../src/cli/args/flag.js';
 import { formatDefault } from '../../src/cli/args/start-flags.js';
 import type { OptionSpec } from '../../src/host/config/option-spec.js';
 import { OPTION_GROUPS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
@@ -19,14 +18,13 @@ export function updateOptionsPage(page: string): string {
 
 function renderTable(specs: OptionSpecs): string {
   const prefix = specs === TLS_OPTIONS ? 'tls.' : '';
-  const header = ['Option', 'Flag', 'Variable', 'Default', 'Meaning'];
+  const header = ['Option', 'Flag', 'Default', 'Meaning'];
   const rows = Object.entries(specs).map(([name, spec]) => {
-    const { flag, gate, noVariable, help } = spec;
+    const { flag, gate, help } = spec;
     const flagName = gate === undefined ? flag : 'feature-gates';
     return [
       `\`${prefix}${name}\``,
       flagName === undefined ? '' : `\`--${flagName}${gate === undefined ? '' : ` ${gate}=true`}\``,
-      flagName === undefined || noVariable ? '' : `\`${variableOf(flagName)}\``,
       renderDefault(spec),
       help.replace("'*'", '`*`'),
     ];

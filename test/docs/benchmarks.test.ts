@@ -1,4 +1,4 @@
-/** The comparison with etcd in docs/benchmarks.md and the README: one run, and ratios that a reader can check. */
+/** The comparison with etcd in docs/measurements.md and the README: one run, and ratios that a reader can check. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

@@ -24,7 +24,7 @@ const CLUSTER = {
     default: 3,
     min: 1,
     max: 7,
-    help: 'members of a new cluster: 1, 3, 5 or 7',
+    help: 'members of a new cluster: 1 to 7',
   },
   dataDir: {
     kind: 'text',
