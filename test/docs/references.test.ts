@@ -4,8 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
 import { test } from 'node:test';
+import { KVORUM_VERSION } from '../../src/base/version.js';
 import { startTestCluster } from '../support/cluster.js';
 import { readOutput } from '../support/command.js';
 import { scrape } from '../support/exposition.js';
@@ -32,6 +33,27 @@ test('every path and npm script in the documentation exists', () => {
   assert.deepEqual(missing, []);
   const { scripts } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { scripts: object };
   for (const [, name] of everything.matchAll(/npm run ([\w:-]+)/g)) assert.ok((name as string) in scripts, name);
+});
+
+test('the index and the README link to every page of the manual', () => {
+  const manual = pages.map(({ path }) => path).filter(path => path.startsWith('docs/'));
+  for (const { path, links } of pages.filter(page => page.path.endsWith('README.md'))) {
+    const linked = new Set([path, ...links.map(link => posix.join(posix.dirname(path), link))]);
+    assert.deepEqual(
+      manual.filter(page => !linked.has(page)),
+      [],
+      `${path} does not link to these pages`,
+    );
+  }
+});
+
+test('the source, the README, the changelog and the names of the tarball agree with package.json', () => {
+  const read = (path: string): string => readFileSync(join(packageRoot, path), 'utf8');
+  const { version, description } = JSON.parse(read('package.json')) as { version: string; description: string };
+  assert.equal(KVORUM_VERSION, version);
+  assert.equal(/^kvorum is (.*?)\. /m.exec(read('README.md'))?.[1]?.toLowerCase(), description.toLowerCase());
+  assert.equal(/^## (\d\S*)/m.exec(read('CHANGELOG.md'))?.[1], version);
+  assert.deepEqual([...new Set(everything.match(/kvorum-[\d.]+tgz/g))], [`kvorum-${version}.tgz`]);
 });
 
 /** Flags of third-party programs that the pages mention. */
@@ -197,9 +219,11 @@ test('every metric in the documentation exists, and every metric is documented',
     [...everything.matchAll(/^\| `(\w+)` +\| (counter|gauge|histogram) +\|/gm)].map(([, name, type]) => [name, type]),
   );
   for (const [name, { type }] of families) {
-    if (/^(process|nodejs)_/.test(name) || everything.includes(`\`${name}\`,`) || everything.includes(`\`${name}\`.`))
-      continue;
-    assert.equal(rows.get(name), type, `docs/metrics.md has no row | \`${name}\` | ${type} |`);
+    if (name.startsWith('kvorum_')) {
+      assert.equal(rows.get(name), type, `docs/metrics.md has no row | \`${name}\` | ${type} |`);
+    } else if (!/^(process|nodejs)_/.test(name)) {
+      assert.ok(everything.includes(`\`${name}\``), `docs/metrics.md does not list ${name}`);
+    }
   }
 });
 
