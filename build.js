@@ -11,7 +11,7 @@ import { fingerprintSources, isBuildCurrent, recordBuild } from './scripts/build
 
 async function build() {
   const sources = fingerprintSources();
-  // Imported late, because they need esbuild.
+  // Imported late, because they need the devDependencies.
   const { bundleAll } = await import('./scripts/build/bundles.js');
   const { bundleConsole } = await import('./scripts/build/console.js');
   const { emitDeclarations } = await import('./scripts/build/declarations.js');

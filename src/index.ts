@@ -31,9 +31,6 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   return await Cluster.start(options, threads);
 }
 
-// For the bundles of the simulator and Kubernetes (scripts/build). `require` keeps it unloaded until one of them calls it.
-Object.defineProperty(startCluster, Symbol.for('kvorum.internal'), { value: () => require('./internal.js') });
-
 export type { Logger } from 'pino';
 export * from './client/index.js';
 export type {

@@ -40,6 +40,6 @@ test('a default start loads only the packages that it needs', needsPosix('sends 
       scripts.some(url => url.includes(`/node_modules/${name}/`)),
     );
     assert.deepEqual(loaded, expected[thread], thread);
-    assert.ok(!scripts.some(url => url.includes('/key-file/')), 'the reader of YAML key files was loaded');
+    assert.ok(!scripts.some(url => url.includes('/yaml-reader')), 'the reader of YAML key files was loaded');
   }
 });

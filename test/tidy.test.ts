@@ -99,12 +99,10 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/kubernetes/values': ['src/kubernetes/values', 'src/wire/proto.ts', 'src/base'],
   'src/guard': ['src/guard', 'src/loader', 'src/transport'],
   'src/loader': ['src/loader'],
-  // Its bundle takes the host and the client from the library, by the names that src/internal.ts exports.
   'src/kubernetes': ['src/kubernetes', 'src/host', 'src/client', 'src/wire', 'src/runtime', 'src/base'],
   'src/testing': ['src/testing', 'src/runtime', 'src/base'],
   'src/cli': [
     'src/cli',
-    'src/internal.ts',
     'src/kubernetes',
     'src/loader',
     'src/lab',
@@ -118,9 +116,17 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/wire',
     'src/base',
   ],
-  src: ['src/host', 'src/client', 'src/transport', 'src/wire', 'src/runtime', 'src/base'],
-  // An import of src/host or src/client would put a second copy of it into the simulator's bundle.
-  'src/simulator': ['src/simulator', 'src/internal.ts', 'src/member', 'src/transport', 'src/wire', 'src/base'],
+  src: ['src/index.ts', 'src/host', 'src/client', 'src/base'],
+  'src/simulator': [
+    'src/simulator',
+    'src/host',
+    'src/client',
+    'src/member',
+    'src/transport',
+    'src/wire',
+    'src/runtime',
+    'src/base',
+  ],
   workers: ['src/member', 'src/tasks', 'src/transport', 'src/base'],
 };
 
@@ -287,7 +293,6 @@ test('every source file is reachable from an entry', () => {
         'src/simulator/index.ts',
         'src/kubernetes/index.ts',
         'src/cli/main.ts',
-        'src/cli/kvorum-etcd.ts',
         'src/console/main.tsx',
         'src/cli/entry.ts',
         'src/entry.ts',

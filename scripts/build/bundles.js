@@ -1,188 +1,139 @@
 /**
- * Bundles the library, the client, the commands, the threads, the simulator, Kubernetes and the fixtures.
+ * Bundles the library, the commands, the fixtures and the threads with Rolldown.
  *
- * A thread that loads one file starts in half the time of one that loads two hundred. The format is CommonJS, so that
- * `import`, `require` and CommonJS-only test runners share one copy of every class.
- *
+ * The format is CommonJS, so that `import`, `require` and CommonJS-only test runners share one copy of every class.
  * A dependency with a version range is loaded from node_modules. Every other package is bundled: the devDependencies,
  * and the dependencies that are pinned to one version.
  */
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, posix } from 'node:path';
-import { build } from 'esbuild';
+import { writeFileSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
+import { build } from 'rolldown';
 import { writeLicenses } from './licenses.js';
-import {
-  builtInsWithoutRequire,
-  externalDecoder,
-  externalKubernetesCommands,
-  externalLibrary,
-  externalYamlReader,
-  hostFromCommand,
-  hostFromLibrary,
-  lmdbAddon,
-  moduleUrls,
-  simulatorImports,
-  unusedPackages,
-} from './plugins.js';
-import { isPinned, LIB, MANIFEST, ROOT, WITH_SOURCE_MAPS } from './project.js';
-import { createSharingPlugin, generateClientEntry, SHARED_TABLE_BANNER } from './shared-client.js';
+import { builtInsWithoutRequire, emptyPackages, realRandomInComlink } from './plugins.js';
+import { isPinned, LIB, MANIFEST, ROOT, toProjectPath, WITH_SOURCE_MAPS } from './project.js';
 
-/** @import { BuildOptions, Plugin } from 'esbuild' */
+/** @import { BuildOptions, OutputChunk } from 'rolldown' */
 
 const EXTERNAL_PACKAGES = [
   ...Object.entries(MANIFEST.dependencies).flatMap(([name, range]) => (isPinned(range) ? [] : name)),
   ...Object.keys(MANIFEST.peerDependencies),
 ];
-const FIXTURES = [
-  'index',
-  'playwright',
-  'jest-environment',
-  'jest-preset',
-  'jest-setup',
-  'jest-worker',
-  'jest-globals',
+
+/**
+ * The entries that may run in one thread. They share chunks, so the thread has one copy of each class and of all module
+ * state. A key is a path in dist/lib.
+ * @type {BuildOptions}
+ */
+const LIBRARY = {
+  input: {
+    'src/index': 'src/entry.ts',
+    'src/kvorum-library.bundle': 'src/index.ts',
+    'src/client/index': 'src/client/index.ts',
+    'src/simulator/index': 'src/simulator/index.ts',
+    'src/kubernetes/index': 'src/kubernetes/index.ts',
+    'src/cli/main.bundle': 'src/cli/main.ts',
+  },
+  transform: {
+    // jsdom lacks them, and pure code cannot import them.
+    inject: { TextDecoder: ['node:util', 'TextDecoder'], TextEncoder: ['node:util', 'TextEncoder'] },
+  },
+  // Only the simulator imports the members' code here, and its disks are in memory.
+  plugins: [emptyPackages('lmdb'), builtInsWithoutRequire, realRandomInComlink],
+  output: {
+    chunkFileNames: 'src/chunks/[name]-[hash].js',
+    // The client and its imports form one chunk, which a user's bundler may take in.
+    codeSplitting: { groups: [{ name: 'client', test: id => toProjectPath(id) === 'src/client/index.ts' }] },
+  },
+};
+
+/** @type {BuildOptions} */
+const FIXTURES = {
+  input: Object.fromEntries(
+    ['index', 'playwright', 'jest-environment', 'jest-preset', 'jest-setup', 'jest-worker', 'jest-globals'].map(
+      name => [`src/testing/${name}`, `src/testing/${name}.ts`],
+    ),
+  ),
+  output: { chunkFileNames: 'src/testing/[name]-[hash].js' },
+};
+
+/**
+ * Returns the options for a bundle that shares no chunk. A thread starts fastest from one file.
+ * @param {string} path - The path in dist/lib, without the extension.
+ * @param {string} source
+ * @param {BuildOptions['output']} [output]
+ * @returns {BuildOptions}
+ */
+function singleFile(path, source, output) {
+  return { input: { [path]: source }, output: { codeSplitting: false, ...output } };
+}
+
+const BUNDLES = [
+  LIBRARY,
+  FIXTURES,
+  // vitest cannot be required.
+  singleFile('src/testing/vitest', 'src/testing/vitest.mts', { format: 'esm', entryFileNames: '[name].mjs' }),
+  singleFile('src/cli/main', 'src/cli/entry.ts'),
+  singleFile('src/cli/kvorum-etcd', 'src/cli/entry.ts'),
+  singleFile('src/pino-pretty.bundle', 'pino-pretty'),
+  singleFile('workers/member', 'src/loader/member-entry.ts'),
+  // These globals are getters. Fake timers cannot replace them in a member's thread.
+  singleFile('workers/member.bundle', 'workers/member.ts', { intro: 'const { Buffer, performance } = globalThis;' }),
+  singleFile('workers/task', 'src/loader/task-entry.ts'),
+  singleFile('workers/task.bundle', 'workers/task.ts'),
+  singleFile('workers/guard', 'src/guard/guard-entry.ts'),
+  singleFile('workers/guarded', 'src/guard/guarded-entry.ts'),
 ];
-/** src/entry.ts loads it. */
-const LIBRARY_BUNDLE = 'src/kvorum-library.bundle';
-const YAML_READER_BUNDLE = 'src/key-file/yaml-reader.bundle';
-/** For code that runs in the user's thread. */
-const BUNDLE_GLOBALS = ['src/runtime/bundle-globals.ts'];
 
 /** @returns {Promise<string[]>} the files that went into the bundles */
 export async function bundleAll() {
-  const inputs = await Promise.all([
-    bundleLibraryAndClient(),
-    bundleModule('src/cli/entry', { output: 'src/cli/main' }),
-    bundleModule('src/cli/main', {
-      output: 'src/cli/main.bundle',
-      plugins: [externalDecoder('../kubernetes/decoder.bundle.js'), externalKubernetesCommands],
-    }),
-    bundleModule('src/kubernetes/values/decoder', { output: 'src/kubernetes/decoder.bundle' }),
-    bundleModule('src/key-file/format/yaml-reader', { output: YAML_READER_BUNDLE, inject: BUNDLE_GLOBALS }),
-    bundleModule('src/cli/kubernetes/index', { output: 'src/cli/kubernetes.bundle', plugins: [hostFromCommand] }),
-    bundleModule('src/cli/kvorum-etcd'),
-    bundleModule('src/loader/member-entry', { output: 'workers/member' }),
-    bundleModule('workers/member', {
-      output: 'workers/member.bundle',
-      // These globals are getters. Fake timers cannot replace them in a member's thread.
-      banner: 'const { Buffer, performance } = globalThis;',
-    }),
-    bundleModule('src/loader/task-entry', { output: 'workers/task' }),
-    bundleModule('workers/task', { output: 'workers/task.bundle' }),
-    bundleModule('src/guard/guard-entry', { output: 'workers/guard' }),
-    bundleModule('src/guard/guarded-entry', { output: 'workers/guarded' }),
-    bundleModule('src/simulator/index', {
-      // jsdom lacks them.
-      banner: "const { TextDecoder, TextEncoder } = require('node:util');",
-      plugins: [simulatorImports],
-    }),
-    bundleModule('src/kubernetes/index', { plugins: [hostFromLibrary], inject: BUNDLE_GLOBALS }),
-    ...FIXTURES.map(name => bundleModule(`src/testing/${name}`)),
-    bundleVitestFixtures(),
-  ]);
-  writeLicenses(LIB, inputs.flat());
-  return inputs.flat();
-}
-
-/**
- * @param {string} output - The path in dist/lib.
- * @param {BuildOptions} options
- * @returns {Promise<string[]>} the files that went into the bundle
- */
-async function bundle(output, options) {
-  const { metafile } = await build({
-    absWorkingDir: ROOT,
-    outfile: join(LIB, output),
-    bundle: true,
-    platform: 'node',
-    target: 'node20.19',
-    format: 'cjs',
-    // import() of CommonJS code fails in test runners with a module system of their own.
-    supported: { 'dynamic-import': false },
-    external: [...EXTERNAL_PACKAGES, './main.js', '*.bundle.js'],
-    sourcemap: WITH_SOURCE_MAPS,
-    sourcesContent: false,
-    legalComments: 'eof',
-    logLevel: 'warning',
-    // The entry shims set `module.exports`. A bundle without `moduleUrls` has no `import.meta`.
-    logOverride: { 'commonjs-variable-in-esm': 'silent', 'empty-import-meta': 'error' },
-    ...options,
-    metafile: true,
-  });
-  return Object.keys(metafile.inputs);
-}
-
-/**
- * Bundles a module that runs from the installed package.
- * @param {string} entry - The source file, without its extension.
- * @param {{ output?: string, banner?: string, plugins?: Plugin[], inject?: string[] }} options
- */
-function bundleModule(entry, { output = entry, banner = '', plugins = [], inject = [] } = {}) {
-  const up = posix.relative(posix.dirname(output), '.');
-  const moduleUrl = `const moduleUrl = path => require('node:url').pathToFileURL(require('node:path').join(__dirname, '${up}', path)).href;`;
-  return bundle(`${output}.js`, {
-    entryPoints: [`${entry}.ts`],
-    inject,
-    plugins: [
-      ...plugins,
-      moduleUrls,
-      externalLibrary,
-      externalYamlReader(`${up}/${YAML_READER_BUNDLE}.js`),
-      lmdbAddon,
-      unusedPackages,
-    ],
-    banner: { js: `'use strict'; ${banner} ${moduleUrl}` },
-  });
-}
-
-/** A user's bundler may take in the client and the library's entry shim, so those two refer to no path. */
-async function bundleLibraryAndClient() {
-  const sharing = await createSharingPlugin();
-  const banner = SHARED_TABLE_BANNER;
-  const inputs = await Promise.all([
-    bundleModule('src/index', { output: LIBRARY_BUNDLE, banner, plugins: [sharing], inject: BUNDLE_GLOBALS }),
-    bundle('src/index.js', {
-      entryPoints: ['src/entry.ts'],
-      banner: { js: `'use strict'; ${banner}` },
-      plugins: [sharing],
-      external: ['./client/index.js'],
-    }),
-  ]);
-  const library = readOutput(`${LIBRARY_BUNDLE}.js`);
-  const clientInputs = await bundle('src/client/index.js', {
-    stdin: { contents: generateClientEntry(library + readOutput('src/index.js')), resolveDir: ROOT },
-    inject: BUNDLE_GLOBALS,
-    plugins: [builtInsWithoutRequire],
-    banner: { js: "'use strict';" },
-  });
-  // On `import`, Node scans a CommonJS file for its exports, and the shim's own code does not show them.
-  appendFileSync(join(LIB, 'src/index.js'), `0 && (module.exports = { ${listExports(library)} });\n`);
-  const clientExports = listExports(readOutput('src/client/index.js'));
-  writeFileSync(join(LIB, 'src/client/index.mjs'), `export { ${clientExports} } from './interop.js';\n`);
-  // vitest evaluates each imported file of a linked package itself. Only `require` reaches the copy that the library has.
-  writeFileSync(join(LIB, 'src/client/interop.js'), "module.exports = require('./index.js');\n");
-  return [...inputs.flat(), ...clientInputs];
-}
-
-/** vitest cannot be required, so its fixtures are an ES module. */
-async function bundleVitestFixtures() {
-  const options = { entryPoints: ['src/testing/vitest.mts'], plugins: [externalLibrary] };
-  const inputs = await bundle('src/testing/vitest.mjs', { ...options, format: 'esm', supported: {} });
+  const chunks = (await Promise.all(BUNDLES.map(bundle))).flat();
+  // These entries have a file for `import` and one for `require`.
+  const clientExports = chunks.find(({ name }) => name === 'src/client/index')?.exports;
+  writeFileSync(join(LIB, 'src/client/index.mjs'), `export { ${clientExports?.join(', ')} } from './index.js';\n`);
   writeFileSync(join(LIB, 'src/testing/vitest.js'), "module.exports = require('./vitest.mjs');\n");
+  const inputs = chunks.flatMap(({ moduleIds }) => moduleIds.filter(isAbsolute).map(toProjectPath));
+  writeLicenses(LIB, inputs);
   return inputs;
 }
 
-/** @param {string} output */
-function readOutput(output) {
-  return readFileSync(join(LIB, output), 'utf8');
-}
-
 /**
- * Returns the exports of a CommonJS bundle, separated by commas, from the annotation that esbuild adds for Node.
- * @param {string} code
+ * Writes one bundle, with the options that all have in common.
+ * @param {BuildOptions} options
+ * @returns {Promise<OutputChunk[]>}
  */
-function listExports(code) {
-  const names = /^0 && \(module\.exports = \{([^}]*)\}/m.exec(code)?.[1];
-  if (names === undefined) throw new Error("cannot find esbuild's list of exports in a bundle");
-  return names.trim().replace(/\s+/g, ' ');
+async function bundle({ plugins, transform, output, ...options }) {
+  const result = await build({
+    cwd: ROOT,
+    platform: 'node',
+    external: [...EXTERNAL_PACKAGES, 'kvorum', 'kvorum/kubernetes', /^\.\/\w+\.bundle\.js$/],
+    makeAbsoluteExternalsRelative: false,
+    resolve: { alias: { 'node-gyp-build-optional-packages': join(ROOT, 'src/loader/lmdb-addon.ts') } },
+    transform: { target: 'node20.19', ...transform },
+    plugins: [
+      plugins,
+      // Code that never runs: lmdb's encoder, since the stores hold raw bytes, and the streams of pino-pretty.
+      emptyPackages('msgpackr', 'pino-abstract-transport', 'sonic-boom', 'on-exit-leak-free', 'pump'),
+    ],
+    // ordered-binary, which lmdb imports, generates a function with `eval`.
+    checks: { eval: false, bundlerTimings: false, pluginTimings: false },
+    onLog: (level, log, handle) => handle(level === 'warn' ? 'error' : level, log),
+    ...options,
+    output: {
+      dir: LIB,
+      format: 'cjs',
+      strict: true,
+      esModule: true,
+      exports: 'named',
+      paths: { kvorum: '../index.js', 'kvorum/kubernetes': '../kubernetes/index.js' },
+      // import() of CommonJS code fails in test runners with a module system of their own.
+      dynamicImportInCjs: false,
+      // V8 checks at each use that a top-level `const` or class is initialized.
+      topLevelVar: true,
+      comments: { legal: true, annotation: true, jsdoc: false },
+      sourcemap: WITH_SOURCE_MAPS,
+      sourcemapExcludeSources: true,
+      ...output,
+    },
+  });
+  return result.output.filter(file => file.type === 'chunk');
 }

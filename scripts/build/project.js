@@ -18,7 +18,7 @@ export function readManifest(folder) {
 }
 
 /**
- * Converts an absolute path to the form that esbuild reports: relative to the root, with forward slashes.
+ * Makes an absolute path relative to the root, with forward slashes.
  * @param {string} path
  */
 export function toProjectPath(path) {

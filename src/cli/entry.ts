@@ -1,11 +1,14 @@
 #!/usr/bin/env node
-/** Entry shim of the command: starts a server's first worker thread early, then loads the bundle next to this file. */
+/**
+ * The entry shim of `kvorum` and `kvorum-etcd`, which main.ts tells apart by the program name. It starts a server's first
+ * worker thread early, then loads the bundle next to this file.
+ */
 import { prestartWorker } from '../host/member/worker.js';
 import { enableCompileCache } from '../loader/compile-cache.js';
 
 if (seemsToRunMembers(process.argv.slice(2))) prestartWorker();
 enableCompileCache();
-require('./main.bundle.js');
+void (require('./main.bundle.js') as typeof import('./main.js')).main(process.argv.slice(2));
 
 /** Guesses before the flags are parsed. A wrong guess only costs an idle thread or a later start of the first one. */
 function seemsToRunMembers(args: readonly string[]): boolean {

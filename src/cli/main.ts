@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 /**
  * The `kvorum` command. Without a subcommand, it runs `start`.
  *
@@ -36,7 +35,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   snapshot: async () => (await import('./snapshot/command.js')).snapshotCommand,
   lab: async () => (await import('./lab/command.js')).labCommand,
   trace: async () => (await import('./trace/command.js')).traceCommand,
-  kubernetes: async () => (await (await import('./load-kubernetes.js')).loadKubernetes()).kubernetesCommand,
+  kubernetes: async () => (await import('./kubernetes/command.js')).kubernetesCommand,
   migrate: async () => (await import('./migrate/command.js')).migrateCommand,
   dashboards: async () => (await import('./dashboards/command.js')).dashboardsCommand,
   bench: async () => (await import('./bench/command.js')).benchCommand,
@@ -59,7 +58,19 @@ const ALL_COMMANDS: typeof COMMANDS = {
   'move-out': async () => (await import('./migrate/command.js')).moveOutCommand,
 };
 
-async function main(given: readonly string[]): Promise<void> {
+/** Runs the command that `args` name, and sets the exit code of the process. */
+export async function main(args: readonly string[]): Promise<void> {
+  try {
+    await dispatch(args);
+  } catch (thrown) {
+    const error = explainFileError(thrown);
+    if (!(error instanceof StartError)) throw error;
+    process.stderr.write(`kvorum: ${isatty(2) ? escapeText(error.message) : error.message}\n`);
+    process.exitCode = 1;
+  }
+}
+
+async function dispatch(given: readonly string[]): Promise<void> {
   enableFlagNames();
   const args = await withCommandFirst(given);
   const forEtcd = argumentsForEtcd(process.argv[1] ?? '', args);
@@ -67,7 +78,7 @@ async function main(given: readonly string[]): Promise<void> {
   const subcommand = args[0] !== undefined && !args[0].startsWith('-') ? args[0] : 'start';
   const rest = subcommand === args[0] ? args.slice(1) : args;
   // `kvorum help put` is `kvorum put --help`.
-  if (subcommand === 'help') return await main([...rest.slice(0, 1), '--help']);
+  if (subcommand === 'help') return await dispatch([...rest.slice(0, 1), '--help']);
   const command = Object.hasOwn(ALL_COMMANDS, subcommand) ? await ALL_COMMANDS[subcommand]?.() : undefined;
   if (command !== undefined) {
     const printer: Printer = {
@@ -110,10 +121,3 @@ async function withCommandFirst(args: readonly string[]): Promise<readonly strin
 function print(text: string | Uint8Array): void {
   process.stdout.write(text);
 }
-
-main(process.argv.slice(2)).catch((thrown: unknown) => {
-  const error = explainFileError(thrown);
-  if (!(error instanceof StartError)) throw error;
-  process.stderr.write(`kvorum: ${isatty(2) ? escapeText(error.message) : error.message}\n`);
-  process.exitCode = 1;
-});

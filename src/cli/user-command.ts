@@ -1,8 +1,8 @@
 /** Starts a command that the user has named. */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createRequire } from 'node:module';
 import { constants } from 'node:os';
+import crossSpawn from 'cross-spawn';
 import { platform } from '../runtime/platform.js';
 
 type Spawn = (command: string, args: readonly string[], options: SpawnOptions) => ChildProcess;
@@ -36,7 +36,8 @@ export async function runUserCommand(
  * cmd.exe with their arguments escaped, and throws for a line break, which cannot be escaped.
  */
 function spawnOnWindows(...args: Parameters<Spawn>): ChildProcess {
-  const crossSpawn = createRequire(import.meta.url)('cross-spawn') as CrossSpawn;
   // It would also pass an unknown command to cmd.exe, which prints a message of its own.
-  return crossSpawn._parse(...args).file === undefined ? spawn(...args) : crossSpawn(...args);
+  return (crossSpawn as unknown as CrossSpawn)._parse(...args).file === undefined
+    ? spawn(...args)
+    : crossSpawn(...args);
 }

@@ -16,6 +16,7 @@ import type { Timer } from '../runtime/clock.js';
 import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
 import { sleepSync } from '../runtime/sleep-sync.js';
+import { bundledPath } from './bundled.js';
 import { usesColor } from './color.js';
 import { nameOf } from './config/option-names.js';
 import type { LogFormat, LogLevel } from './config/options.js';
@@ -260,7 +261,9 @@ function identity(line: string): string {
 
 /** Loads pino-pretty lazily. */
 function consoleFormat(colorize: boolean): (line: string) => string {
-  const pretty = createRequire(import.meta.url)('pino-pretty') as typeof import('pino-pretty');
+  const pretty = createRequire(import.meta.url)(
+    bundledPath('src/pino-pretty.bundle.js'),
+  ) as typeof import('pino-pretty');
   const format = pretty.prettyFactory({
     colorize,
     timestampKey: 'ts',

@@ -1,5 +1,7 @@
 /** The real client, connected to a simulated member for the duration of a run. */
-import { type Channel, type ClientStream, ClosedError, createClient, defer, type EtcdClient } from '../internal.js';
+import type { Channel, ClientStream } from '../client/channel.js';
+import { ClosedError, createClient, type EtcdClient } from '../client/client.js';
+import { defer } from '../runtime/clock.js';
 import { originRun, type RunContext } from './node/context.js';
 
 const noop = (): void => {};

@@ -8,8 +8,9 @@
  * are separate timers, never part of a turn or a drain.
  */
 import { assert } from '../base/assert.js';
+import { KvorumError } from '../base/errors.js';
 import { Prng } from '../base/prng.js';
-import { createLink, KvorumError, MEMBER_DEFAULTS } from '../internal.js';
+import { MEMBER_DEFAULTS } from '../host/config/defaults.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
 import { Ticker } from '../member/server/ticker.js';
@@ -26,7 +27,7 @@ import {
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import { createDoorbell, Doorbell, RUNG } from '../transport/doorbell.js';
 import { type Faults, LinkFaultCells } from '../transport/faults.js';
-import { CELL_TAIL, type LinkBuffers } from '../transport/layout.js';
+import { CELL_TAIL, createLink, type LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
 import { PowerCut, ProcessKill } from './disk/disk.js';
 import { SimulatedMember } from './member.js';

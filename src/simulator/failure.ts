@@ -1,6 +1,6 @@
 /** Adds to the error of a failed run what is needed to reproduce it. */
 import { inspect } from 'node:util';
-import { KvorumError } from '../internal.js';
+import { KvorumError } from '../base/errors.js';
 import { formatSeconds } from './fault-log.js';
 
 /** The properties that `simulate` adds to the error of a failed run. */

@@ -8,7 +8,7 @@
  *     });
  */
 
-export type { TestCluster, TestMember, TestProxy } from '../internal.js';
+export type { TestCluster, TestMember, TestProxy } from '../host/cluster/test-cluster.js';
 export type { LinkFaults } from '../transport/link-faults.js';
 export type { SimulationFailure } from './failure.js';
 export type { SimulateOptions } from './options.js';

@@ -2,9 +2,10 @@
 
 import { sep } from 'node:path';
 import { Prng } from '../base/prng.js';
-import { type Clock, MemberPort, type PortEvents } from '../internal.js';
+import { MemberPort, type PortEvents } from '../host/member/port.js';
 import type { Member } from '../member/server/member.js';
 import type { Ticker } from '../member/server/ticker.js';
+import type { Clock } from '../runtime/clock.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
 import { MetricCells } from '../transport/metric-cells.js';

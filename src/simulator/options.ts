@@ -1,15 +1,9 @@
 /** The arguments of `simulate`. */
-import {
-  BOOLEAN,
-  checkOptionsArgument,
-  FUNCTION,
-  invalidArgument,
-  invalidOption,
-  mustBe,
-  NUMBER,
-  optionRules,
-  type ValueRule,
-} from '../internal.js';
+
+import { checkOptionsArgument, invalidArgument } from '../host/arguments.js';
+import { invalidOption } from '../host/start-error.js';
+import { optionRules } from '../runtime/option-rules.js';
+import { BOOLEAN, FUNCTION, mustBe, NUMBER, type Rule as ValueRule } from '../runtime/value-rules.js';
 
 /** The options of `simulate`. */
 export interface SimulateOptions {

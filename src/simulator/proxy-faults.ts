@@ -5,7 +5,7 @@
  * without proxies the same run as in releases that had none.
  */
 import type { Prng } from '../base/prng.js';
-import type { TestProxy } from '../internal.js';
+import type { TestProxy } from '../host/cluster/test-cluster.js';
 import type { FaultInjector } from './fault-injector.js';
 
 const GAP_MS_MAX = 10_000;

@@ -4,8 +4,11 @@
  * Time is virtual, but promises are real. After each timer and each delivery of responses, the cluster waits
  * for a round of the real event loop, in which the scenario runs until it waits again.
  */
+
+import { KvorumError } from '../base/errors.js';
 import { Prng } from '../base/prng.js';
-import { KvorumError, nextRound, realClock } from '../internal.js';
+import { nextRound } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { SimulatedCluster } from './cluster.js';
 import { describeFailure } from './failure.js';
 import { FaultLog, formatSeconds } from './fault-log.js';

@@ -1,5 +1,6 @@
 /** The entry point of the simulator. */
-import { KvorumError, keepAliveUntil } from '../internal.js';
+import { KvorumError } from '../base/errors.js';
+import { keepAliveUntil } from '../runtime/hold-process.js';
 import { withSimulatedNode } from './node/install.js';
 import { resolveSettings, type Settings, type SimulateOptions } from './options.js';
 import { Run, type Scenario } from './run.js';

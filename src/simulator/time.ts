@@ -4,7 +4,7 @@
  *     after(ms, action) ──> queue ──next()──> actions run by due time, and in order of creation at equal times
  */
 import { Prng } from '../base/prng.js';
-import type { Clock } from '../internal.js';
+import type { Clock } from '../runtime/clock.js';
 
 /** The wall clock at virtual time 0. */
 export const EPOCH_MS = 1_700_000_000_000;

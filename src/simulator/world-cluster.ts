@@ -1,29 +1,23 @@
 /** The cluster as a scenario sees it. It runs the host's code for faults, time, proxies and rules on the virtual clock. */
 import { Prng } from '../base/prng.js';
-import {
-  type AdvanceOptions,
-  type AdvanceResult,
-  type CallContext,
-  type Channel,
-  type ClusterClientOptions,
-  ClusterControls,
-  type EtcdClient,
-  type HealAllOptions,
-  type Interception,
-  Interceptor,
-  inProcessClient,
-  type MemberPort,
-  Proxies,
-  parseLinkFaults,
-  type Rule,
-  type RuleOptions,
-  SERVER_CONTEXT,
-  type TestCluster,
-  type TestProxy,
-  type Trace,
-  type TraceOptions,
-  type WaitForLeaderOptions,
-} from '../internal.js';
+import type { Channel } from '../client/channel.js';
+import type { EtcdClient } from '../client/client.js';
+import { ClusterControls, parseLinkFaults } from '../host/cluster/controls.js';
+import { Proxies } from '../host/cluster/proxies.js';
+import type {
+  AdvanceOptions,
+  AdvanceResult,
+  ClusterClientOptions,
+  HealAllOptions,
+  TestCluster,
+  TestProxy,
+  WaitForLeaderOptions,
+} from '../host/cluster/test-cluster.js';
+import { type Interception, inProcessClient } from '../host/endpoint/in-process.js';
+import { Interceptor } from '../host/intercept/interceptor.js';
+import type { Rule, RuleOptions, Trace, TraceOptions } from '../host/intercept/types.js';
+import { type CallContext, SERVER_CONTEXT } from '../host/member/call.js';
+import type { MemberPort } from '../host/member/port.js';
 import type { Faults } from '../transport/faults.js';
 import { DISTURB_SYNTAX, type FaultSyntax, LINK_FAULT_SYNTAX, type LinkFaults } from '../transport/link-faults.js';
 import { createSimulatedClient, untilEnd } from './client.js';

@@ -1,12 +1,9 @@
 /** A member as a scenario sees it. Its faults take effect at once, before their promises resolve. */
-import {
-  checkCanPause,
-  type HostedMember,
-  ROLE_NAMES,
-  START_READY_TIMEOUT_MS,
-  sleep,
-  type TestMember,
-} from '../internal.js';
+import { checkCanPause } from '../host/arguments.js';
+import { START_READY_TIMEOUT_MS } from '../host/cluster/supervisor.js';
+import type { TestMember } from '../host/cluster/test-cluster.js';
+import { type HostedMember, ROLE_NAMES } from '../host/cluster/topology.js';
+import { sleep } from '../runtime/clock.js';
 import { Cell } from '../transport/control.js';
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import type { SimulatedCluster } from './cluster.js';

@@ -1,17 +1,10 @@
 /** The argument of a scenario. */
 import { Prng } from '../base/prng.js';
-import {
-  type ClusterClientOptions,
-  type EtcdClient,
-  invalidArgument,
-  isRecord,
-  type Rule,
-  type RuleOptions,
-  type TestProxy,
-  TIMEOUT,
-  type Trace,
-  type TraceOptions,
-} from '../internal.js';
+import type { EtcdClient } from '../client/client.js';
+import { invalidArgument } from '../host/arguments.js';
+import type { ClusterClientOptions, TestProxy } from '../host/cluster/test-cluster.js';
+import type { Rule, RuleOptions, Trace, TraceOptions } from '../host/intercept/types.js';
+import { isRecord, TIMEOUT } from '../runtime/value-rules.js';
 import type { SimulatedCluster } from './cluster.js';
 import type { FaultLog } from './fault-log.js';
 import type { RunContext } from './node/context.js';

@@ -47,32 +47,57 @@ test('the bundles load only declared packages, and contain no path of the machin
   }
 });
 
-test('kvorum/client is one file without server code, and loads no addon', async () => {
-  const program = `process.dlopen = () => process.exit(9);
-    require('kvorum/client').connect({ endpoints: '127.0.0.1:1' }).close();
-    console.log(Object.keys(require.cache).join());`;
-  const args = ['--input-type=commonjs', '--eval', program];
-  const stdout = await readOutput(process.execPath, args, { cwd: packageRoot });
-  assert.equal(stdout.trim(), join(packageRoot, 'dist/lib/src/client/index.js'));
-  const folders = new Set(read('dist/lib/src/client/index.js').match(/(?<=^\/\/ src\/)\w+/gm));
-  assert.deepEqual([...folders].sort(), ['base', 'client', 'runtime', 'wire']);
-});
+/** Runs a CommonJS program, and returns the files that it has loaded when it exits. */
+async function listLoadedFiles(program: string): Promise<string[]> {
+  const report = "process.on('exit', () => console.log(JSON.stringify(Object.keys(require.cache))));";
+  const args = ['--input-type=commonjs', '--eval', `${report} ${program}`];
+  return JSON.parse(await readOutput(process.execPath, args, { cwd: packageRoot }));
+}
 
-test('only kvorum/kubernetes loads the code that runs Kubernetes, and it has no copy of the host', async () => {
-  const program = `require('kvorum/testing');
-    require('kvorum').startCluster({ members: 1, logLevel: 'silent' }).then(cluster => cluster.close())
-      .then(() => console.log(JSON.stringify(Object.keys(require.cache))));`;
-  const args = ['--input-type=commonjs', '--eval', program];
-  const stdout = await readOutput(process.execPath, args, { cwd: packageRoot });
-  const foldersOf = (code: string) => new Set(code.match(/(?<=^\/\/ src\/)\w+/gm));
-  const loaded: string[] = JSON.parse(stdout);
-  assert.ok(loaded.some(path => foldersOf(readFileSync(path, 'utf8')).has('host')));
+/** Returns the source files in the bundles, from the comment that precedes each. */
+function listSources(paths: readonly string[]): string[] {
+  return paths.flatMap(path => readFileSync(path, 'utf8').match(/(?<=^\/\/ )src\/\S+/gm) ?? []);
+}
+
+function listSourceFolders(paths: readonly string[]): string[] {
+  return [...new Set(listSources(paths).map(source => source.split('/')[1] as string))].sort();
+}
+
+test('kvorum/client loads no server code, no package and no addon', async () => {
+  const loaded = await listLoadedFiles(`process.dlopen = () => process.exit(9);
+    require('kvorum/client').connect({ endpoints: '127.0.0.1:1' }).close();`);
   assert.deepEqual(
-    loaded.filter(path => foldersOf(readFileSync(path, 'utf8')).has('kubernetes')),
+    loaded.filter(path => !path.startsWith(join(packageRoot, 'dist/lib'))),
     [],
   );
-  const own = foldersOf(read('dist/lib/src/kubernetes/index.js'));
-  assert.ok(own.has('kubernetes') && !own.has('host') && !own.has('client'), [...own].join());
+  assert.deepEqual(listSourceFolders(loaded), ['base', 'client', 'runtime', 'wire']);
+});
+
+test('a cluster and its fixtures do not load the code that runs Kubernetes or the simulator', async () => {
+  const loaded = await listLoadedFiles(`require('kvorum/testing');
+    require('kvorum').startCluster({ members: 1, logLevel: 'silent' }).then(cluster => cluster.close());`);
+  const folders = listSourceFolders(loaded);
+  assert.ok(folders.includes('host'));
+  assert.deepEqual(
+    folders.filter(name => ['kubernetes', 'simulator', 'member', 'cli'].includes(name)),
+    [],
+  );
+});
+
+test('the library, the simulator and Kubernetes share one copy of each module', async () => {
+  const loaded = await listLoadedFiles(`require('kvorum/simulator'); require('kvorum/kubernetes');
+    require('kvorum').startCluster({ members: 1, logLevel: 'silent' }).then(cluster => cluster.close());`);
+  const folders = listSourceFolders(loaded);
+  for (const name of ['client', 'host', 'kubernetes', 'simulator']) assert.ok(folders.includes(name), name);
+  assert.deepEqual(
+    listSources(loaded).filter((source, at, all) => all.indexOf(source) !== at),
+    [],
+  );
+});
+
+test('the entry shim of kvorum exports the values of src/index.ts', async () => {
+  const exported = Object.keys(createRequire(import.meta.url)('kvorum'));
+  assert.deepEqual(exported.sort(), Object.keys(await import('../../src/index.js')));
 });
 
 test('kvorum and kvorum/client export the same values, through import and require', async () => {

@@ -107,7 +107,14 @@ test('esbuild: a program that requires the entries bundles the client and no oth
     metafile: true,
   });
   const files = Object.keys(metafile.inputs).map(path => path.replace(/.*\/kvorum\/dist\/lib\//, ''));
-  assert.deepEqual(files.sort(), ['required.cjs', 'src/client/index.js', 'src/index.js']);
+  assert.deepEqual(files.map(path => path.replace(/-[\w-]{8}\.js$/, '')).sort(), [
+    'required.cjs',
+    'src/chunks/client',
+    'src/chunks/rolldown-runtime',
+    'src/chunks/start-error',
+    'src/client/index.js',
+    'src/index.js',
+  ]);
   assert.equal(await runNode(outfile), 'true\n');
 });
 

@@ -9,8 +9,8 @@ import type { ControlPlane } from '../kubernetes/control-plane.js';
 export async function prepareKubernetes(texts: FlagTexts): Promise<ControlPlane | undefined> {
   const options = readKubernetesFlags(texts);
   if (options === undefined) return undefined;
-  const commands = await (await import('../load-kubernetes.js')).loadKubernetes();
-  return new commands.ControlPlane(options);
+  const { ControlPlane } = await import('../kubernetes/control-plane.js');
+  return new ControlPlane(options);
 }
 
 function readKubernetesFlags(texts: FlagTexts): KubernetesOptions | undefined {

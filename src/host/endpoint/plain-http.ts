@@ -111,10 +111,14 @@ export class PlainHttp {
 
   #gateway(context: GatewayContext, exchange: Exchange, path: string): void {
     if (this.#serveGateway !== undefined) return this.#serveGateway(context, exchange, path);
-    void import('../gateway/gateway.js').then(({ serveGateway }) => {
-      this.#serveGateway = serveGateway;
-      serveGateway(context, exchange, path);
-    });
+    import('../gateway/gateway.js').then(
+      ({ serveGateway }) => {
+        this.#serveGateway = serveGateway;
+        serveGateway(context, exchange, path);
+      },
+      // The package may have been replaced since the start.
+      (error: unknown) => respondText(exchange, 500, `kvorum: ${String(error)}`),
+    );
   }
 
   #serveRoot(exchange: Exchange, path: string): boolean {
@@ -151,8 +155,10 @@ export class PlainHttp {
       socket.end('HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n');
       return true;
     }
-    void import('../gateway/websocket.js').then(({ acceptWebsocket }) =>
-      acceptWebsocket(request, socket, head, gateway.receiveBytesMax, exchange => this.accept(exchange)),
+    import('../gateway/websocket.js').then(
+      ({ acceptWebsocket }) =>
+        acceptWebsocket(request, socket, head, gateway.receiveBytesMax, exchange => this.accept(exchange)),
+      () => socket.destroy(),
     );
     return true;
   }

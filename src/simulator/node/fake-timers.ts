@@ -7,7 +7,8 @@
 import timers from 'node:timers';
 import timersPromises from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { defer, realClock } from '../../internal.js';
+import { defer } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { currentRun } from './context.js';
 import type { AnyFunction, Patches } from './patches.js';
 import { timeoutSignal } from './timer-functions.js';

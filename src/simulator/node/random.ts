@@ -7,7 +7,7 @@ import { createHook } from 'node:async_hooks';
 import crypto from 'node:crypto';
 import { isAnyArrayBuffer } from 'node:util/types';
 import type { Prng } from '../../base/prng.js';
-import { defer } from '../../internal.js';
+import { defer } from '../../runtime/clock.js';
 import { outside } from './context.js';
 import type { AnyFunction, Patches, Redirect } from './patches.js';
 

@@ -6,7 +6,9 @@
  * open. It also exempts the output of a scenario, for which a test runner may use pipes, ports and timers.
  */
 import { MessagePort } from 'node:worker_threads';
-import { KvorumError, loadBuiltIn, realClock } from '../../internal.js';
+import { KvorumError } from '../../base/errors.js';
+import { loadBuiltIn } from '../../runtime/built-in.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { outside } from './context.js';
 import type { Patches, Redirect } from './patches.js';
 

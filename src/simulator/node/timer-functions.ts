@@ -6,7 +6,8 @@
 import { AsyncResource, createHook } from 'node:async_hooks';
 import timers from 'node:timers';
 import timersPromises from 'node:timers/promises';
-import { type Clock, realClock, sleep, TIMER_MS_MAX } from '../../internal.js';
+import { type Clock, sleep, TIMER_MS_MAX } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
 import type { AnyFunction, Patches, Redirect } from './patches.js';
 
 type Timer = ReturnType<Clock['setTimeout']>;

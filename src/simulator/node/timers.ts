@@ -8,7 +8,7 @@
  * Immediates stay real. They run in order of creation, so they are deterministic as long as time waits for them.
  */
 import { AsyncResource } from 'node:async_hooks';
-import { TIMER_MS_MAX } from '../../internal.js';
+import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import type { VirtualTime } from '../time.js';
 import type { AnyFunction } from './patches.js';
 

@@ -1,6 +1,6 @@
 /** `kvorum exec --kubernetes` of the packed package, with a real API server and kubectl. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
 import { assertNothingIsLeft, createProject, NEEDS_PROJECT, project, runScript, startScript } from './project.js';
@@ -54,7 +54,10 @@ describe('exec --kubernetes', NEEDS_PROJECT, () => {
     for (const args of ['bin/kvorum exec --members 1 --lab -- true', 'fixture.cjs']) {
       const loaded = (await runScript(t, `node -r ./report.cjs ${args}`)).replaceAll(project, '');
       assert.match(loaded, /\.bundle\.js/);
-      assert.doesNotMatch(loaded, /dist\/lib\/.*kubernetes/);
+      const bundles = loaded.match(/dist\/lib\/.*\.js$/gm) ?? [];
+      const code = bundles.map(path => readFileSync(join(project, 'node_modules/kvorum', path), 'utf8')).join('\n');
+      assert.match(code, /^\/\/ src\/host\//m);
+      assert.deepEqual(code.match(/^\/\/ src\/(cli\/)?kubernetes\/.*/gm), null);
     }
   });
 });
