@@ -6,6 +6,7 @@
  * Keys have 16 bytes and values 256. Each result is the best of 100 short rounds, because noise only adds time.
  */
 
+import { ProtoWriter } from '../src/base/proto.js';
 import { encodePut } from '../src/client/kv-requests.js';
 import { decodePutResult } from '../src/client/results.js';
 import { ResponseHeaderTemplate } from '../src/wire/header.js';
@@ -25,7 +26,6 @@ import {
   type RangeResult,
   writeRangeBody,
 } from '../src/wire/kv.js';
-import { ProtoWriter } from '../src/wire/proto.js';
 import { decode, encode } from '../src/wire/schema.js';
 import { decodeTxnRequest } from '../src/wire/txn.js';
 

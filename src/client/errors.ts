@@ -1,6 +1,7 @@
 /** The subclasses of EtcdError, and conversions to it. */
+
+import { ProtoError } from '../base/proto.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
-import { ProtoError } from '../wire/proto.js';
 import { EtcdError } from './channel.js';
 
 /**

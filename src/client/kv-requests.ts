@@ -1,5 +1,6 @@
 /** The options of the KV calls, and the encoding of their requests. */
 
+import { ProtoWriter } from '../base/proto.js';
 import { optionRules } from '../runtime/option-rules.js';
 import {
   BOOLEAN,
@@ -16,7 +17,6 @@ import {
   UPPER_BOUND,
 } from '../runtime/value-rules.js';
 import { SortOrder, SortTarget } from '../wire/kv.js';
-import { ProtoWriter } from '../wire/proto.js';
 import { CALL_RULES, checkArgument, invalidArgument } from './arguments.js';
 import type { CallOptions } from './channel.js';
 import { Namespace } from './namespace.js';

@@ -5,10 +5,10 @@
  * because a slow consumer applies backpressure.
  */
 import { successorKey } from '../base/bytes.js';
+import { ProtoReader } from '../base/proto.js';
 import { optionRules } from '../runtime/option-rules.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
-import { ProtoReader } from '../wire/proto.js';
 import { CALL_RULES, checkOptions } from './arguments.js';
 import { setCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';

@@ -1,8 +1,8 @@
 /** The results of KV calls and their decoding. Revisions are numbers, and bytes are decoded to text on demand. */
 
+import { ProtoReader } from '../base/proto.js';
 import type { KeyValue as WireKeyValue } from '../wire/kv.js';
 import { readKeyValue } from '../wire/kv.js';
-import { ProtoReader } from '../wire/proto.js';
 import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue, withIterator } from './display.js';
 import { Namespace } from './namespace.js';
 

@@ -1,5 +1,6 @@
 /** The types of transactions and their results, with their validation, encoding and decoding. */
 
+import { ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
 import { optionRules } from '../runtime/option-rules.js';
 import {
   ARRAY,
@@ -14,7 +15,6 @@ import {
   orNull,
   UNCHECKED,
 } from '../runtime/value-rules.js';
-import { ProtoReader, ProtoWriter, WireType } from '../wire/proto.js';
 import { CompareResult, CompareTarget } from '../wire/txn.js';
 import { checkOptions, checkProperties, invalidArgument, within } from './arguments.js';
 import { withIterator } from './display.js';

@@ -1,8 +1,8 @@
 /** Encodes and decodes the messages of a watch stream. */
 import { EMPTY_BYTES } from '../base/bytes.js';
+import { ProtoReader, ProtoWriter } from '../base/proto.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { readKeyValue } from '../wire/kv.js';
-import { ProtoReader, ProtoWriter } from '../wire/proto.js';
 import { encode } from '../wire/schema.js';
 import { EtcdError } from './channel.js';
 import { CompactedError, errorFromCode, errorFromStatus } from './errors.js';

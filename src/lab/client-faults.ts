@@ -1,9 +1,9 @@
 /** Describes the faults of proxies and rules in words, for terminals and the console. This module is pure. */
 import { escapeBytes } from '../base/escape.js';
 import { readField } from '../base/json-bytes.js';
+import { formatList, plural } from '../base/prose.js';
 import { fromRequestJson } from '../base/trace-json.js';
 import { formatKeys } from '../base/trace-record.js';
-import { formatList, plural } from './prose.js';
 import type { HeldRequestInfo, ProxyState, RuleInfo, RuleState } from './responses.js';
 
 /** Above this number, a sentence counts the proxies or rules instead of naming them. */

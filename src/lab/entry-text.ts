@@ -1,8 +1,8 @@
 /** Summarizes a log entry in one line: the request's field name in etcd's InternalRaftRequest, and its arguments. */
 import { utf8Decode } from '../base/bytes.js';
+import { ProtoReader } from '../base/proto.js';
 import type { LogEntry } from '../transport/control.js';
 import { InternalField } from '../wire/internal.js';
-import { ProtoReader } from '../wire/proto.js';
 import { decode } from '../wire/schema.js';
 
 const VALUE_LENGTH_MAX = 80;

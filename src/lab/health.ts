@@ -4,8 +4,9 @@
  * The response of `GET /lab/state` is a valid input. Without a lab, the `Status` responses of the members are enough;
  * links and injected faults are then unknown, and show only through their effects.
  */
+
+import { formatList, plural } from '../base/prose.js';
 import { describeClientFaults } from './client-faults.js';
-import { formatList, plural } from './prose.js';
 import type { MemberRole, ProxyState, RuleState } from './responses.js';
 import { describeReclaim, measureQuotaUsage, type SpaceFacts } from './space.js';
 

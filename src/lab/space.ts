@@ -1,5 +1,5 @@
 /** How much of the quota the members' stores use, and how to free space. This module is pure. */
-import { formatList } from './prose.js';
+import { formatList } from '../base/prose.js';
 import type { CheckpointState } from './responses.js';
 
 /** Share of the quota from which the health assessment warns. */

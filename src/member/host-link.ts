@@ -2,6 +2,7 @@
  * The member's end of its rings to the host: calls come in, responses and notices go out. No response is ever dropped.
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
+import { ProtoWriter } from '../base/proto.js';
 import type { MemberBoot } from '../transport/control.js';
 import { Doorbell } from '../transport/doorbell.js';
 import { ControlNotice, EnvelopeKind } from '../transport/envelope.js';
@@ -9,7 +10,6 @@ import { FanOutTargets } from '../transport/fan-out.js';
 import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
 import type { EtcdErrorCode } from '../wire/errors.js';
-import { ProtoWriter } from '../wire/proto.js';
 import { BYTES_PER_TURN, RECORDS_PER_TURN } from './turn-limits.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';

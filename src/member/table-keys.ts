@@ -5,8 +5,8 @@
  * Leases, users, roles and members repeat their key in their value. Other tables have a few fixed keys.
  */
 import { compareBytes, utf8Decode } from '../base/bytes.js';
+import { ProtoError } from '../base/proto.js';
 import { idFromHex, idToHex } from '../wire/ids.js';
-import { ProtoError } from '../wire/proto.js';
 import { decode, encode } from '../wire/schema.js';
 import { decodeRole, decodeUser, ENABLED_KEY, REVISION_KEY } from './auth/records.js';
 import { checkpointKey, HISTORY_KEY } from './lab/checkpoints.js';

@@ -8,8 +8,8 @@
  *   members           id in hex -> JSON           members_removed: id in hex; cluster: clusterVersion, downgrade
  */
 import { readBigUint64BE, readUint64BE, utf8Decode, writeUint64BE } from '../base/bytes.js';
+import { ProtoError, ProtoReader } from '../base/proto.js';
 import { decodeKeyValue } from '../wire/kv.js';
-import { ProtoError, ProtoReader } from '../wire/proto.js';
 import { decode } from '../wire/schema.js';
 
 /** A snapshot file or its content is invalid. The message is one line. */

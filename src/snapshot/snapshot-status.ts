@@ -12,8 +12,8 @@
 import { utf8Decode } from '../base/bytes.js';
 import { crc32c } from '../base/crc32c.js';
 import { humanSize } from '../base/go-format.js';
+import { ProtoError } from '../base/proto.js';
 import { decodeKeyValue } from '../wire/kv.js';
-import { ProtoError } from '../wire/proto.js';
 import { type CheckVisitor, checkDatabase } from './bbolt/checker.js';
 import { BboltError, type ByteSource } from './bbolt/format.js';
 import type { Leaf } from './bbolt/tree.js';

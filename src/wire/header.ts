@@ -6,7 +6,7 @@
  * The two ids never change while a member runs, so they are encoded once. A header is at most 44 bytes, so its length
  * always fits in one byte. It is field 1 of every response that has one.
  */
-import { ProtoWriter } from './proto.js';
+import { ProtoWriter } from '../base/proto.js';
 
 export class ResponseHeaderTemplate {
   private readonly ids: Uint8Array;

@@ -9,7 +9,7 @@
  * are numbers, so the write path allocates no bigint.
  */
 import { allocateAligned, copyBytes } from '../base/bytes.js';
-import { ProtoReader, ProtoWriter, WireType } from './proto.js';
+import { ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
 
 /** Field numbers of the requests. */
 export const InternalField = {

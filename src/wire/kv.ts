@@ -8,8 +8,8 @@
  * The store persists the KeyValue encoding and HashKV hashes it, so it must match etcd's bit for bit.
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
+import { ProtoReader, ProtoWriter } from '../base/proto.js';
 import type { ResponseHeaderTemplate } from './header.js';
-import { ProtoReader, ProtoWriter } from './proto.js';
 import { etcdserverpb } from './schema/etcdserverpb.js';
 
 /** `mvccpb.KeyValue` */

@@ -6,8 +6,8 @@
  *     last message         [ header | kvs | more | count ]     header of the first chunk, count of the whole range
  */
 import { concatBytes, EMPTY_BYTES } from '../base/bytes.js';
+import { ProtoError, ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
 import { emptyRangeSummary, type RangeSummary, readRangeSummary, writeRangeSummary } from './kv.js';
-import { ProtoError, ProtoReader, ProtoWriter, WireType } from './proto.js';
 
 /** The parts of an encoded RangeResponse. The byte fields are views of it. */
 export interface RangeChunk extends Readonly<RangeSummary> {

@@ -3,7 +3,7 @@
  * unknown metadata and unknown fields, so hints change no result.
  */
 import { concatBytes, EMPTY_BYTES } from '../base/bytes.js';
-import { ProtoReader, ProtoWriter, WireType } from './proto.js';
+import { ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
 
 /** The metadata that marks a call as one that a kvorum command makes for itself. Its value is `true`. */
 export const INTERNAL_METADATA = 'kvorum-internal';

@@ -8,7 +8,7 @@
  */
 import { assert } from '../base/assert.js';
 import { EMPTY_BYTES, isByteArray, utf8Encode } from '../base/bytes.js';
-import { ProtoReader, ProtoWriter, WireType } from './proto.js';
+import { ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
 import { type FieldSpec, type Message, type MessageInput, type MessageName, schema } from './schema/messages.js';
 
 export { enums, type Message, type MessageInput, type MessageName } from './schema/messages.js';

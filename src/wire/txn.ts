@@ -4,6 +4,7 @@
  * A oneof keeps its last member. An operation with an unset oneof decodes to kind 'none' (etcd returns KeyNotFound).
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
+import { ProtoReader, ProtoWriter, varintSize, WireType } from '../base/proto.js';
 import { type ResponseHeaderTemplate, writeInnerHeader } from './header.js';
 import {
   type DeleteRangeRequest,
@@ -17,7 +18,6 @@ import {
   writePutBody,
   writeRangeBody,
 } from './kv.js';
-import { ProtoReader, ProtoWriter, varintSize, WireType } from './proto.js';
 
 export const CompareResult = { Equal: 0, Greater: 1, Less: 2, NotEqual: 3 } as const;
 export const CompareTarget = { Version: 0, Create: 1, Mod: 2, Value: 3, Lease: 4 } as const;

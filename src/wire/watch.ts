@@ -9,8 +9,9 @@
  * so that many watchers can share it; protobuf readers accept the id at any position. Requests are not on the hot path
  * and use the generic codec.
  */
+
+import { ProtoWriter, varintSize } from '../base/proto.js';
 import type { ResponseHeaderTemplate } from './header.js';
-import { ProtoWriter, varintSize } from './proto.js';
 
 /** Why a watcher was rejected. These texts are part of the protocol: clients display and compare them. */
 export const WatchCancelReason = {

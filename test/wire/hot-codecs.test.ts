@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesToHex, utf8Encode } from '../../src/base/bytes.js';
 import { Prng } from '../../src/base/prng.js';
+import { ProtoError, ProtoWriter } from '../../src/base/proto.js';
 import { ResponseHeaderTemplate } from '../../src/wire/header.js';
 import {
   decodeCompactionRequest,
@@ -21,7 +22,6 @@ import {
   keyValueWithoutValue,
   writeRangeBody,
 } from '../../src/wire/kv.js';
-import { ProtoError, ProtoWriter } from '../../src/wire/proto.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../src/wire/schema.js';
 import { decodeTxnRequest, encodeTxnResponse, type OpResult, type TxnRequest } from '../../src/wire/txn.js';
 import { hexToBytes } from '../support/hex.js';

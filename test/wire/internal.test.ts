@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesToHex, utf8Encode } from '../../src/base/bytes.js';
 import { Prng } from '../../src/base/prng.js';
+import { ProtoError } from '../../src/base/proto.js';
 import {
   decodeInternalRequest,
   encodeInternalRequest,
   InternalField,
   newInternalRequest,
 } from '../../src/wire/internal.js';
-import { ProtoError } from '../../src/wire/proto.js';
 import { decode, encode, messageTable } from '../../src/wire/schema.js';
 import { hexToBytes } from '../support/hex.js';
 import { corrupt, randomBytes } from './random-message.js';

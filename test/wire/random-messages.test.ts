@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesToHex } from '../../src/base/bytes.js';
 import { Prng } from '../../src/base/prng.js';
-import { ProtoError } from '../../src/wire/proto.js';
+import { ProtoError } from '../../src/base/proto.js';
 import { schema } from '../../src/wire/schema/messages.js';
 import { decode, encode, type MessageName } from '../../src/wire/schema.js';
 import { fewOrMany } from '../support/seeds.js';

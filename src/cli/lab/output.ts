@@ -1,10 +1,10 @@
 /** The responses of the lab as sentences and tables, for `kvorum lab` on a terminal. */
 
+import { formatList, plural } from '../../base/prose.js';
 import { shellQuote } from '../../host/data/files.js';
 import { type ActionName, LOAD_LIMITS } from '../../lab/actions.js';
 import { describeHeldRequest, describeRule } from '../../lab/client-faults.js';
 import { assessHealth } from '../../lab/health.js';
-import { formatList, plural } from '../../lab/prose.js';
 import type { QueryName } from '../../lab/queries.js';
 import type {
   ActionEvent,

@@ -1,7 +1,8 @@
 /** Builds the result of `kvorum status` from the lab's state or from the members' responses. This module is pure. */
+
+import { formatList } from '../../base/prose.js';
 import type { MemberStatus } from '../../client/client.js';
 import { assessHealth, type Health, type HealthLink, type HealthMember } from '../../lab/health.js';
-import { formatList } from '../../lab/prose.js';
 import type { ClusterState } from '../../lab/responses.js';
 import type { Probe } from '../connect/probe.js';
 import { listFaults } from '../terminal/members.js';

@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { escapeBytes, escapeJson, escapeLine } from '../../base/escape.js';
 import { readField } from '../../base/json-bytes.js';
+import { plural } from '../../base/prose.js';
 import { fromRequestJson, type TraceBatch, type TraceRecordJson } from '../../base/trace-json.js';
 import { formatTraceRecord } from '../../base/trace-record.js';
 import { invalidOption } from '../../host/start-error.js';
 import { decodeValue } from '../../kubernetes/values/load.js';
 import { formatYaml } from '../../kubernetes/values/yaml.js';
 import { validateBody } from '../../lab/fields.js';
-import { plural } from '../../lab/prose.js';
 import { TRACE_FIELDS, type TraceParams } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';

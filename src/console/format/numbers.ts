@@ -1,6 +1,6 @@
 /** Formats numbers, durations and lists for display. */
 
-export { formatList, plural } from '../../lab/prose.js';
+export { formatList, plural } from '../../base/prose.js';
 
 const numberFormat = new Intl.NumberFormat('en-US');
 

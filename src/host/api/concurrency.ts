@@ -9,6 +9,8 @@
  *   - Observe sends no faster than the client reads, and ends with the client. If its own calls are denied because the
  *     client may not read the election's keys, it ends without an error.
  */
+
+import { ProtoError } from '../../base/proto.js';
 import type { CallOptions, EtcdClient } from '../../client/client.js';
 import { EtcdError } from '../../client/client.js';
 import { type ObservedLeader, observeLeader } from '../../client/election.js';
@@ -26,7 +28,6 @@ import {
 } from '../../client/queue.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 import type { Call, CallListener } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';

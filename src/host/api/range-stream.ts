@@ -11,10 +11,10 @@
  * stream fails as if that revision were compacted.
  */
 import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
+import { ProtoError } from '../../base/proto.js';
 import { EtcdErrorCode as ErrorCode, type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { SortOrder, SortTarget } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
-import { ProtoError } from '../../wire/proto.js';
 import { encodeIntermediate, encodeLast, type RangeChunk, readChunk } from '../../wire/range-stream.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';

@@ -7,8 +7,8 @@
  */
 import { read } from 'node:fs';
 import { promisify } from 'node:util';
+import { ProtoWriter } from '../../base/proto.js';
 import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { ProtoWriter } from '../../wire/proto.js';
 import { etcdserverpb } from '../../wire/schema/etcdserverpb.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';

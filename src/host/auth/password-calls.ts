@@ -8,13 +8,13 @@
  */
 import { randomInt } from 'node:crypto';
 import { utf8Encode } from '../../base/bytes.js';
+import { ProtoError } from '../../base/proto.js';
 import type { CallOptions } from '../../client/channel.js';
 import { EtcdError } from '../../client/channel.js';
 import { errorFromCode } from '../../client/errors.js';
 import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../transport/authentication.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode, encode } from '../../wire/schema.js';
 import {
   type CallContext,

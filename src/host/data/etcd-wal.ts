@@ -9,9 +9,9 @@
  * the database next to it.
  */
 import { crc32cInJavaScript } from '../../base/crc32c.js';
+import { ProtoError, ProtoReader, WireType } from '../../base/proto.js';
 import { clusterIdOf } from '../../transport/derived-ids.js';
 import { idToHex } from '../../wire/ids.js';
-import { ProtoError, ProtoReader, WireType } from '../../wire/proto.js';
 
 /** A member of a restored cluster. Ids are hexadecimal. */
 export interface EtcdMember {

@@ -8,7 +8,7 @@
  * A field given twice, two members of a oneof, a wrong type and bad syntax throw JsonError.
  */
 import { concatBytes, isByteArray, utf8Decode } from '../../base/bytes.js';
-import { ProtoReader, WireType } from '../../wire/proto.js';
+import { ProtoReader, WireType } from '../../base/proto.js';
 import {
   decode,
   encode,

@@ -1,5 +1,6 @@
 /** Extracts from encoded requests and responses what rules match and traces record. Pure. */
 import { concatBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../../base/bytes.js';
+import { ProtoError, ProtoReader } from '../../base/proto.js';
 import {
   decodeDeleteRangeRequest,
   decodeRangeRequest,
@@ -7,7 +8,6 @@ import {
   SortOrder,
   SortTarget,
 } from '../../wire/kv.js';
-import { ProtoError, ProtoReader } from '../../wire/proto.js';
 import { Hint, readHint } from '../../wire/request-hints.js';
 import { decode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';

@@ -6,8 +6,8 @@
  * stream keeps its place among all responses; the fragments of a response are not separated.
  */
 import { compareBytes, concatBytes, EMPTY_BYTES, isOpenEnded } from '../../base/bytes.js';
+import { ProtoError, ProtoReader } from '../../base/proto.js';
 import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
-import { ProtoError, ProtoReader } from '../../wire/proto.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 import { INVALID_WATCH_ID } from '../../wire/watch.js';
 import { ERRORS, injectedStatus } from './failures.js';

@@ -6,7 +6,7 @@
  *     {"apiVersion":…}                                  JSON: custom resources and their definitions
  *     k8s:enc:PROVIDER:VERSION:NAME:…                   encrypted at rest
  */
-import { ProtoError } from '../../wire/proto.js';
+import { ProtoError } from '../../base/proto.js';
 import type { Data, DataObject } from './data.js';
 import { ENCRYPTED_PREFIX, PROTOBUF_PREFIX, parseJsonObject, startsWith } from './detect.js';
 import { getBytes, getText, splitMessage, splitValid, type WireMessage } from './fields.js';

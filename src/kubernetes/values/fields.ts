@@ -1,6 +1,6 @@
 /** Splits a protobuf message into its fields, without a schema. */
 import { utf8Decode } from '../../base/bytes.js';
-import { ProtoError, ProtoReader, WireType } from '../../wire/proto.js';
+import { ProtoError, ProtoReader, WireType } from '../../base/proto.js';
 
 /** A varint, or the bytes of any other wire type. */
 export type WireValue = bigint | Uint8Array;

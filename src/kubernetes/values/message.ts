@@ -6,7 +6,7 @@
  */
 import { utf8Decode } from '../../base/bytes.js';
 import { encodeBase64 } from '../../base/json-bytes.js';
-import { ProtoError } from '../../wire/proto.js';
+import { ProtoError } from '../../base/proto.js';
 import { type Data, type DataObject, DEPTH_MAX } from './data.js';
 import { asBytes, asInteger, getText, splitMessage, splitValid, type WireValue } from './fields.js';
 import { decodeScalarMessage } from './scalar-messages.js';

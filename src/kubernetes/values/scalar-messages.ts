@@ -1,5 +1,5 @@
 /** The messages that have a JSON form of their own, such as a time or a quantity. */
-import { ProtoError } from '../../wire/proto.js';
+import { ProtoError } from '../../base/proto.js';
 import type { Data } from './data.js';
 import { getBytes, getInteger, getText, splitValid, type WireMessage, type WireValue } from './fields.js';
 import { parseJson } from './json.js';

@@ -9,6 +9,7 @@
  * decoded has no effect on any member: stopping all of them, again after every restart, would not help.
  */
 import { fail } from '../../base/assert.js';
+import { ProtoError } from '../../base/proto.js';
 import { electionTicksOf, type MemberBoot, type MemberSettings } from '../../transport/control.js';
 import { MetricCells } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -23,7 +24,6 @@ import {
   type PutRequest,
   type RangeRequest,
 } from '../../wire/kv.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode, encode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { type AuthStorage, AuthStore, type AuthTable } from '../auth/auth-store.js';

@@ -5,10 +5,10 @@
  * identically (L4).
  */
 
+import { ProtoWriter } from '../../base/proto.js';
 import { Histogram, type MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
-import { ProtoWriter } from '../../wire/proto.js';
 import type { Message } from '../../wire/schema.js';
 import type { Lessor } from '../lease/lessor.js';
 import type { Mvcc } from '../mvcc/mvcc.js';

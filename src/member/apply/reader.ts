@@ -2,9 +2,10 @@
  * Reads the applied state: ranges, read-only transactions, hashes. The caller has checked the request (check.ts) and,
  * for a linearizable read, waited for its ReadIndex.
  */
+
+import { ProtoWriter } from '../../base/proto.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
 import type { RangeRequest } from '../../wire/kv.js';
-import { ProtoWriter } from '../../wire/proto.js';
 import { type TxnRequest, writeSucceeded } from '../../wire/txn.js';
 import type { KvHash } from '../mvcc/hash.js';
 import type { Mvcc } from '../mvcc/mvcc.js';

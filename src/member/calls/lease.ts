@@ -23,11 +23,12 @@
  *
  * Invariant: the responses of a stream are in the order of its requests.
  */
+
+import { ProtoWriter } from '../../base/proto.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
 import { Method } from '../../wire/methods.js';
-import { ProtoWriter } from '../../wire/proto.js';
 import { decode } from '../../wire/schema.js';
 import type { OpenMember } from '../open.js';
 import type { CallHandler, OpenCall, Waiter } from '../pending/open-calls.js';

@@ -8,6 +8,7 @@
  * The checks run in etcd's order, because a client sees the first that fails.
  */
 
+import { ProtoError } from '../../base/proto.js';
 import type { MemberSettings } from '../../transport/control.js';
 import { SERVER_PRINCIPAL } from '../../transport/principal.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -19,7 +20,6 @@ import {
   decodeRangeRequest,
 } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 import { decodeTxnRequest } from '../../wire/txn.js';
 import { minimumLeaseTtlSeconds } from '../apply/applier.js';

@@ -8,7 +8,7 @@
  * relative to the leader's clock.
  */
 import { writeBigUint64BE } from '../../base/bytes.js';
-import { ProtoReader, ProtoWriter } from '../../wire/proto.js';
+import { ProtoReader, ProtoWriter } from '../../base/proto.js';
 
 export interface LeaseRecord {
   readonly id: bigint;

@@ -7,6 +7,7 @@
  * a sort target without an order sorts only those, as etcd does.
  */
 import { isOpenEnded } from '../../base/bytes.js';
+import type { ProtoWriter } from '../../base/proto.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import {
   keyValueWithoutValue,
@@ -15,7 +16,6 @@ import {
   writeRangeKv,
   writeRangeSummary,
 } from '../../wire/kv.js';
-import type { ProtoWriter } from '../../wire/proto.js';
 import { arrange, isArranged, isLimited } from '../../wire/range-order.js';
 import type { RangeEnd, Selection } from './key-index.js';
 import type { Mvcc } from './mvcc.js';

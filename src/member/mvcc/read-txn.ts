@@ -7,8 +7,9 @@
  * transaction started. Once `isLost` is true, a compaction may have removed records that are still to be read, and the
  * body must not be continued.
  */
+
+import { ProtoWriter } from '../../base/proto.js';
 import type { RangeRequest } from '../../wire/kv.js';
-import { ProtoWriter } from '../../wire/proto.js';
 import { writeRangeOpHead } from '../../wire/txn.js';
 import type { Mvcc } from './mvcc.js';
 import { RangeBody } from './range.js';

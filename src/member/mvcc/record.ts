@@ -5,8 +5,8 @@
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type ChecksummedPart, crc32cWithin } from '../../base/crc32c.js';
+import { ProtoWriter } from '../../base/proto.js';
 import { decodeKeyValue, encodeKeyValue } from '../../wire/kv.js';
-import { ProtoWriter } from '../../wire/proto.js';
 
 const KEY_TAG = 0x0a;
 

@@ -18,11 +18,11 @@
  * every read would be too expensive.
  */
 import { assert } from '../../base/assert.js';
+import { ProtoError } from '../../base/proto.js';
 import { CALLS_MAX } from '../../transport/envelope.js';
 import type { Principal } from '../../transport/principal.js';
 import type { EtcdErrorCode } from '../../wire/errors.js';
 import { EtcdErrorCode as ErrorCode } from '../../wire/errors.js';
-import { ProtoError } from '../../wire/proto.js';
 import type { HostLink } from '../host-link.js';
 
 /**

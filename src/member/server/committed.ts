@@ -1,8 +1,8 @@
 /** Applies committed entries, and notifies the services that each one concerns. */
 import { assert } from '../../base/assert.js';
+import { ProtoError } from '../../base/proto.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { decodeInternalRequest, InternalField, type InternalRequest, newInternalRequest } from '../../wire/internal.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { type AlarmMember, AlarmType, alarmName } from '../apply/alarms.js';
 import { isAuthField } from '../apply/auth-requests.js';

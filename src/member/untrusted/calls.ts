@@ -1,7 +1,8 @@
 /** Checks the calls and replies of a remote peer (pending/peer-calls.ts), whose handlers assume that they decode. */
+
+import { ProtoError } from '../../base/proto.js';
 import { isEtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode, type MessageName } from '../../wire/schema.js';
 
 /** The types of the request and the response. Keep-alives and their TTLs are arrays of 64-bit numbers instead. */

@@ -4,9 +4,9 @@
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { crc32c } from '../../base/crc32c.js';
+import { ProtoError } from '../../base/proto.js';
 import { decodeInternalRequest, InternalField, newInternalRequest } from '../../wire/internal.js';
 import { decodeDeleteRangeRequest, decodePutRequest, decodeRangeRequest } from '../../wire/kv.js';
-import { ProtoError } from '../../wire/proto.js';
 import { decode } from '../../wire/schema.js';
 import { decodeTxnRequest } from '../../wire/txn.js';
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from '../apply/check.js';

@@ -10,7 +10,7 @@
  *
  * Invariant: after deliver(), every synced watcher has been sent all matching events up to `delivered`.
  */
-import { ProtoWriter } from '../../wire/proto.js';
+import { ProtoWriter } from '../../base/proto.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { Changes } from './changes.js';
 import { Hits } from './hits.js';

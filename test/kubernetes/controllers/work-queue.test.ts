@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
-import { createDeferred } from '../../../src/host/deferred.js';
 import { WorkQueue } from '../../../src/kubernetes/controllers/work-queue.js';
 import type { Timer } from '../../../src/runtime/clock.js';
+import { createDeferred } from '../../../src/runtime/deferred.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
 
 /** A queue whose tasks and timers the test completes. Each object has `tasksPerObject` tasks. */

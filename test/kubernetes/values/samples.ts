@@ -1,5 +1,5 @@
 /** Builds values as the API server stores them. */
-import { ProtoWriter } from '../../../src/wire/proto.js';
+import { ProtoWriter } from '../../../src/base/proto.js';
 
 type Part = Uint8Array | string;
 

@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
+import { ProtoError } from '../../../src/base/proto.js';
 import { revisionBytes } from '../../../src/member/mvcc/storage.js';
 import { etcdErrorName } from '../../../src/wire/errors.js';
-import { ProtoError } from '../../../src/wire/proto.js';
 import { decode } from '../../../src/wire/schema.js';
 import { KvModel, kvMessage, type ModelResult } from '../../support/kv-model.js';
 import { KvSubject, SUBJECT_CLUSTER_ID, SUBJECT_TERM } from '../../support/kv-subject.js';

@@ -1,9 +1,9 @@
 /** Tests that a call is closed exactly once and that its handler is notified. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { ProtoError } from '../../../src/base/proto.js';
 import { CALLS_MAX } from '../../../src/transport/envelope.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
-import { ProtoError } from '../../../src/wire/proto.js';
 import { RecordingCalls } from '../../support/open-calls.js';
 
 const EMPTY = new Uint8Array(0);

@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
 import { compareBytes } from '../../../src/base/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
+import { ProtoWriter } from '../../../src/base/proto.js';
 import { encodeMemberRecord, encodePromotion } from '../../../src/member/membership/member-record.js';
 import { decodeMessage } from '../../../src/member/raft/codec.js';
 import { encodeConfChange } from '../../../src/member/raft/conf-change-codec.js';
@@ -15,7 +16,6 @@ import { seal, seedOf, writeRecordKey } from '../../../src/member/store/tables.j
 import { EnvelopeKind, FLAG_END } from '../../../src/transport/envelope.js';
 import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
 import { Method } from '../../../src/wire/methods.js';
-import { ProtoWriter } from '../../../src/wire/proto.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { seeds } from '../../support/seeds.js';
 import {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ProtoError } from '../../../src/wire/proto.js';
+import { ProtoError } from '../../../src/base/proto.js';
 import { bytesOf, FROM_KEY, WatchFixture } from './support.js';
 
 const NOPUT = 0;

@@ -11,8 +11,8 @@
  * Input is untrusted: malformed data always throws ProtoError, never another error, with the texts of etcd's Go
  * decoder. Varints longer than ten bytes are malformed; excess bits of the tenth byte are dropped.
  */
-import { assert } from '../base/assert.js';
-import { copyBytes, utf8Decode, utf8EncodeInto } from '../base/bytes.js';
+import { assert } from './assert.js';
+import { copyBytes, utf8Decode, utf8EncodeInto } from './bytes.js';
 
 /** The input is not a valid message. `message` is safe to send to the client. */
 export class ProtoError extends Error {

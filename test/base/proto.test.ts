@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytesToHex } from '../../src/base/bytes.js';
-import { NESTING_MAX, ProtoError, ProtoReader, ProtoWriter, varintSize } from '../../src/wire/proto.js';
+import { NESTING_MAX, ProtoError, ProtoReader, ProtoWriter, varintSize } from '../../src/base/proto.js';
 import { hexToBytes } from '../support/hex.js';
 
 const reader = (hex: string) => new ProtoReader(hexToBytes(hex));
