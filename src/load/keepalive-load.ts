@@ -4,6 +4,8 @@
  * Each lease has at most one keep-alive in flight, so responses are matched by lease id and may arrive in any order. A
  * response without a TTL means that the lease has expired, and counts as an error.
  */
+
+import { ProtoReader } from '../base/proto.js';
 import { GrpcCode } from '../wire/errors.js';
 import type { Driver, Load } from './driver.js';
 import type { ConnectionContext } from './pool.js';
@@ -23,7 +25,7 @@ export interface KeepaliveShape {
   readonly streams: number;
 }
 
-const Tag = { RequestId: 0x08, Header: 0x0a, Id: 0x10, Ttl: 0x18 } as const;
+const Tag = { RequestId: 0x08, Id: 0x10, Ttl: 0x18 } as const;
 
 /** Opens the streams of a keep-alive load. */
 export function openKeepaliveLoad(driver: Driver, access: ClusterAccess, shape: KeepaliveShape): Promise<Load> {
@@ -138,22 +140,14 @@ class KeepaliveConnection implements Sender {
 
 /** Decodes a LeaseKeepAliveResponse without its header. */
 function readResponse(bytes: Buffer, start: number, end: number): { id: number; ttlSeconds: number } {
-  let [position, id, ttlSeconds] = [start, 0, 0];
-  const varint = (): number => {
-    let value = 0;
-    for (let factor = 1; position < end; factor *= 128) {
-      const byte = bytes[position++]!;
-      value += (byte & 0x7f) * factor;
-      if (byte < 0x80) break;
-    }
-    return value;
-  };
-  while (position < end) {
-    const tag = bytes[position++];
-    const value = varint();
-    if (tag === Tag.Header) position += value;
-    else if (tag === Tag.Id) id = value;
-    else if (tag === Tag.Ttl) ttlSeconds = value;
+  const reader = new ProtoReader(bytes, start, end);
+  let id = 0;
+  let ttlSeconds = 0;
+  while (reader.more()) {
+    const tag = reader.tag();
+    if (tag === Tag.Id) id = reader.int64();
+    else if (tag === Tag.Ttl) ttlSeconds = reader.int64();
+    else reader.skip(tag);
   }
   return { id, ttlSeconds };
 }

@@ -8,6 +8,7 @@
  * in fast clients, and blocked messages are queued in order. The end of any stream is a failure.
  */
 
+import { ProtoError } from '../base/proto.js';
 import { FRAME_HEADER_BYTES, FrameType, WINDOW_BYTES_DEFAULT, writeFrameHeader, writeUint32 } from '../http2/frames.js';
 import { GrpcCode } from '../wire/errors.js';
 import { type FrameHandler, FrameSocket, READ_BUFFER_BYTES, windowUpdate } from './frame-socket.js';
@@ -139,7 +140,12 @@ export class StreamConnection implements FrameHandler {
     while (end - position >= GRPC_PREFIX_BYTES) {
       const next = position + GRPC_PREFIX_BYTES + bytes.readUInt32BE(position + 1);
       if (next > end) break;
-      this.#options.onMessage(stream, bytes, position + GRPC_PREFIX_BYTES, next, this.#socket.nowMs);
+      try {
+        this.#options.onMessage(stream, bytes, position + GRPC_PREFIX_BYTES, next, this.#socket.nowMs);
+      } catch (error) {
+        if (!(error instanceof ProtoError)) throw error;
+        return this.fail(GrpcCode.Internal, `cannot decode a response: ${error.message}`);
+      }
       position = next;
     }
     if (position < end) this.#partialMessages[stream] = Buffer.from(bytes.subarray(position, end));
