@@ -68,7 +68,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/key-file': ['src/key-file', 'src/client', 'src/wire', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],
   'src/snapshot': ['src/snapshot', 'src/wire', ...PLATFORM, 'src/base'],
-  'src/load': ['src/load', 'src/client', 'src/http2', 'src/wire', 'src/base'],
+  'src/load': ['src/load', 'src/client', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
   'src/lab': [
     'src/lab',
     'src/host',

@@ -8,7 +8,7 @@
  * shells keep waiting, and npm with them, until npm is killed. A server that is meant to outlive its shell keeps
  * running.
  */
-import { readFileSync } from 'node:fs';
+import { readProcessStat, readProcFile } from '../runtime/proc.js';
 
 const POLL_INTERVAL_MS = 500;
 
@@ -42,19 +42,9 @@ export function watchNpm(onExit: () => void): () => void {
 
 /** Returns the parent's process ID, or undefined without /proc. */
 function parentOf(pid: number): number | undefined {
-  const status = read(pid, 'stat');
-  // The process name, in parentheses, precedes the field and may contain any character.
-  return status === undefined ? undefined : Number(status.slice(status.lastIndexOf(')') + 2).split(' ')[1]);
+  return readProcessStat(pid)?.parentPid;
 }
 
 function isNpm(pid: number): boolean {
-  return read(pid, 'comm')?.startsWith('npm') === true;
-}
-
-function read(pid: number, what: 'comm' | 'stat'): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/${what}`, 'latin1');
-  } catch {
-    return undefined;
-  }
+  return readProcFile(pid, 'comm')?.startsWith('npm') === true;
 }

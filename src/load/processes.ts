@@ -1,15 +1,13 @@
 /** Reads the CPU time and memory of processes from Linux's /proc. The results are undefined where it is unavailable. */
-import { readFileSync } from 'node:fs';
+import { readMemoryBytes, readProcessStat } from '../runtime/proc.js';
 
 /** Returns the total CPU time of the processes in microseconds. A clock tick is 10 ms on every supported platform. */
 export function cpuMicros(pids: readonly number[]): number | undefined {
   let ticks = 0;
   for (const pid of pids) {
-    const stat = read(`/proc/${pid}/stat`);
+    const stat = readProcessStat(pid);
     if (stat === undefined) return undefined;
-    // Count the fields after the program name, which may contain anything. utime and stime are fields 14 and 15.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    ticks += Number(fields[11]) + Number(fields[12]);
+    ticks += stat.cpuTicks;
   }
   return ticks * 10_000;
 }
@@ -23,17 +21,9 @@ export function elapsed(before: number | undefined, after: number | undefined): 
 export function readResidentBytes(pids: readonly number[]): number | undefined {
   let bytes = 0;
   for (const pid of pids) {
-    const kibibytes = /^VmRSS:\s+(\d+) kB/m.exec(read(`/proc/${pid}/status`) ?? '')?.[1];
-    if (kibibytes === undefined) return undefined;
-    bytes += Number(kibibytes) * 1024;
+    const resident = readMemoryBytes(pid, 'VmRSS');
+    if (resident === undefined) return undefined;
+    bytes += resident;
   }
   return bytes;
-}
-
-function read(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch {
-    return undefined;
-  }
 }

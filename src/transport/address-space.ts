@@ -2,9 +2,10 @@
  * The limit on the virtual memory of this process (`ulimit -v`), which threads and LMDB's maps count against. Only
  * Linux enforces and reports one.
  */
-import { readFileSync } from 'node:fs';
+
 import { avoidWebAssembly } from '../base/crc32c.js';
 import { platform } from '../runtime/platform.js';
+import { readMemoryBytes, readSoftLimit } from '../runtime/proc.js';
 
 const GIBIBYTE = 2 ** 30;
 /** The address space that maps leave for the heaps and buffers of the process. */
@@ -22,7 +23,8 @@ let knownLimitBytes: number | undefined;
 
 /** Returns the limit as it was at the first call; Infinity if there is none. */
 export function addressSpaceLimit(): number {
-  knownLimitBytes ??= readNumber('/proc/self/limits', /^Max address space\s+(\d+)/m) ?? Number.POSITIVE_INFINITY;
+  if (!platform.hasProcFileSystem) return Number.POSITIVE_INFINITY;
+  knownLimitBytes ??= readSoftLimit('Max address space') ?? Number.POSITIVE_INFINITY;
   return knownLimitBytes;
 }
 
@@ -35,7 +37,7 @@ export function conserveAddressSpace(): void {
 export function addressSpaceShortage(bytes: number): string | undefined {
   const limit = addressSpaceLimit();
   if (limit === Number.POSITIVE_INFINITY) return undefined;
-  const used = (readNumber('/proc/self/status', /^VmSize:\s+(\d+) kB/m) ?? 0) * 1024;
+  const used = readMemoryBytes('self', 'VmSize') ?? 0;
   const needed = used + bytes + RESERVE_BYTES;
   return needed <= limit ? undefined : shortageText(limit, needed);
 }
@@ -51,15 +53,4 @@ export function memberThreadShortage(threads: number): string | undefined {
 function shortageText(limit: number, needed: number): string {
   const advised = Math.max(Math.ceil((2 * needed) / GIBIBYTE), ADVISED_GIBIBYTES_MIN);
   return `virtual memory is limited to ${(limit / GIBIBYTE).toFixed(1)} GiB; raise the limit (ulimit -v) to ${advised} GiB`;
-}
-
-function readNumber(file: string, pattern: RegExp): number | undefined {
-  if (!platform.hasProcFileSystem) return undefined;
-  try {
-    const digits = pattern.exec(readFileSync(file, 'latin1'))?.[1];
-    return digits === undefined ? undefined : Number(digits);
-  } catch {
-    // /proc is not mounted, or may not be read.
-    return undefined;
-  }
 }

@@ -7,10 +7,11 @@
  *
  * Limits for which etcd has no flag have their defaults in http2/limits.ts.
  */
-import { readFileSync } from 'node:fs';
+
 import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
+import { readSoftLimit } from '../../runtime/proc.js';
 import { StartError } from '../start-error.js';
 import { withDefaults } from './defaults.js';
 import type { ConnectionLimitOptions } from './options.js';
@@ -59,12 +60,7 @@ export function connectionsPerListener(filesMax: number, members: number, listen
 
 /** Returns the process's limit of open files, or Infinity if the system does not report it. */
 function openFilesMax(): number {
-  try {
-    const soft = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1];
-    return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft);
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
+  return readSoftLimit('Max open files') ?? Number.POSITIVE_INFINITY;
 }
 
 const LOOPBACK = new BlockList();

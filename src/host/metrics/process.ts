@@ -7,8 +7,9 @@
  *
  * The text is cached briefly, so that endpoints scraped at the same time share it.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import prometheus from 'prom-client';
+import { readProcFile, readSoftLimit } from '../../runtime/proc.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { allBackupCounts } from './backup-counts.js';
 import { type Family, scalarFamily, sortLabels } from './text.js';
@@ -112,23 +113,15 @@ function openFiles(): number {
 }
 
 /** A soft limit of the process; -1 for no limit. Only on Linux, as in etcd. */
-function limitOf(name: string): number {
-  const line = linesOf('/proc/self/limits').find(text => text.startsWith(name));
-  const soft = line?.slice(name.length).trim().split(/\s+/)[0] ?? '0';
-  return soft === 'unlimited' ? -1 : Number(soft);
+function limitOf(name: Parameters<typeof readSoftLimit>[0]): number {
+  const soft = readSoftLimit(name) ?? 0;
+  return soft === Number.POSITIVE_INFINITY ? -1 : soft;
 }
 
 /** A counter in /proc/self/net/netstat, which has a line of names and one of numbers. */
 function octets(name: string): number {
-  const [names = '', numbers = ''] = linesOf('/proc/self/net/netstat').filter(line => line.startsWith('IpExt:'));
+  const lines = readProcFile('self', 'net/netstat')?.split('\n') ?? [];
+  const [names = '', numbers = ''] = lines.filter(line => line.startsWith('IpExt:'));
   const at = names.split(' ').indexOf(name);
   return at === -1 ? 0 : Number(numbers.split(' ')[at]);
-}
-
-function linesOf(path: string): string[] {
-  try {
-    return readFileSync(path, 'utf8').split('\n');
-  } catch {
-    return [];
-  }
 }

@@ -1,0 +1,58 @@
+/** Readers of Linux's /proc. Their results are undefined where it is absent or may not be read. */
+import { readFileSync } from 'node:fs';
+
+/** A process id, or `self` for this process. */
+type Process = number | 'self';
+
+/** The fields of /proc/PID/stat that kvorum uses. */
+export interface ProcessStat {
+  /** One letter, such as `R` for running, `T` for suspended and `Z` for a zombie. */
+  readonly state: string;
+  readonly parentPid: number;
+  /** The user and system time in clock ticks. */
+  readonly cpuTicks: number;
+  /** In clock ticks after boot. */
+  readonly startTime: string;
+}
+
+/** Returns the text of /proc/PID/NAME. */
+export function readProcFile(pid: Process, name: string): string | undefined {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'latin1');
+  } catch {
+    return undefined;
+  }
+}
+
+/** Parses /proc/PID/stat. */
+export function readProcessStat(pid: Process): ProcessStat | undefined {
+  const stat = readProcFile(pid, 'stat');
+  if (stat === undefined) return undefined;
+  // The second field, the program's name in parentheses, may contain any character.
+  const fromThird = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const field = (number: number): string => fromThird[number - 3] ?? '';
+  return {
+    state: field(3),
+    parentPid: Number(field(4)),
+    cpuTicks: Number(field(14)) + Number(field(15)),
+    startTime: field(22),
+  };
+}
+
+/** Returns the resident or the virtual size of a process in bytes. */
+export function readMemoryBytes(pid: Process, name: 'VmRSS' | 'VmSize'): number | undefined {
+  const kibibytes = readValue(pid, 'status', `${name}:`);
+  return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
+}
+
+/** Returns a soft limit of this process, which is Infinity if it is unlimited. */
+export function readSoftLimit(name: 'Max open files' | 'Max address space'): number | undefined {
+  const soft = readValue('self', 'limits', name);
+  if (soft === undefined) return undefined;
+  return soft === 'unlimited' ? Number.POSITIVE_INFINITY : Number(soft);
+}
+
+/** Returns the first word after the label of a line. */
+function readValue(pid: Process, name: string, label: string): string | undefined {
+  return new RegExp(`^${label}\\s+(\\w+)`, 'm').exec(readProcFile(pid, name) ?? '')?.[1];
+}
