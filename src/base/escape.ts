@@ -91,3 +91,8 @@ function isShortPrintableAscii(bytes: Uint8Array): boolean {
     if ((bytes[at] as number) < 0x20 || (bytes[at] as number) > 0x7e) return false;
   return true;
 }
+
+/** Returns `word` quoted, if a POSIX shell would otherwise split or expand it. */
+export function posixQuote(word: string): string {
+  return /^[\w%+,./:@-][\w%+,./:=@-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

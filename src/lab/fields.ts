@@ -6,7 +6,7 @@
  * The console bundles this module too.
  */
 import { parseDurationMs } from '../base/duration.js';
-import { escapeLine } from '../base/escape.js';
+import { escapeLine, posixQuote } from '../base/escape.js';
 import { encodeBase64 } from '../base/json-bytes.js';
 
 /** The value type of each kind of field. */
@@ -77,19 +77,14 @@ function parseSeconds(text = ''): number | undefined {
   return ms === undefined || ms < 0 ? undefined : ms / 1_000;
 }
 
-/** Quotes a string as one shell argument. */
-export function quoteShell(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
-
 /** Validation and command-line syntax for each kind of field. */
 export const FIELD_KINDS: { readonly [Name in FieldKind]: Kind<Values[Name]> } = {
   member: { description: 'a member name or ID', isValid: isText, format: text => text, parse: ([arg]) => arg },
-  text: { description: 'a non-empty string', isValid: isText, format: quoteShell, parse: ([arg]) => arg },
+  text: { description: 'a non-empty string', isValid: isText, format: posixQuote, parse: ([arg]) => arg },
   methods: {
     description: 'the name of a method, or a list of names',
     isValid: value => isText(value) || (isShortList(value) && value.length > 0 && value.every(isText)),
-    format: names => quoteShell([names].flat().join(',')),
+    format: names => posixQuote([names].flat().join(',')),
     parse: ([arg = '']) => (arg.includes(',') ? arg.split(',') : arg),
   },
   lease: {

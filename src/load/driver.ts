@@ -6,11 +6,12 @@
  * A phase begins and ends with nothing in flight, so every request that it sends is counted exactly once. At a fixed
  * rate, the requests that are still unsent at its end enter the latency histogram with the time that they have waited.
  */
+
+import { createDeferred, type Deferred } from '../runtime/deferred.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Histogram, type LatencyBucket, type LatencySummary } from './histogram.js';
 import { type Gap, type LoadError, Recorder, type Timeline } from './recorder.js';
 import { type Extent, Schedule } from './schedule.js';
-import { createDeferred, type Deferred } from './waiting.js';
 
 /** Open connections that send one kind of request. */
 export interface Load {

@@ -10,11 +10,11 @@
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { Flag, FRAME_HEADER_BYTES, FrameType, readUint24, Setting, WINDOW_BYTES_DEFAULT } from '../http2/frames.js';
+import { createDeferred } from '../runtime/deferred.js';
 import { GrpcCode } from '../wire/errors.js';
 import { frame, preface } from './frames.js';
 import { GrpcStatusReader } from './grpc-status.js';
 import type { Route } from './route.js';
-import { createDeferred } from './waiting.js';
 
 /** The receive window starts at its maximum, and is replenished whenever this many bytes have been consumed. */
 const WINDOW_UPDATE_BYTES = 2 ** 29;

@@ -1,6 +1,8 @@
 /**
  * Extracts grpc-status and grpc-message from header blocks. The load generator needs no other header.
  */
+
+import { unescape as percentDecode } from 'node:querystring';
 import { Decoder, type FieldSink } from '../http2/hpack/decoder.js';
 import { HEADER_TABLE_BYTES_DEFAULT } from '../http2/hpack/encoder.js';
 import type { HeaderField } from '../http2/hpack/field.js';
@@ -12,9 +14,7 @@ export class GrpcStatusReader implements FieldSink {
 
   /** The decoded grpc-message of the last block. */
   get message(): string {
-    if (this.#message === '') return '';
-    const octets = this.#message.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
-    return Buffer.from(octets, 'latin1').toString('utf8');
+    return this.#message === '' ? '' : percentDecode(this.#message);
   }
 
   /**

@@ -4,7 +4,6 @@
  */
 import { GrpcCode } from '../wire/errors.js';
 import { type ClusterAccess, createRoute, type Route } from './route.js';
-import { delay } from './waiting.js';
 
 export interface PooledConnection {
   /** Resolves when the connection is usable. Rejects if it fails first. */
@@ -78,7 +77,7 @@ export class ConnectionPool<Connection extends PooledConnection> {
   }
 
   #reconnect(slot: number, first: number): void {
-    void delay(RETRY_DELAY_MS).then(() => this.#connect(slot, first));
+    setTimeout(() => this.#connect(slot, first), RETRY_DELAY_MS);
   }
 
   async #open(slot: number, at: number): Promise<void> {

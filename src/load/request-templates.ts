@@ -4,6 +4,8 @@
  * All requests of one kind have the same length, so the gRPC message is encoded once and only the variable parts are
  * overwritten: the digits of keys (`bench/0000000042`), or a number in a value.
  */
+
+import { frameMessage } from '../client/grpc/framing.js';
 import { writeUint32 } from '../http2/frames.js';
 import { encode } from '../wire/schema.js';
 
@@ -135,13 +137,6 @@ function writeDigits(target: Uint8Array, position: number, number: number, { dig
     target[i] = digit + (digit < 10 ? 0x30 : 0x57);
     rest = quotient;
   }
-}
-
-/** Adds gRPC's prefix for an uncompressed message. */
-function frameMessage(message: Uint8Array): Buffer {
-  const prefix = Buffer.alloc(5);
-  prefix.writeUInt32BE(message.length, 1);
-  return Buffer.concat([prefix, message]);
 }
 
 /** Returns deterministic pseudorandom bytes, so that compression cannot affect the measurement. */

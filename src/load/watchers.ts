@@ -5,13 +5,14 @@
  * are on different streams. Streams are assigned to connections round-robin. When a connection breaks, its watchers
  * resume on another one from their next revision. A canceled watcher or a revision out of order fails the run.
  */
+
+import { createDeferred } from '../runtime/deferred.js';
 import { GrpcCode } from '../wire/errors.js';
 import { decode, encode } from '../wire/schema.js';
 import { type ConnectionContext, ConnectionPool, type PooledConnection } from './pool.js';
 import { keyOf, type RequestShape } from './request-templates.js';
 import type { ClusterAccess } from './route.js';
 import { StreamConnection } from './stream-connection.js';
-import { createDeferred } from './waiting.js';
 import { WatchResponseReader } from './watch-response.js';
 
 export interface WatchShape extends RequestShape {

@@ -3,7 +3,7 @@
  *
  * Everything is proto3: fields ascend, zero values are omitted, and the last occurrence of a singular field wins.
  * Unknown fields are skipped. Byte fields of decoded messages are views of the input. Integers are numbers (see
- * proto.ts), except lease ids, which are signed 64-bit bigints.
+ * base/proto.ts), except lease ids, which are signed 64-bit bigints.
  *
  * The store persists the KeyValue encoding and HashKV hashes it, so it must match etcd's bit for bit.
  */

@@ -1,5 +1,7 @@
 /** Number formatting and statistics for the benchmarks. */
 
+export { plural } from '../../base/prose.js';
+
 /** Formats a count like `38,411`, with one decimal below 10. */
 export function count(value: number): string {
   return value.toLocaleString('en-US', { maximumFractionDigits: value < 10 ? 1 : 0 });
@@ -14,9 +16,4 @@ export function milliseconds(value: number): string {
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((left, right) => left - right);
   return ((sorted[(values.length - 1) >> 1] ?? Number.NaN) + (sorted[values.length >> 1] ?? Number.NaN)) / 2;
-}
-
-/** Formats a count with its noun, like `1 write` or `2,000 writes`. */
-export function plural(value: number, noun: string): string {
-  return `${count(value)} ${noun}${value === 1 ? '' : 's'}`;
 }

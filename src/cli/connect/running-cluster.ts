@@ -14,12 +14,7 @@ import { readDescriptionFile } from '../../host/data/description-file.js';
 import { describeFileError, shellQuote } from '../../host/data/files.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { isSuspended } from '../../host/data/process-identity.js';
-import {
-  RECORD_FILE,
-  type RecordedMember,
-  type RunningRecord,
-  readRunningRecord,
-} from '../../host/data/running-record.js';
+import { RECORD_FILE, type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
 import { isPortFree } from '../../host/endpoint/ports.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
@@ -51,8 +46,6 @@ export const targetFlags = { ...dataDirFlag, ...endpointsFlag };
 export const connectionFlags = { ...targetFlags, ...accessFlags };
 
 export type ConnectionValues = SomeFlagValues<typeof connectionFlags>;
-
-export type RunningMember = RecordedMember;
 
 /** A cluster that runs on this machine. Call {@link findRunningCluster} again to see later changes. */
 export interface RunningCluster extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls'> {

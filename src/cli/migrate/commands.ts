@@ -1,6 +1,6 @@
 /** The README's commands that connect to a cluster. They have the TLS flags and the user, but no password. */
 import { resolve } from 'node:path';
-import { posixQuote } from '../../host/data/files.js';
+import { posixQuote } from '../../base/escape.js';
 import type { SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import type { Server } from '../connect/server.js';

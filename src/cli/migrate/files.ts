@@ -8,7 +8,7 @@
  */
 import { dirname } from 'node:path/posix';
 import { stringify } from 'yaml';
-import { posixQuote } from '../../host/data/files.js';
+import { posixQuote } from '../../base/escape.js';
 import type { OutputFile } from '../../host/output/files.js';
 import { clientUrls, liveCommand, type SourceAccess, statusCommand } from './commands.js';
 import { type CertificateFiles, etcdFlags, type Plan, type PlannedMember } from './plan.js';

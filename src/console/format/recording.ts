@@ -1,6 +1,7 @@
 /** The recording of actions and their outcomes. An action is formatted as a line of test code, an outcome as prose. */
+
+import { posixQuote } from '../../base/escape.js';
 import { type ActionName, type AnyBody, formatCommand, formatTypeScript } from '../../lab/actions.js';
-import { quoteShell } from '../../lab/fields.js';
 import { plural } from './numbers.js';
 
 export type Language = 'Shell' | 'TypeScript' | 'Python';
@@ -66,7 +67,7 @@ export function formatEventLine(language: Language, event: RecordedAction | Writ
   if (event.kind === 'action') return formatActionLine(language, event.action, event.body);
   const { key, value } = event;
   if (language === 'Shell') {
-    return value === undefined ? `kvorum del ${quoteShell(key)}` : `kvorum put ${quoteShell(key)} ${quoteShell(value)}`;
+    return value === undefined ? `kvorum del ${posixQuote(key)}` : `kvorum put ${posixQuote(key)} ${posixQuote(value)}`;
   }
   const args = [key, ...(value === undefined ? [] : [value])].map(text => JSON.stringify(text)).join(', ');
   const name = value === undefined ? 'delete' : 'put';

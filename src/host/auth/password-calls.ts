@@ -11,19 +11,12 @@ import { utf8Encode } from '../../base/bytes.js';
 import { ProtoError } from '../../base/proto.js';
 import type { CallOptions } from '../../client/channel.js';
 import { EtcdError } from '../../client/channel.js';
-import { errorFromCode } from '../../client/errors.js';
+import { errorFromCode, hasEtcdMessage } from '../../client/errors.js';
 import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../../transport/authentication.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import {
-  type CallContext,
-  callMember,
-  createEtcdError,
-  isError,
-  type RequestPort,
-  SERVER_CONTEXT,
-} from '../member/call.js';
+import { type CallContext, callMember, createEtcdError, type RequestPort, SERVER_CONTEXT } from '../member/call.js';
 import type { HostAuth } from './host-auth.js';
 import { comparePassword, hashPassword } from './passwords.js';
 
@@ -65,7 +58,7 @@ async function unlessStopping(port: RequestPort, pending: Promise<Uint8Array>): 
     const response = await pending;
     if (!port.leaving) return response;
   } catch (error) {
-    if (!port.leaving && !isError(error, EtcdErrorCode.Stopped)) throw error;
+    if (!port.leaving && !hasEtcdMessage(error, EtcdErrorCode.Stopped)) throw error;
   }
   throw new EtcdError(GrpcCode.Unavailable, 'kvorum: the server is stopping');
 }
@@ -96,7 +89,7 @@ async function authenticate(
       return encode('etcdserverpb.AuthenticateResponse', { ...response, token });
     } catch (error) {
       // Users have changed since the password was compared.
-      if (!isError(error, EtcdErrorCode.AuthOldRevision)) throw error;
+      if (!hasEtcdMessage(error, EtcdErrorCode.AuthOldRevision)) throw error;
     }
   }
 }

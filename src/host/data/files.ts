@@ -1,6 +1,7 @@
 /** File system helpers for the data directory. */
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { posixQuote } from '../../base/escape.js';
 import { platform } from '../../runtime/platform.js';
 
 /** The directory that mkfs creates at the root of a volume. */
@@ -42,9 +43,4 @@ export function shellQuote(word: string): string {
   if (platform.hasPosixShell) return posixQuote(word);
   // Only double quotes work in both cmd.exe and PowerShell.
   return /^[\w.:/\\-]+$/.test(word) ? word : `"${word.replaceAll('"', '""')}"`;
-}
-
-/** Like {@link shellQuote}, for a POSIX shell on any machine. */
-export function posixQuote(word: string): string {
-  return /^[\w%+,./:@-][\w%+,./:=@-]*$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -10,9 +10,9 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { parse } from 'node:path';
+import { posixQuote } from '../../base/escape.js';
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import { platform } from '../../runtime/platform.js';
-import { posixQuote } from './files.js';
 import { LOCK_FILE } from './lock.js';
 
 /** A program and its arguments. No shell interprets them. */

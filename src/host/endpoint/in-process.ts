@@ -12,6 +12,7 @@ import {
   type StreamListener,
 } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
+import { hasEtcdMessage } from '../../client/errors.js';
 import { type Clock, defer, nextRound, sleep } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -25,7 +26,7 @@ import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
 import { interceptChannel, type Route } from '../intercept/channel.js';
 import type { Interceptor } from '../intercept/interceptor.js';
-import { type CallContext, callMember, createEtcdError, isError, type RequestPort } from '../member/call.js';
+import { type CallContext, callMember, createEtcdError, type RequestPort } from '../member/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
 /** The settings of an in-process client. */
@@ -176,7 +177,7 @@ function withReadRetries(channel: Channel, clock: Clock): Channel {
 
 /** Returns whether the error is specific to one member, so that a retry on another may succeed. */
 function isRetryable(error: unknown): boolean {
-  return isError(error, EtcdErrorCode.LeaderChanged) || isError(error, EtcdErrorCode.Stopped);
+  return hasEtcdMessage(error, EtcdErrorCode.LeaderChanged) || hasEtcdMessage(error, EtcdErrorCode.Stopped);
 }
 
 /** Ends calls with ClosedError once the cluster is closed, whatever their own error is. */

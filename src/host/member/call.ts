@@ -112,8 +112,3 @@ export function createEtcdError(code: EtcdErrorCode, detail = ''): EtcdError {
   const { grpcCode, message } = etcdError(code, detail);
   return new EtcdError(grpcCode, message);
 }
-
-/** Whether a call failed with this error code. */
-export function isError(error: unknown, code: EtcdErrorCode): boolean {
-  return error instanceof EtcdError && error.message === etcdError(code).message;
-}

@@ -276,15 +276,6 @@ export class SimulatedDisk implements Disk {
     return fork;
   }
 
-  /** Erases all data. */
-  wipe(): void {
-    this.#names.clear();
-    this.#durableNames.clear();
-    this.#changes = [];
-    this.#handles.clear();
-    this.isCorrupted = false;
-  }
-
   /** Flips a random bit of the stored data. Returns a description of its location. */
   flipRandomBit(): string {
     this.isCorrupted = true;

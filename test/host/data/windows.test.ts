@@ -4,8 +4,9 @@ import fs, { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } f
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { posixQuote } from '../../../src/base/escape.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
-import { posixQuote, shellQuote } from '../../../src/host/data/files.js';
+import { shellQuote } from '../../../src/host/data/files.js';
 import { stageInEmptyDirectory } from '../../../src/host/data/staging.js';
 import { syncDirectory, syncFile } from '../../../src/runtime/file-sync.js';
 import { renamePath } from '../../../src/runtime/rename.js';

@@ -2,10 +2,11 @@
  * `kvorum exec --chaos`: runs a command while a seeded schedule of faults is injected. Each fault is one that a real
  * etcd deployment can show to a client, so a failure of the command is a bug in its handling of failures.
  */
+
+import { plural } from '../../../base/prose.js';
 import type { Cluster } from '../../../host/cluster/cluster.js';
 import { StartError } from '../../../host/start-error.js';
 import { realClock } from '../../../runtime/real-clock.js';
-import { plural } from '../../bench/numbers.js';
 import type { Printer } from '../../terminal/printer.js';
 import { injectClusterFault } from './cluster-faults.js';
 import type { ChaosContext } from './context.js';

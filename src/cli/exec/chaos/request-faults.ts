@@ -1,9 +1,10 @@
 /** Injects the request faults of a schedule, one after the other. */
+
+import { plural } from '../../../base/prose.js';
 import type { Cluster } from '../../../host/cluster/cluster.js';
 import type { HeldRequest, RequestMethod, Trace } from '../../../host/intercept/types.js';
 import { sleep } from '../../../runtime/clock.js';
 import { realClock } from '../../../runtime/real-clock.js';
-import { plural } from '../../bench/numbers.js';
 import type { ChaosContext } from './context.js';
 import type { RequestFault } from './schedule.js';
 

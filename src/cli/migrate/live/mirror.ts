@@ -9,13 +9,14 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { CompactedError, type EtcdClient, type WatchBatch } from '../../../client/client.js';
+import { hasEtcdMessage } from '../../../client/errors.js';
 import { invalidOption } from '../../../host/start-error.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { ALL_KEYS, type Change, currentRevision, differences, isBookmark } from './comparison.js';
 import { migrationError } from './errors.js';
 import { LeaseExpiredError, type LeaseTtls, MirroredLeases } from './leases.js';
 import type { Origin } from './origin.js';
-import { isServerError, isTransient, type Log } from './retry.js';
+import { isTransient, type Log } from './retry.js';
 import { isSameCluster } from './same-cluster.js';
 import { Target, TXN_CHANGES_MAX } from './target.js';
 
@@ -65,7 +66,7 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
 
 function needsNewComparison(error: unknown): boolean {
   if (error instanceof LeaseExpiredError || error instanceof CompactedError || isTransient(error)) return true;
-  return isServerError(error, EtcdErrorCode.Compacted) || isServerError(error, EtcdErrorCode.LeaseNotFound);
+  return hasEtcdMessage(error, EtcdErrorCode.Compacted) || hasEtcdMessage(error, EtcdErrorCode.LeaseNotFound);
 }
 
 class Migration {

@@ -6,10 +6,10 @@
  * changed is identical, and one that has changed has the same create revision and a higher version.
  */
 import type { EtcdClient, KeyValue } from '../../../client/client.js';
+import { hasEtcdMessage } from '../../../client/errors.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { BOOKMARK_KEY, currentRevision, hasSameContent, type KeyPair, pairKeys, type View } from './comparison.js';
 import { foreignWriteError, overwriteError } from './errors.js';
-import { isServerError } from './retry.js';
 
 export interface Origin {
   readonly source: EtcdClient;
@@ -48,7 +48,7 @@ async function hasHistory(source: EtcdClient, revision: number): Promise<boolean
     await source.get(BOOKMARK_KEY, { revision });
     return true;
   } catch (error) {
-    if (isServerError(error, EtcdErrorCode.Compacted)) return false;
+    if (hasEtcdMessage(error, EtcdErrorCode.Compacted)) return false;
     throw error;
   }
 }

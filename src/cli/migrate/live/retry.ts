@@ -1,7 +1,8 @@
 /** Retries of requests that fail while a server restarts or the network is down. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClosedError, EtcdError, GrpcCode } from '../../../client/client.js';
-import { EtcdErrorCode, etcdError } from '../../../wire/errors.js';
+import { hasEtcdMessage } from '../../../client/errors.js';
+import { EtcdErrorCode } from '../../../wire/errors.js';
 
 /** Receives one line of progress. */
 export type Log = (line: string) => void;
@@ -13,14 +14,9 @@ const TRANSIENT_CODES: ReadonlySet<number> = new Set([
 ]);
 const RETRY_DELAY_MS = 500;
 
-/** Returns true if `error` is the server's error `code`. Several errors share a gRPC status, so the text is compared. */
-export function isServerError(error: unknown, code: EtcdErrorCode): boolean {
-  return error instanceof EtcdError && error.message === etcdError(code).message;
-}
-
 export function isTransient(error: unknown): error is EtcdError {
   if (!(error instanceof EtcdError) || error instanceof ClosedError) return false;
-  return TRANSIENT_CODES.has(error.code) || isServerError(error, EtcdErrorCode.RequestTooManyRequests);
+  return TRANSIENT_CODES.has(error.code) || hasEtcdMessage(error, EtcdErrorCode.RequestTooManyRequests);
 }
 
 /** Retries `operation` while it fails with a transient error. Logs the first failure; rethrows any other error. */

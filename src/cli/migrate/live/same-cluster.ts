@@ -4,8 +4,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { EtcdClient } from '../../../client/client.js';
+import { hasEtcdMessage } from '../../../client/errors.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
-import { isServerError } from './retry.js';
 
 /** The lease expires after this time if the command is killed. */
 const PROBE_TTL_SECONDS = 30;
@@ -28,7 +28,7 @@ async function tryRevoke(client: EtcdClient, id: bigint): Promise<boolean> {
     await client.leaseRevoke(id);
     return true;
   } catch (error) {
-    if (isServerError(error, EtcdErrorCode.LeaseNotFound)) return false;
+    if (hasEtcdMessage(error, EtcdErrorCode.LeaseNotFound)) return false;
     throw error;
   }
 }

@@ -20,11 +20,12 @@ import {
   type KeyValue,
   type Operation,
 } from '../../../client/client.js';
+import { hasEtcdMessage } from '../../../client/errors.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { ALL_KEYS, BOOKMARK_KEY, type Change, currentRevision, isBookmark } from './comparison.js';
 import { foreignWriteError, migrationError, overwriteError } from './errors.js';
 import { checkOrigin, type Origin } from './origin.js';
-import { isServerError, type Log, retryTransient } from './retry.js';
+import { type Log, retryTransient } from './retry.js';
 
 interface Bookmark {
   /** The id of the source cluster, in hex. */
@@ -133,7 +134,7 @@ export class Target {
       await this.#commit(batch, { revision: position });
       return true;
     } catch (error) {
-      if (isServerError(error, EtcdErrorCode.TooManyOps)) this.#changesMax = Math.floor(batch.length / 2);
+      if (hasEtcdMessage(error, EtcdErrorCode.TooManyOps)) this.#changesMax = Math.floor(batch.length / 2);
       else if (isTooLarge(error)) this.#bytesMax = batch.reduce((sum, change) => sum + sizeOf(change), 0) / 2;
       else throw error;
       return false;
@@ -254,7 +255,7 @@ function concurrentMigrationError(): Error {
 
 /** Beyond `--max-request-bytes` etcd rejects a request; 512 KiB further, gRPC does. */
 function isTooLarge(error: unknown): boolean {
-  if (isServerError(error, EtcdErrorCode.RequestTooLarge)) return true;
+  if (hasEtcdMessage(error, EtcdErrorCode.RequestTooLarge)) return true;
   return (
     error instanceof EtcdError && error.code === GrpcCode.ResourceExhausted && /larger than max/.test(error.message)
   );
