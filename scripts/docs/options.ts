@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { formatDefault } from '../../src/cli/args/start-flags.js';
+import { formatMarkdownTable } from '../../src/cli/bench/report/text.js';
 import type { OptionSpec } from '../../src/host/config/option-spec.js';
 import { OPTION_GROUPS, type OptionSpecs, TLS_OPTIONS } from '../../src/host/config/schema.js';
 
@@ -18,7 +19,7 @@ export function updateOptionsPage(page: string): string {
 
 function renderTable(specs: OptionSpecs): string {
   const prefix = specs === TLS_OPTIONS ? 'tls.' : '';
-  const header = ['Option', 'Flag', 'Default', 'Meaning'];
+  const head = ['Option', 'Flag', 'Default', 'Meaning'];
   const rows = Object.entries(specs).map(([name, spec]) => {
     const { flag, gate, help } = spec;
     const flagName = gate === undefined ? flag : 'feature-gates';
@@ -29,10 +30,7 @@ function renderTable(specs: OptionSpecs): string {
       help.replace("'*'", '`*`'),
     ];
   });
-  const widths = header.map((title, at) => Math.max(title.length, ...rows.map(cells => cells[at]?.length ?? 0)));
-  return [header, widths.map(width => '-'.repeat(width)), ...rows]
-    .map(cells => `| ${cells.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(' | ')} |`)
-    .join('\n');
+  return formatMarkdownTable({ head, rows }).join('\n');
 }
 
 function renderDefault(spec: OptionSpec): string {

@@ -1,9 +1,6 @@
 /** Reads what etcd's API does not report from a member's /metrics: the quota of etcd 3.5, and whether fsync is on. */
-import { once } from 'node:events';
-import { get, type IncomingMessage } from 'node:http';
-import { get as getSecure } from 'node:https';
-import { text } from 'node:stream/consumers';
 import type { Route } from '../../load/route.js';
+import { httpGet } from './http-get.js';
 
 const TIMEOUT_MS = 5_000;
 /** No storage device syncs this fast. The call does nothing, or the file system is in memory. */
@@ -24,13 +21,7 @@ export async function readMetrics(routes: readonly Route[], timeoutMs = TIMEOUT_
     const target = 'path' in address.target ? { socketPath: address.target.path } : address.target;
     const options = { ...tls, ...target, ALPNProtocols: ['http/1.1'], path: '/metrics', agent: false };
     try {
-      const request = (tls === undefined ? get : getSecure)({ ...options, signal: AbortSignal.timeout(timeoutMs) });
-      const [response] = (await once(
-        request.on('error', () => undefined),
-        'response',
-      )) as [IncomingMessage];
-      const body = await text(response);
-      if (response.statusCode === 200) return parseMetrics(body);
+      return parseMetrics(await httpGet({ ...options, signal: AbortSignal.timeout(timeoutMs) }, tls !== undefined));
     } catch {
       // The member is down, or a proxy forwards only gRPC.
     }

@@ -1,9 +1,7 @@
 /** HTTP requests to a member's metrics and to the health checks of Prometheus and Grafana. */
-import { get as getPlain, type IncomingMessage } from 'node:http';
-import { get as getSecure } from 'node:https';
-import { text } from 'node:stream/consumers';
 import type { TlsOptions } from '../../client/connect.js';
 import type { ListenAddress } from '../../host/config/listen-address.js';
+import { httpGet } from '../connect/http-get.js';
 
 export interface GetOptions {
   readonly signal: AbortSignal;
@@ -34,13 +32,7 @@ export async function getText(
     // As in Go, any trusted certificate ends a chain. A cluster records its own certificate if it does not know the CA.
     allowPartialTrustChain: true,
   };
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const request = (address.secure ? getSecure : getPlain)(options, resolve);
-    request.on('error', reject).on('timeout', () => request.destroy(new Error('no response')));
-  });
-  const body = await text(response);
-  if (response.statusCode !== 200) throw new Error(`HTTP status ${response.statusCode}`);
-  return body;
+  return await httpGet(options, address.secure);
 }
 
 /** Returns the cause of a failed request in one line. OpenSSL's messages have several, but a short `reason`. */

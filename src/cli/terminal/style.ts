@@ -1,4 +1,4 @@
-/** Colors and tables. Both escape the text that they are given. */
+/** Colors and tables. `Paint` and `formatTable` escape the text that they are given. */
 import { styleText } from 'node:util';
 import { usesColor } from '../../host/color.js';
 import type { Health } from '../../lab/health.js';
@@ -28,7 +28,7 @@ export function formatHealth({ level, sentence }: Pick<Health, 'level' | 'senten
 export function formatTable(titles: readonly string[], rows: readonly (readonly Cell[])[], paint: Paint): string[] {
   const header = titles.map((title): Cell => ({ text: title.toUpperCase(), color: 'bold' }));
   const cells = [header, ...rows].map(row => row.map(normalizeCell));
-  const widths = titles.map((_, at) => Math.max(...cells.map(row => row[at]?.text.length ?? 0)));
+  const widths = measureColumns(cells.map(row => row.map(({ text }) => text)));
   const isNumeric = titles.map((_, at) => rows.some(row => typeof row[at] === 'number'));
   return cells.map(row =>
     row
@@ -39,6 +39,20 @@ export function formatTable(titles: readonly string[], rows: readonly (readonly 
       })
       .join('  '),
   );
+}
+
+/** Pads each cell to the width of its column, without escaping it. Columns not in `leftAligned` align to the right. */
+export function alignColumns(rows: readonly (readonly string[])[], leftAligned: readonly number[]): string[][] {
+  const widths = measureColumns(rows);
+  return rows.map(row =>
+    row.map((cell, at) => (leftAligned.includes(at) ? cell.padEnd(widths[at]!) : cell.padStart(widths[at]!))),
+  );
+}
+
+function measureColumns(rows: readonly (readonly string[])[]): number[] {
+  const widths: number[] = [];
+  for (const row of rows) for (const [at, cell] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, cell.length);
+  return widths;
 }
 
 function normalizeCell(cell: Cell): Exclude<Cell, string | number> {

@@ -1,7 +1,7 @@
 /** Formats a summary for a terminal. The tables of comparisons are Markdown, so that they can be pasted. */
 import type { LatencyBucket } from '../../../load/histogram.js';
 import { wrapped } from '../../args/help.js';
-import type { Paint } from '../../terminal/style.js';
+import { alignColumns, type Paint } from '../../terminal/style.js';
 import { count } from '../numbers.js';
 import type { Fact, Summary } from './summary.js';
 import type { Table } from './tables.js';
@@ -59,14 +59,7 @@ function formatTable({ head, rows, textColumns }: Table): string[] {
   return alignColumns([head, ...rows], textColumns).map(cells => cells.join('  ').trimEnd());
 }
 
-export function formatMarkdownTable({ head, rows }: Table): string[] {
+export function formatMarkdownTable({ head, rows }: Pick<Table, 'head' | 'rows'>): string[] {
   const [first = [], ...rest] = alignColumns([head, ...rows], [...head.keys()]);
   return [first, first.map(cell => '-'.repeat(cell.length)), ...rest].map(cells => `| ${cells.join(' | ')} |`);
-}
-
-function alignColumns(rows: Table['rows'], leftAligned: readonly number[]): string[][] {
-  const widthOf = (column: number): number => Math.max(...rows.map(row => row[column]?.length ?? 0));
-  return rows.map(row =>
-    row.map((cell, at) => (leftAligned.includes(at) ? cell.padEnd(widthOf(at)) : cell.padStart(widthOf(at)))),
-  );
 }
