@@ -116,6 +116,6 @@ async function go(page: Page, route: string): Promise<void> {
 
 async function saveScreenshot(page: Page, name: string): Promise<void> {
   const path = join(values.out, `${name}.png`);
-  writeFileSync(path, withPalette(await page.screenshot()));
+  writeFileSync(path, await withPalette(await page.screenshot()));
   console.log(path);
 }

@@ -78,7 +78,7 @@ mkdirSync(flags.out, { recursive: true });
 for (const [name, view] of views) {
   for (const width of [WIDTH, WIDTH_WITH_MENU]) {
     const { png, problems } = await render(browser, bundle, view, width);
-    if (width === WIDTH) writeFileSync(join(flags.out, name.replace('.json', '.png')), withPalette(png));
+    if (width === WIDTH) writeFileSync(join(flags.out, name.replace('.json', '.png')), await withPalette(png));
     for (const problem of problems) console.error(`${name} at ${width} px: ${problem}`);
     if (problems.length > 0) process.exitCode = 1;
   }

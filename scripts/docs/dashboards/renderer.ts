@@ -8,6 +8,7 @@ import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 import type { Browser } from 'playwright-core';
 import { packageRoot } from '../../../test/support/package-root.js';
+import { cacheFolder, installPackages } from '../install.js';
 import type { PageGlobals, View } from './view.js';
 
 const GRAFANA_VERSION = '13.2.3';
@@ -17,7 +18,7 @@ const PACKAGES = [
   '@fontsource/inter@5',
 ];
 /** page/tsconfig.json has the same path. */
-const PREFIX = join(packageRoot, 'node_modules', '.cache', 'grafana-ui');
+const PREFIX = cacheFolder('grafana-ui');
 const MODULES = join(PREFIX, 'node_modules');
 const PAGE = join(packageRoot, 'scripts', 'docs', 'dashboards', 'page');
 
@@ -31,8 +32,7 @@ export type Bundle = ReadonlyMap<string, string>;
 
 /** Installs the packages if necessary, checks the page's types against them, and bundles it. */
 export async function bundlePage(): Promise<Bundle> {
-  const flags = ['--no-save', '--ignore-scripts', '--legacy-peer-deps', '--prefer-offline', '--no-audit', '--no-fund'];
-  execFileSync('npm', ['install', '--prefix', PREFIX, ...flags, ...PACKAGES], { stdio: 'inherit' });
+  installPackages(PREFIX, PACKAGES);
   execFileSync('npx', ['tsc', '-p', PAGE], { cwd: packageRoot, stdio: 'inherit' });
   const { outputFiles } = await build({
     entryPoints: [join(PAGE, 'main.tsx')],
