@@ -10,12 +10,13 @@
  */
 import { readFileSync } from 'node:fs';
 import { isCollection, isMap, isScalar, isSeq } from 'yaml';
+import { decodeUtf8OrUtf16 } from '../../base/byte-order-mark.js';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../host/start-error.js';
 import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { findValueError, setFlag } from './command-line.js';
-import { decodeYaml, isNull, type YamlEntry, YamlFile } from './yaml-mapping.js';
+import { isNull, type YamlEntry, YamlFile } from './yaml-mapping.js';
 
 /** The prefix that turns the keys of each section into flag names. */
 const SECTION_PREFIXES = new Map([
@@ -50,7 +51,7 @@ export interface ConfigFile {
 export function readConfigFile(path: string): ConfigFile {
   let text: string;
   try {
-    text = decodeYaml(readFileSync(path));
+    text = decodeUtf8OrUtf16(readFileSync(path));
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new StartError(

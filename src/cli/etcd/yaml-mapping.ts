@@ -1,6 +1,6 @@
 /**
- * Reads a YAML mapping as etcd's parser does: YAML 1.1, UTF-8 or UTF-16, any line ends, merge keys, and only the first
- * document. Unlike a plain object, the result has the line of each key and the text of each scalar.
+ * Reads a YAML mapping as etcd's parser does: YAML 1.1, any line ends, merge keys, and only the first document.
+ * Unlike a plain object, the result has the line of each key and the text of each scalar.
  */
 import {
   type Document,
@@ -27,13 +27,6 @@ export interface YamlEntry {
 
 /** Stops merge keys that refer to themselves or multiply. */
 const MERGES_MAX = 100;
-
-/** Decodes a file that is UTF-16 with a byte order mark, or UTF-8. */
-export function decodeYaml(file: Buffer): string {
-  const mark = file.toString('hex', 0, 2);
-  if (file.length % 2 === 1 || (mark !== 'fffe' && mark !== 'feff')) return file.toString('utf8');
-  return (mark === 'fffe' ? file : Buffer.from(file).swap16()).toString('utf16le');
-}
 
 /** Whether a value is absent, as in `key:` or `key: ~`. */
 export function isNull(node: unknown): boolean {

@@ -1,4 +1,6 @@
 /** Decodes the bytes of a key file to text, and base64 within that text to bytes. */
+
+import { detectUtf16 } from '../../base/byte-order-mark.js';
 import { utf8Decode } from '../../base/bytes.js';
 import { invalidKeyFile } from './entries.js';
 
@@ -31,9 +33,11 @@ export function decodeText(bytes: Uint8Array, name: string): string {
 }
 
 /** As in YAML's specification: by the byte order mark, or else by the zero byte of a first character in ASCII. */
-function detectEncoding([first, second]: Uint8Array): string {
-  if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
-  return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : 'utf-8';
+function detectEncoding(bytes: Uint8Array): string {
+  const marked = detectUtf16(bytes);
+  if (marked !== undefined) return marked;
+  if (bytes[1] === 0) return 'utf-16le';
+  return bytes[0] === 0 ? 'utf-16be' : 'utf-8';
 }
 
 function decodeStrictly(bytes: Uint8Array, encoding: string): string | undefined {

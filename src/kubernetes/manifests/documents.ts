@@ -1,5 +1,6 @@
 /** Splits a manifest file into its documents, by lines as kubectl does. */
 import { readFileSync } from 'node:fs';
+import { decodeUtf8OrUtf16 } from '../../base/byte-order-mark.js';
 import { parseJson } from './json.js';
 
 /** Consecutive lines of a file. */
@@ -13,11 +14,9 @@ export interface Document {
 const SEPARATOR = /^\uFEFF?(?:---|\.\.\.)(?=[ \t#]|$)/;
 const STRING_OR_BRACKET = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]/g;
 
-/** Windows PowerShell redirects output as UTF-16. The decoder drops a byte order mark. */
+/** Returns the text of a manifest file, without its byte order mark. */
 export function readText(file: string): string {
-  const bytes = readFileSync(file);
-  const mark = bytes.toString('hex', 0, 2);
-  return new TextDecoder(mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8').decode(bytes);
+  return decodeUtf8OrUtf16(readFileSync(file));
 }
 
 /** Returns whether a line has more than white space and a comment. */
