@@ -76,29 +76,30 @@ export const DISTURB_SYNTAX: FaultSyntax = {
 /** A delay is stored in a signed 32-bit cell. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Validates the values in `options` and converts them to a link's settings. Throws the error that `invalid` creates. */
+/** Options whose types the caller has checked: `cut` is a boolean, and the others are numbers. */
+export type FaultOptions = Readonly<Record<string, boolean | number | null | undefined>>;
+
+/** Checks the ranges of `options` and converts them to a link's settings. Throws the error that `invalid` creates. */
 export function resolveLinkFaults(
-  options: object,
+  options: FaultOptions,
   { names, unit }: FaultSyntax,
-  invalid: (name: string, expected: string, value: unknown) => Error,
+  invalid: (name: string, expected: string, value: number) => Error,
 ): Faults {
   const readInteger = (name: string, min: number, max: number): number => {
-    const value = Reflect.get(options, name) ?? min;
+    const value = Number(options[name] ?? min);
     if (Number.isInteger(value) && value >= min && value <= max) return value;
     throw invalid(name, `an integer from ${min} to ${max}`, value);
   };
   const readPermille = (name: string): number => {
     if (unit === 'permille') return readInteger(name, 0, 1_000);
-    const rate = Reflect.get(options, name) ?? 0;
-    if (typeof rate !== 'number' || !(rate >= 0 && rate <= 1)) throw invalid(name, 'a number from 0 to 1', rate);
+    const rate = Number(options[name] ?? 0);
+    if (!(rate >= 0 && rate <= 1)) throw invalid(name, 'a number from 0 to 1', rate);
     // Rounding must not turn "rarely" into "never", or "almost always" into "always".
     return rate === 0 || rate === 1 ? rate * 1_000 : Math.min(Math.max(Math.round(rate * 1_000), 1), 999);
   };
-  const cut = Reflect.get(options, names.cut) ?? false;
-  if (typeof cut !== 'boolean') throw invalid(names.cut, 'true or false', cut);
   const delayMsMin = readInteger(names.delayMsMin, 0, DELAY_MS_MAX);
   return {
-    cut,
+    cut: options[names.cut] === true,
     dropPermille: readPermille(names.dropPermille),
     duplicatePermille: readPermille(names.duplicatePermille),
     reorderPermille: readPermille(names.reorderPermille),

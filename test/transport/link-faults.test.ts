@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { parseLinkFaults } from '../../src/host/cluster/controls.js';
 import { NO_FAULTS } from '../../src/transport/faults.js';
-import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, resolveLinkFaults } from '../../src/transport/link-faults.js';
+import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX } from '../../src/transport/link-faults.js';
 
 function resolve(options: object, syntax = LINK_FAULT_SYNTAX) {
-  return resolveLinkFaults(options, syntax, (name, expected) => new Error(`${name} must be ${expected}`));
+  return parseLinkFaults(options, syntax);
 }
 
 test('the options of setLinkFaults and of disturb resolve to the same settings', () => {
@@ -29,8 +30,11 @@ test('a rate between 0 and 1 is never rounded to 0 or 1', () => {
 });
 
 test('an invalid fault is reported under the name that the caller used', () => {
-  for (const dropRate of [-0.1, 100, Number.NaN, '0.5']) {
+  for (const dropRate of [-0.1, 100]) {
     assert.throws(() => resolve({ dropRate }), /dropRate must be a number from 0 to 1/);
+  }
+  for (const dropRate of [Number.NaN, '0.5']) {
+    assert.throws(() => resolve({ dropRate }), { code: 'KVORUM_INVALID_OPTION', message: /dropRate must be a number/ });
   }
   assert.throws(() => resolve({ minDelayMs: 2, maxDelayMs: 1 }), /maxDelayMs must be an integer from 2/);
   assert.throws(() => resolve({ cut: 1 }), /cut must be true or false/);

@@ -8,7 +8,7 @@ import { ClosedError } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
 import { BOOLEAN, DURATION, NUMBER, SIGNAL } from '../../runtime/value-rules.js';
 import type { Faults } from '../../transport/faults.js';
-import { type FaultSyntax, resolveLinkFaults } from '../../transport/link-faults.js';
+import { type FaultOptions, type FaultSyntax, resolveLinkFaults } from '../../transport/link-faults.js';
 import {
   checkNoArgument,
   checkOptionsArgument,
@@ -209,7 +209,7 @@ export function parseLinkFaults(options: unknown, syntax: FaultSyntax): Faults {
     options,
     nullableRules(Object.fromEntries(rules)),
   );
-  return resolveLinkFaults(options as object, syntax, (name, expected, value) =>
+  return resolveLinkFaults(options as FaultOptions, syntax, (name, expected, value) =>
     invalidOption(`${name} must be ${expected}, not ${value}`),
   );
 }
