@@ -4,6 +4,7 @@ import { optionRules } from '../runtime/option-rules.js';
 import { ID, NON_NEGATIVE_INTEGER, orNull } from '../runtime/value-rules.js';
 import { GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
+import { Hint, withHint } from '../wire/request-hints.js';
 import { decode, encode } from '../wire/schema.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption } from './arguments.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
@@ -61,6 +62,8 @@ export interface LeaseContext {
   readonly channel: Channel;
   readonly namespace: Namespace;
   readonly keeper: LeaseKeeper;
+  /** The lock or election that a dedicated lease holds. Its revocation releases it, so rules on the name must match. */
+  readonly lockName?: Uint8Array;
 }
 
 const LEASE_OPTIONS = optionRules<LeaseOptions>({
@@ -88,9 +91,17 @@ function requireTtl(options: LeaseOptions | undefined): number {
   return ttlSeconds;
 }
 
-export function revokeLease(channel: Channel, lease: LeaseRef, options?: CallOptions): Promise<void> {
+export function revokeLease(
+  channel: Channel,
+  lease: LeaseRef,
+  options?: CallOptions,
+  lockName?: Uint8Array,
+): Promise<void> {
   return call(channel, Method.LeaseRevoke, options, {
-    encode: () => encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) }),
+    encode: () => {
+      const request = encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) });
+      return lockName === undefined ? request : withHint(request, Hint.LockName, lockName);
+    },
     decode: ignoreResponse,
   });
 }
@@ -245,7 +256,7 @@ export class Lease implements AsyncDisposable {
     if (wasKeptAlive) this.#context.keeper.drop(this.id);
     this.#markLost('it was revoked');
     try {
-      await revokeLease(this.#context.channel, this.id, options);
+      await revokeLease(this.#context.channel, this.id, options, this.#context.lockName);
     } catch (error) {
       if (error instanceof EtcdError && error.code === GrpcCode.NotFound) return;
       // The lease may still exist, and must then expire.

@@ -4,9 +4,7 @@
  * A dedicated lease is revoked, which also rejects any delayed request to create the key. The key on a caller's lease
  * must be deleted (queue-keys.ts). Both continue in the background when the caller stops waiting.
  */
-import { Method } from '../wire/methods.js';
-import { Hint, withHint } from '../wire/request-hints.js';
-import { type CallOptions, type Channel, clockOf } from './channel.js';
+import { type CallOptions, clockOf } from './channel.js';
 import { NoConnectionError } from './errors.js';
 import { type LeaseRef, toLeaseId } from './kv-requests.js';
 import { Lease, type LeaseContext } from './lease.js';
@@ -50,7 +48,7 @@ export async function openSession(
   if (options.lease !== undefined) return new CallerLeaseSession(context, name, options.lease);
   const ttlSeconds = options.ttlSeconds ?? DEFAULT_TTL_SECONDS;
   const policy = { signal, ...retryLimits(options, ttlSeconds) };
-  const leaseContext = { ...context, channel: withNamedRevocations(context.channel, name) };
+  const leaseContext = { ...context, lockName: name };
   // A lease whose grant has no response has no keys, and expires.
   const grant = (attempt: CallOptions) => Lease.grant(leaseContext, { ttlSeconds, ...attempt }, { signal });
   for (;;) {
@@ -58,17 +56,6 @@ export async function openSession(
     // A response that was delayed for longer than the TTL brings a lease that has expired.
     if (!lease.lost.aborted) return new DedicatedLeaseSession(context, lease);
   }
-}
-
-/** Returns the channel of a dedicated lease. Its revocation releases the lock, so rules on the lock's name must match. */
-function withNamedRevocations(channel: Channel, name: Uint8Array): Channel {
-  return {
-    clock: clockOf(channel),
-    unary: (method, request, options) =>
-      channel.unary(method, method === Method.LeaseRevoke ? withHint(request, Hint.LockName, name) : request, options),
-    stream: (method, listener, options) => channel.stream(method, listener, options),
-    ...(channel.awaited && { awaited: channel.awaited.bind(channel) }),
-  };
 }
 
 class DedicatedLeaseSession implements Session {
