@@ -8,6 +8,7 @@
 import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
 import { scheduler } from 'node:timers/promises';
+import { KvorumError } from '../base/errors.js';
 import type { Clock, Timer } from './clock.js';
 
 type Timers = Pick<Clock, 'setTimeout' | 'setInterval' | 'setImmediate'>;
@@ -64,6 +65,12 @@ function findTimeoutClass(): TimeoutClass {
   const { Socket } = process.getBuiltinModule('node:net');
   const socket = new Socket().setTimeout(1);
   const values = Object.getOwnPropertySymbols(socket).map(symbol => Reflect.get(socket, symbol));
-  const timer: NodeJS.Timeout = values.find(value => value?.constructor?.name === 'Timeout');
+  const timer: NodeJS.Timeout | undefined = values.find(value => value?.constructor?.name === 'Timeout');
+  if (timer === undefined) {
+    throw new KvorumError(
+      'KVORUM_UNSUPPORTED_ENVIRONMENT',
+      `cannot find the real timers of Node.js ${process.version} under fake timers; import kvorum before installing them`,
+    );
+  }
   return timer.close().constructor as TimeoutClass;
 }

@@ -11,3 +11,12 @@ for (const moment of ['before', 'after']) {
     assert.equal(await readOutput(process.execPath, [program, moment]), 'done\n');
   });
 }
+
+test('the real clock fails with a code under fake timers if sockets do not reveal the Timeout class', async () => {
+  const script = `
+    require('node:timers').setTimeout = function fake() {};
+    require('node:net').Socket.prototype.setTimeout = function () { return this; };
+    import(process.argv[1]).catch(error => console.log(error.code));`;
+  const realClock = new URL('../../src/runtime/real-clock.js', import.meta.url).href;
+  assert.equal(await readOutput(process.execPath, ['-e', script, realClock]), 'KVORUM_UNSUPPORTED_ENVIRONMENT\n');
+});
