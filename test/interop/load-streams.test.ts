@@ -8,11 +8,15 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http2';
 import { test } from 'node:test';
+import { ProtoReader } from '../../src/base/proto.js';
 import { createRoute } from '../../src/load/route.js';
 import { StreamConnection } from '../../src/load/stream-connection.js';
 import { WatchResponseReader } from '../../src/load/watch-response.js';
+import { createDeferred } from '../../src/runtime/deferred.js';
+import { GrpcCode } from '../../src/wire/errors.js';
 import { encode } from '../../src/wire/schema.js';
 import { frameMessage } from '../support/grpc-client.js';
+import { withDeadline } from '../support/wait.js';
 
 test('StreamConnection sends more than a window and reassembles responses that are split anywhere', async () => {
   const server = createServer({ settings: { initialWindowSize: 2 ** 20 } });
@@ -58,6 +62,30 @@ test('StreamConnection sends more than a window and reassembles responses that a
   }
   const expected = echoes.map((_, stream) => Array.from({ length: messages }, (_, i) => textOf(stream, i)));
   assert.deepEqual(echoes, expected);
+});
+
+test('StreamConnection fails with Internal if a response cannot be decoded', async t => {
+  const server = createServer();
+  server.on('stream', stream => {
+    stream.on('error', () => {});
+    stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
+    stream.write(frameMessage(Buffer.of(0)));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const failure = createDeferred<number>();
+  const connection = new StreamConnection({
+    route: createRoute(`127.0.0.1:${(server.address() as { port: number }).port}`),
+    token: '',
+    path: '/test.Echo/Echo',
+    onMessage: (_, bytes, start, end) => void new ProtoReader(bytes, start, end).tag(),
+    failed: failure.resolve,
+  });
+  t.after(() => connection.close());
+  await connection.ready();
+  connection.openStreams(1);
+  connection.flush();
+  assert.equal(await withDeadline(failure.promise, 'the failure'), GrpcCode.Internal);
 });
 
 test('WatchResponseReader decodes fields in either order', () => {
