@@ -81,7 +81,7 @@ class ControlPlane {
     const options = this.#options;
     const workspace = this.#workspace;
     const cluster = await this.#openCluster(startCluster);
-    const store = cluster.internalClient();
+    const store = cluster.internals.client();
     this.#store = store;
     const start = async (signal: AbortSignal) => {
       const server = await bootstrapApiServer({ binary, options, cluster, store, workspace }, signal);
@@ -110,9 +110,9 @@ class ControlPlane {
 
   async #openCluster(startCluster: StartCluster): Promise<Cluster> {
     const { cluster: given = {} } = this.#options;
-    const cluster = 'internalClient' in given ? given : await startCluster(withOneMemberByDefault(given));
+    const cluster = 'internals' in given ? given : await startCluster(withOneMemberByDefault(given));
     if (cluster !== given) this.#ownCluster = cluster;
-    this.#detach = cluster.attachKubernetes(() => this.#stop());
+    this.#detach = attachTo(cluster, () => this.#stop());
     return cluster;
   }
 
@@ -245,6 +245,21 @@ class ControlPlane {
     })();
     return this.#closing;
   }
+}
+
+/** Blocks the cluster's restores, and makes its close call `stop`, until the returned function is called. */
+function attachTo({ closed, internals }: Cluster, stop: () => Promise<void>): () => void {
+  const name = 'Kubernetes';
+  if (!closed && internals.dependents.some(dependent => dependent.name === name)) {
+    throw new StartError('KVORUM_KUBERNETES_RUNNING', 'Kubernetes already runs on this cluster; close it first');
+  }
+  const createRestoreError = (): StartError =>
+    new StartError(
+      'KVORUM_KUBERNETES_RUNNING',
+      'cannot restore a checkpoint under a Kubernetes API server, whose caches would stay stale; ' +
+        'use k8s.reset() or kvorum lab reset',
+    );
+  return internals.attach({ name, createRestoreError, stop });
 }
 
 function withOneMemberByDefault(options: ClusterOptions): ClusterOptions {

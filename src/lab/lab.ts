@@ -221,11 +221,11 @@ export class Lab {
 
   /** Returns a client with the permissions of the requester's etcd user. */
   #clientFor({ etcdToken }: RequestContext): Promise<EtcdClient> {
-    return this.cluster.clientOf(etcdToken);
+    return this.cluster.internals.clientOf(etcdToken);
   }
 
   #accessFor({ etcdToken }: RequestContext): Promise<ReadAccess> {
-    return this.cluster.readAccess(etcdToken);
+    return this.cluster.internals.readAccess(etcdToken);
   }
 
   /** The log reveals every key, so with auth enabled the user must have read permission for the whole key space. */

@@ -105,7 +105,7 @@ export class LoadGenerator {
     const initialBytes = this.#readStoreBytes();
     const problem = this.#checkSpace(initialBytes);
     if (problem !== undefined) throw new LabError(409, 'state', `cannot generate load: ${problem}`);
-    const client = await this.#cluster.clientOf(etcdToken);
+    const client = await this.#cluster.internals.clientOf(etcdToken);
     const { id: lease } = await client.leaseGrant({ ttlSeconds: Math.ceil(seconds) + LEASE_MARGIN_SECONDS });
     const prefix = `kvorum-load/${formatLeaseId(lease)}/`;
     try {
@@ -169,7 +169,7 @@ export class LoadGenerator {
 
   async #put(run: Run, member: MemberSupervisor): Promise<void> {
     const writer = run.writers.get(member) ?? {
-      client: this.#cluster.applicationClientOf(run.etcdToken, member),
+      client: this.#cluster.internals.applicationClientOf(run.etcdToken, member),
       inFlight: 0,
     };
     run.writers.set(member, writer);

@@ -205,7 +205,7 @@ test('with auth enabled, rules, held requests, events and the trace reveal only 
   await client.user.grantRole('reader', 'public');
   const early = await openTraceReader(t, lab);
   await client.auth.enable();
-  t.after(() => cluster.internalClient().auth.disable());
+  t.after(() => cluster.internals.client().auth.disable());
   await client.put('private/0', '');
   let event = await early.next();
   while (event?.[0] === 'request' && event[1].method === 'AuthEnable') event = await early.next();

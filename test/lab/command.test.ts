@@ -86,7 +86,7 @@ test('lab manages proxies and rules, which status and the terminal of start repo
   assert.match(await act('rules'), /^ +1 +1 time +1 +holds Put and Txn on a\\x1b\*$/m);
   const faults = ['proxy worker-1 is delayed by 2 ms', 'rule 1 holds Put and Txn on selected keys'];
   assert.deepEqual(reporter.report(observed.state()), ['proxy worker-1 was opened', ...faults]);
-  await cluster.record(lab.url);
+  await cluster.internals.record(lab.url);
   const status = await show(statusCommand, '--data-dir', cluster.dataDir);
   assert.match(status, /^worker-1 +127\S+ +0 +delayed by 2 ms$/m);
   assert.ok(status.includes(faults.join('; ')), status);

@@ -21,7 +21,7 @@ type Users = { readonly exist: boolean; readonly isEnabled: boolean } | undefine
 export async function serveLab(cluster: Cluster, kubernetes?: LabKubernetes): Promise<LabServer> {
   writeGitIgnore(cluster);
   const lab = (await reopenLab(cluster, kubernetes)) ?? (await openNewLab(cluster, kubernetes));
-  await cluster.record(lab.url);
+  await cluster.internals.record(lab.url);
   return lab;
 }
 
@@ -41,7 +41,7 @@ export function explainNoLab(cluster: Cluster, wantsLab: false | undefined, user
 }
 
 export async function readUsers(cluster: Cluster): Promise<Users> {
-  const client = cluster.internalClient();
+  const client = cluster.internals.client();
   try {
     const exist = (await client.user.list()).length > 0;
     return { exist, isEnabled: exist && (await client.auth.status()).enabled };

@@ -34,7 +34,7 @@ export async function start(
     tuneV8: true,
   };
   const cluster = await Cluster.start(settings, threads);
-  const voters = (await cluster.internalClient().memberList({ serializable: true })).filter(
+  const voters = (await cluster.internals.client().memberList({ serializable: true })).filter(
     ({ isLearner }) => !isLearner,
   );
   const close = async (): Promise<void> => {
@@ -46,7 +46,7 @@ export async function start(
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   writeGitIgnore(cluster);
   // An ephemeral cluster has no record yet.
-  await cluster.record();
+  await cluster.internals.record();
   const kubernetes = controlPlane && (await startKubernetes(controlPlane, cluster, close));
   if (controlPlane?.isClosed) return;
   if (isTerminal) {

@@ -7,6 +7,7 @@ import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import { StartError } from '../start-error.js';
+import type { ClusterInternals } from './internals.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
@@ -41,20 +42,21 @@ export class Checkpoints {
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
+  readonly #internals: Pick<ClusterInternals, 'dependents'>;
   #number = 0;
-  /** Whether a Kubernetes API server runs on the cluster. */
-  hasKubernetes = false;
 
   constructor(
     requests: LabRequests<MemberSupervisor>,
     membership: MembershipManager,
     { tokens }: HostAuth,
     session: bigint,
+    internals: Pick<ClusterInternals, 'dependents'>,
   ) {
     this.#requests = requests;
     this.#membership = membership;
     this.#tokens = tokens;
     this.#session = session;
+    this.#internals = internals;
   }
 
   create(): Promise<Checkpoint> {
@@ -73,13 +75,8 @@ export class Checkpoints {
   }
 
   async #restore(number: number, memberIds: readonly string[], tokenOffsetMs: number): Promise<void> {
-    if (this.hasKubernetes) {
-      throw new StartError(
-        'KVORUM_KUBERNETES_RUNNING',
-        'cannot restore a checkpoint under a Kubernetes API server, whose caches would stay stale; ' +
-          'use k8s.reset() or kvorum lab reset',
-      );
-    }
+    const [dependent] = this.#internals.dependents;
+    if (dependent !== undefined) throw dependent.createRestoreError();
     const { is_full: isFull } = await this.#propose({ restore: number });
     // A JWT that was valid at the checkpoint is valid again, as a simple token is.
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;

@@ -6,7 +6,7 @@
  *
  * The other files here implement its parts: acquiring resources (open.ts), membership changes (membership.ts), one
  * running member (supervisor.ts), the rings (mesh.ts, ring-reader.ts), faults and time (controls.ts),
- * checkpoints.ts and backups.ts.
+ * checkpoints.ts and backups.ts. Operations that are not public are in internals.ts.
  */
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
@@ -21,11 +21,9 @@ import { createDoorbell } from '../../transport/doorbell.js';
 import type { Faults as PermilleFaults } from '../../transport/faults.js';
 import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, type LinkFaults } from '../../transport/link-faults.js';
 import { Method } from '../../wire/methods.js';
-import { decode, encode } from '../../wire/schema.js';
+import { encode } from '../../wire/schema.js';
 import { checkNoArgument, checkOptionsArgument, invalidArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import { principalOf } from '../auth/principals.js';
-import { ReadAccess } from '../auth/read-access.js';
 import { formatInsecureListenerWarning } from '../config/connection-limits.js';
 import type { ClusterOptions } from '../config/options.js';
 import type { DataDirectory } from '../data/directory.js';
@@ -47,6 +45,7 @@ import { ClusterControls } from './controls.js';
 import { createSupervisor } from './create-supervisor.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
+import { ClusterInternals } from './internals.js';
 import { type AddMemberOptions, MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
 import { type ClusterParts, type ClusterVariant, deferredMembers, openCluster } from './open.js';
@@ -56,7 +55,6 @@ import type { ClusterProxy } from './proxy.js';
 import { Recorder } from './recorder.js';
 import type { RemoteMembers } from './remote-members.js';
 import { Replacer } from './replacer.js';
-import { ResourceScope } from './resource-scope.js';
 import { RingReader } from './ring-reader.js';
 import { startMembers } from './start-members.js';
 import { CLOSE_GRACE_MS, type ClusterMember, type MemberRef, type MemberSupervisor } from './supervisor.js';
@@ -105,11 +103,10 @@ export class Cluster implements TestCluster {
   readonly #log: Log;
   readonly #remote: RemoteMembers | undefined;
   readonly #hostDoorbell = createDoorbell();
-  readonly #pending = new PendingChanges(() => this.#scope !== undefined);
-  #scope: ResourceScope | undefined;
+  readonly #pending: PendingChanges = new PendingChanges(() => this.#internals.hasFixture);
+  readonly #internals: ClusterInternals;
   #closed: () => void;
   #backups: Backups | undefined;
-  #stopKubernetes: (() => Promise<void>) | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor({
@@ -135,7 +132,7 @@ export class Cluster implements TestCluster {
     this.#proxies = new Proxies({
       clock: realClock,
       record,
-      onCreate: proxy => this.#openScope?.add(() => proxy.close()),
+      onCreate: proxy => this.#internals.scope?.add(() => proxy.close()),
       openChannel: (pinning, proxy) => this.#openUserChannel(pinning, proxy),
       createClient: channel => this.#createUserClient(channel),
     });
@@ -194,7 +191,17 @@ export class Cluster implements TestCluster {
       awaited: keepAliveUntil,
     });
     const { requests } = this.#controls;
-    this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session);
+    this.#internals = new ClusterInternals({
+      auth,
+      members: membership.members,
+      controls: this.#controls,
+      recorder: this.#recorder,
+      pending: this.#pending,
+      interception: this.#interception,
+      isClosed: () => this.closed,
+      clientWith: this.#clientWith.bind(this),
+    });
+    this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session, this.#internals);
     this.#replacer = new Replacer({
       membership,
       requests,
@@ -234,7 +241,7 @@ export class Cluster implements TestCluster {
       const starting = cluster.#supervisors.filter(member => !deferred.includes(member.name));
       await cluster.#boot(starting, parts.loadInitialKeys);
       await threads.abandon();
-      if (resolved.dataDir !== undefined) await cluster.record();
+      if (resolved.dataDir !== undefined) await cluster.#internals.record();
       if (deferred.length === 0) cluster.#membership.markBootstrapped();
       cluster.#replacer.watchRequests();
       if (cluster.insecureListenerWarning !== undefined) cluster.logger.warn(cluster.insecureListenerWarning);
@@ -243,6 +250,15 @@ export class Cluster implements TestCluster {
       if (options.keepProcessAlive === true) cluster.#keepProcessAlive();
       return cluster;
     });
+  }
+
+  /**
+   * The operations that only kvorum's own commands, lab and fixtures use.
+   *
+   * @internal
+   */
+  get internals(): ClusterInternals {
+    return this.#internals;
   }
 
   /** The client URLs, one for each member, in the order of the members. */
@@ -337,15 +353,6 @@ export class Cluster implements TestCluster {
   }
 
   /**
-   * Whether `addMember`, `removeMember` or `promoteMember` has steps left.
-   *
-   * @internal
-   */
-  get isChangingMembership(): boolean {
-    return this.#pending.hasMembershipChange;
-  }
-
-  /**
    * Transfers leadership to another member, which first catches up.
    *
    * @param to - The member, its name or its hexadecimal id.
@@ -409,7 +416,7 @@ export class Cluster implements TestCluster {
   /** @inheritDoc */
   trace(options: TraceOptions = {}): Trace {
     const trace = this.#interceptor.trace(options);
-    this.#openScope?.add(() => trace.stop());
+    this.#internals.scope?.add(() => trace.stop());
     return trace;
   }
 
@@ -433,7 +440,7 @@ export class Cluster implements TestCluster {
   checkpoint(): Promise<Checkpoint>;
   async checkpoint(...ignored: unknown[]): Promise<Checkpoint> {
     checkNoArgument('checkpoint()', ignored, 'keep its result and call restore() on that');
-    const scope = this.#openScope;
+    const scope = this.#internals.scope;
     const checkpoint = await this.#checkpoints.create();
     scope?.add(() => checkpoint.release());
     return checkpoint;
@@ -449,7 +456,7 @@ export class Cluster implements TestCluster {
   async fork(...ignored: unknown[]): Promise<Cluster> {
     checkNoArgument('fork()', ignored, 'for other options, pass a snapshot to startCluster({ fromSnapshot })');
     if (this.closed) throw new ClosedError();
-    const scope = this.#openScope;
+    const scope = this.#internals.scope;
     const fill = (directory: DataDirectory) => forkStores(this.#controls.requests, this.#membership, directory);
     const options = forkedOptions(this.#options, this.#resolved);
     const fork = await keepAliveUntil(
@@ -476,7 +483,7 @@ export class Cluster implements TestCluster {
 
   #createUserClient(channel: Channel): EtcdClient {
     const client = createClient({ ...channel, leaseHolders: this.#controls.clock.leaseHolders });
-    this.#openScope?.add(() => client.close());
+    this.#internals.scope?.add(() => client.close());
     return client;
   }
 
@@ -485,111 +492,9 @@ export class Cluster implements TestCluster {
     return { interceptor: this.#interceptor, memberName };
   }
 
-  /**
-   * Returns a client for kvorum's own requests: it has all permissions, belongs to no scope, and bypasses rules and traces.
-   *
-   * @internal
-   */
-  internalClient(): EtcdClient {
-    return this.#clientWith(SERVER_CONTEXT);
-  }
-
-  /**
-   * Records the cluster's addresses in its data directory, where commands find them. A cluster with a permanent
-   * directory does that when it starts.
-   *
-   * @internal
-   */
-  record(labUrl?: string): Promise<void> {
-    return this.#recorder.open(labUrl);
-  }
-
-  /**
-   * Registers a Kubernetes API server until the returned function is called. Meanwhile no checkpoint can be restored,
-   * and closing the cluster first calls `stop`.
-   *
-   * @internal
-   */
-  attachKubernetes(stop: () => Promise<void>): () => void {
-    if (this.closed) throw new StartError('KVORUM_CLUSTER_CLOSED', 'the cluster is closed; pass a running one');
-    if (this.#stopKubernetes !== undefined) {
-      throw new StartError('KVORUM_KUBERNETES_RUNNING', 'Kubernetes already runs on this cluster; close it first');
-    }
-    const attach = (attached: typeof stop | undefined): void => {
-      this.#stopKubernetes = attached;
-      this.#checkpoints.hasKubernetes = attached !== undefined;
-    };
-    attach(stop);
-    return () => attach(undefined);
-  }
-
-  /**
-   * Opens the scope of one test. Until it is closed, it owns the results of `client`, `checkpoint`, `fork`, `proxy` and
-   * `trace`.
-   *
-   * @internal
-   */
-  openScope(): ResourceScope {
-    this.#scope = new ResourceScope();
-    return this.#scope;
-  }
-
-  get #openScope(): ResourceScope | undefined {
-    return this.#scope?.isClosed === false ? this.#scope : undefined;
-  }
-
-  /**
-   * Returns a client with the permissions of the token's user; without a token, those of an anonymous client. It
-   * sends every call to `member`, if one is given.
-   *
-   * @internal
-   */
-  async clientOf(token: string | undefined, member?: MemberRef): Promise<EtcdClient> {
-    const pinned = member === undefined ? undefined : this.#controls.member(member).handle.port;
-    return this.#clientWith({ principal: await principalOf(this.#auth, token) }, pinned);
-  }
-
-  /**
-   * Like {@link Cluster.clientOf}, but rules and traces apply to the client.
-   *
-   * @internal
-   */
-  async applicationClientOf(token: string | undefined, member: MemberRef): Promise<EtcdClient> {
-    const pinned = this.#controls.member(member).handle.port;
-    return this.#clientWith({ principal: await principalOf(this.#auth, token) }, pinned, this.#interception);
-  }
-
-  /**
-   * Returns the read permissions of the token's user.
-   *
-   * @internal
-   */
-  async readAccess(token: string | undefined): Promise<ReadAccess> {
-    return new ReadAccess(() => this.#supervisors.map(({ handle }) => handle), await principalOf(this.#auth, token));
-  }
-
   #clientWith(context: CallContext, pinned?: MemberPort, interception?: Interception): EtcdClient {
     const settings = { context, auth: this.#auth, isClosed: () => this.closed, failsOver: pinned === undefined };
     return inProcessClient(() => pinned ?? this.#preferredPort(), { ...settings, interception });
-  }
-
-  /**
-   * Returns a hash of each running member's data, by member name. In a healthy cluster all are equal.
-   *
-   * @internal
-   */
-  async hashes(): Promise<ReadonlyMap<string, number>> {
-    const { revision } = await this.#clientWith(SERVER_CONTEXT).getAll('\0', { countOnly: true });
-    const active = this.#supervisors.filter(({ running, paused }) => running && !paused);
-    const hashes = active.map(async member => {
-      const { name, handle } = member;
-      await this.#controls.requests.confirmApplied(member);
-      const request = encode('etcdserverpb.HashKVRequest', { revision });
-      const response = await this.#clientWith(SERVER_CONTEXT, handle.port).channel.unary(Method.HashKv, request);
-      const { hash } = decode('etcdserverpb.HashKVResponse', response);
-      return [name, hash] as const;
-    });
-    return new Map(await Promise.all(hashes));
   }
 
   /**
@@ -654,7 +559,7 @@ export class Cluster implements TestCluster {
         member: members[0] as MemberSupervisor,
         hostDoorbell: this.#hostDoorbell,
       }) ?? startMembers(members, this.#damage, this.#controls.topology, this.#membership));
-      await loadInitialKeys?.(this.internalClient());
+      await loadInitialKeys?.(this.#internals.client());
     } catch (error) {
       await this.#membership.close();
       await this.#stopMembers();
@@ -685,7 +590,7 @@ export class Cluster implements TestCluster {
   }
 
   async #close(): Promise<void> {
-    if (this.#stopKubernetes !== undefined) await this.#stopKubernetes().catch(() => {});
+    for (const dependent of this.#internals.dependents) await dependent.stop().catch(() => {});
     this.#interceptor.close();
     this.#proxies.close();
     this.#recorder.close();

@@ -15,7 +15,7 @@ import { type Baseline, takeSnapshot } from './baseline.js';
 import { ClusterLog } from './cluster-log.js';
 import { RecentRequests } from './recent-requests.js';
 
-type Scope = ReturnType<Cluster['openScope']>;
+type Scope = ReturnType<Cluster['internals']['openScope']>;
 
 /** A cluster that has not recovered after this time is replaced. */
 const RECOVERY_TIMEOUT_MS = 20_000;
@@ -50,7 +50,7 @@ export class RunningCluster {
     this.log = log;
     this.requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
     this.initialEndpoints = cluster.endpoints;
-    this.#client = cluster.internalClient();
+    this.#client = cluster.internals.client();
   }
 
   /** Starts a cluster, optionally with Kubernetes. Its log is collected unless `options` say where or what to log. */
@@ -116,10 +116,10 @@ export class RunningCluster {
   async compareMembers(): Promise<void> {
     const hashes = await withTimeout(async signal => {
       const isUnchanged = await this.#recoverUnchanged(this.#saved.at(-1)?.membership, signal);
-      if (isUnchanged) return await retry(() => this.cluster.hashes(), signal);
+      if (isUnchanged) return await retry(() => this.cluster.internals.hashes(), signal);
       if (this.cluster.closed) return undefined;
       // After a membership change, the members that are left may never have a quorum again.
-      return await withTimeout(() => this.cluster.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(() => undefined);
+      return await withTimeout(() => this.cluster.internals.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(() => undefined);
     });
     if (hashes === undefined || new Set(hashes.values()).size <= 1) return;
     const list = [...hashes].map(([name, hash]) => `${name} ${hash.toString(16)}`).join(', ');
@@ -128,7 +128,7 @@ export class RunningCluster {
 
   /** Opens a scope that lasts until `closeSuiteScopes`. */
   openSuiteScope(): void {
-    this.#suiteScopes.push(this.cluster.openScope());
+    this.#suiteScopes.push(this.cluster.internals.openScope());
   }
 
   closeSuiteScopes(): void {
@@ -154,7 +154,7 @@ export class RunningCluster {
     const { cluster } = this;
     // The last step of a change that the test has not awaited could affect the next test.
     const isUnchanged = async (): Promise<boolean> =>
-      !cluster.closed && !cluster.isChangingMembership && (await this.#membership()) === membership;
+      !cluster.closed && !cluster.internals.isChangingMembership && (await this.#membership()) === membership;
     if (cluster.closed) return false;
     const healed = this.#heal();
     // Checked meanwhile, because a changed cluster may have no quorum to recover with.

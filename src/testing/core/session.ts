@@ -37,13 +37,13 @@ export class TestSession implements FixtureGetters {
   readonly running: RunningCluster;
   readonly #slot: Slot;
   readonly #kubernetes: KubernetesSession<TestSession>;
-  readonly #scope: ReturnType<Cluster['openScope']>;
+  readonly #scope: ReturnType<Cluster['internals']['openScope']>;
 
   private constructor(slot: Slot, running: RunningCluster, kubernetes: KubernetesSession<TestSession>) {
     this.#slot = slot;
     this.#kubernetes = kubernetes;
     this.running = running;
-    this.#scope = running.cluster.openScope();
+    this.#scope = running.cluster.internals.openScope();
     running.log?.mark();
     running.requests.mark();
   }

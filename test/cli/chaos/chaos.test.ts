@@ -21,7 +21,7 @@ async function contextOf(cluster: Cluster): Promise<ChaosContext & { readonly no
   return {
     cluster,
     proxy: await cluster.proxy('chaos'),
-    client: cluster.internalClient(),
+    client: cluster.internals.client(),
     signal,
     notes,
     note,

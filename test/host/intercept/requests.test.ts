@@ -9,7 +9,7 @@ import { bytes, type Caller, gatewayCaller, grpcCaller, localCaller, OK, startSh
 const cluster = await startSharedCluster();
 const endpoint = cluster.endpoints[0]!;
 /** Bypasses the rules. */
-const observer = cluster.internalClient();
+const observer = cluster.internals.client();
 const TIMEOUT = { code: 14, text: 'etcdserver: request timed out' };
 const ENDED = { code: 'KVORUM_RULE_ENDED' };
 
@@ -276,8 +276,8 @@ test("the inner requests of the host's services, and kvorum's own, are neither m
   for await (const _ of client.stream({ prefix: 'inner' }));
   for await (const _ of cluster.client().snapshot());
   assert.equal((await fetch(`${endpoint}/health`)).status, 200);
-  await cluster.hashes();
-  await (await cluster.clientOf(undefined)).get('k');
+  await cluster.internals.hashes();
+  await (await cluster.internals.clientOf(undefined)).get('k');
   assert.equal(rule.count, 0);
   assert.deepEqual(
     trace.stop().map(({ method, key, code }) => [method, key, code]),

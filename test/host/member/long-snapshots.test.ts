@@ -54,7 +54,7 @@ test('a snapshot of several commits is restored from the chunks that an in-proce
   const fromSnapshot = join(base, 'large.db');
   writeFileSync(fromSnapshot, Buffer.concat(chunks));
   const restored = await startTestCluster(t, { members: 1, dataDir: join(base, 'data'), fromSnapshot });
-  assert.deepEqual([...(await restored.hashes()).values()], [...(await source.hashes()).values()]);
+  assert.deepEqual([...(await restored.internals.hashes()).values()], [...(await source.internals.hashes()).values()]);
 });
 
 test('a client snapshot is consistent or fails while its member installs a Raft snapshot', async t => {

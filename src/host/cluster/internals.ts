@@ -1,0 +1,135 @@
+/** The operations on a cluster that the commands, the lab and the fixtures need beyond its public API. */
+import type { EtcdClient } from '../../client/client.js';
+import { Method } from '../../wire/methods.js';
+import { decode, encode } from '../../wire/schema.js';
+import type { HostAuth } from '../auth/host-auth.js';
+import { principalOf } from '../auth/principals.js';
+import { ReadAccess } from '../auth/read-access.js';
+import type { Interception } from '../endpoint/in-process.js';
+import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
+import type { MemberPort } from '../member/port.js';
+import { StartError } from '../start-error.js';
+import type { ClusterControls } from './controls.js';
+import type { PendingChanges } from './pending-changes.js';
+import type { Recorder } from './recorder.js';
+import { ResourceScope } from './resource-scope.js';
+import type { MemberRef, MemberSupervisor } from './supervisor.js';
+
+/** A program that keeps its state in the cluster, and that a restored checkpoint would leave with stale caches. */
+export interface Dependent {
+  readonly name: string;
+  /** Returns the error with which the restore of a checkpoint fails. */
+  createRestoreError(): Error;
+  /** Called when the cluster is closed, while its members still serve. */
+  stop(): Promise<void>;
+}
+
+interface InternalsContext {
+  readonly auth: HostAuth;
+  readonly members: readonly MemberSupervisor[];
+  readonly controls: ClusterControls<MemberSupervisor>;
+  readonly recorder: Recorder;
+  readonly pending: PendingChanges;
+  readonly interception: Interception;
+  isClosed(): boolean;
+  clientWith(context: CallContext, pinned?: MemberPort, interception?: Interception): EtcdClient;
+}
+
+export class ClusterInternals {
+  readonly #context: InternalsContext;
+  readonly #dependents = new Set<Dependent>();
+  #latestScope: ResourceScope | undefined;
+
+  constructor(context: InternalsContext) {
+    this.#context = context;
+  }
+
+  /** Whether `addMember`, `removeMember` or `promoteMember` has steps left. */
+  get isChangingMembership(): boolean {
+    return this.#context.pending.hasMembershipChange;
+  }
+
+  /** The programs that are attached to the cluster. */
+  get dependents(): Dependent[] {
+    return [...this.#dependents];
+  }
+
+  /** Whether a fixture uses the cluster, even if it is between two tests. */
+  get hasFixture(): boolean {
+    return this.#latestScope !== undefined;
+  }
+
+  /** The scope of the running test, if there is one. */
+  get scope(): ResourceScope | undefined {
+    return this.#latestScope?.isClosed === false ? this.#latestScope : undefined;
+  }
+
+  /**
+   * Opens the scope of one test. Until it is closed, it owns the results of the cluster's `client`, `checkpoint`,
+   * `fork`, `proxy` and `trace`.
+   */
+  openScope(): ResourceScope {
+    this.#latestScope = new ResourceScope();
+    return this.#latestScope;
+  }
+
+  /**
+   * Registers `dependent` until the returned function is called. Meanwhile no checkpoint can be restored, and closing
+   * the cluster first stops the dependent. Throws StartError if the cluster is closed.
+   */
+  attach(dependent: Dependent): () => void {
+    if (this.#context.isClosed()) {
+      throw new StartError('KVORUM_CLUSTER_CLOSED', 'the cluster is closed; pass a running one');
+    }
+    this.#dependents.add(dependent);
+    return () => void this.#dependents.delete(dependent);
+  }
+
+  /**
+   * Records the cluster's addresses in its data directory, where commands find them. A cluster with a permanent
+   * directory does that when it starts.
+   */
+  record(labUrl?: string): Promise<void> {
+    return this.#context.recorder.open(labUrl);
+  }
+
+  /** Returns a client for kvorum's own requests: it has all permissions and no scope, and bypasses rules and traces. */
+  client(): EtcdClient {
+    return this.#context.clientWith(SERVER_CONTEXT);
+  }
+
+  /** Returns a client with the permissions of the token's user; without a token, those of an anonymous client. */
+  async clientOf(token: string | undefined): Promise<EtcdClient> {
+    const { auth, clientWith } = this.#context;
+    return clientWith({ principal: await principalOf(auth, token) });
+  }
+
+  /** Like {@link ClusterInternals.clientOf}, but the client calls only `member`, and rules and traces apply to it. */
+  async applicationClientOf(token: string | undefined, member: MemberRef): Promise<EtcdClient> {
+    const { auth, controls, interception, clientWith } = this.#context;
+    const pinned = controls.member(member).handle.port;
+    return clientWith({ principal: await principalOf(auth, token) }, pinned, interception);
+  }
+
+  /** Returns the read permissions of the token's user. */
+  async readAccess(token: string | undefined): Promise<ReadAccess> {
+    const { auth, members } = this.#context;
+    return new ReadAccess(() => members.map(({ handle }) => handle), await principalOf(auth, token));
+  }
+
+  /** Returns a hash of each running member's data, by member name. In a healthy cluster all are equal. */
+  async hashes(): Promise<ReadonlyMap<string, number>> {
+    const { members, controls, clientWith } = this.#context;
+    const { revision } = await this.client().getAll('\0', { countOnly: true });
+    const active = members.filter(({ running, paused }) => running && !paused);
+    const hashes = active.map(async member => {
+      const { name, handle } = member;
+      await controls.requests.confirmApplied(member);
+      const request = encode('etcdserverpb.HashKVRequest', { revision });
+      const response = await clientWith(SERVER_CONTEXT, handle.port).channel.unary(Method.HashKv, request);
+      const { hash } = decode('etcdserverpb.HashKVResponse', response);
+      return [name, hash] as const;
+    });
+    return new Map(await Promise.all(hashes));
+  }
+}
