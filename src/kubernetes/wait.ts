@@ -1,8 +1,8 @@
 /** Polling and deadlines, on the real clock. */
 import { orAborted } from '../client/scope.js';
 import { StartError } from '../host/start-error.js';
-import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
+import { poll } from '../runtime/retry.js';
 
 export interface WaitOptions {
   /** The signal of the start, the checkpoint or the reset. */
@@ -40,15 +40,21 @@ export async function waitFor<Value>(
   { signal, intervalMs = 20 }: WaitOptions,
 ): Promise<Value> {
   let lastError: unknown;
-  for (let attempt = 0; !signal.aborted; attempt += 1) {
+  const checkOnce = async (): Promise<Value | false | undefined> => {
+    if (signal.aborted) return undefined;
     try {
       const value = await orAborted(check(), signal);
-      if (value) return value;
       lastError = undefined;
+      return value;
     } catch (error) {
       if (!signal.aborted) lastError = error;
+      return undefined;
     }
-    await sleep(realClock, Math.min(1 + Math.floor(attempt / 2), intervalMs), { signal }).catch(() => {});
+  };
+  const delayMs = (attempt: number): number => Math.min(Math.ceil(attempt / 2), intervalMs);
+  try {
+    return await poll(realClock, checkOnce, { delayMs, signal });
+  } catch (reason) {
+    throw reason instanceof DeadlineError ? reason.waitingFor(subject, lastError) : reason;
   }
-  throw signal.reason instanceof DeadlineError ? signal.reason.waitingFor(subject, lastError) : signal.reason;
 }

@@ -9,8 +9,8 @@ import { parseRange } from '../client/ranges.js';
 import type { ReadAccess } from '../host/auth/read-access.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { HeldRequest, Rule, RuleOptions } from '../host/intercept/types.js';
-import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
+import { poll } from '../runtime/retry.js';
 import type { KeySpan } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import type { ActionBody } from './actions.js';
@@ -120,27 +120,24 @@ export class Rules {
 }
 
 /** Polls `find`, because `Rule.next` would take a request away from other readers, and cannot be canceled. */
-async function waitFor<Found>(
+async function waitFor<Found extends object>(
   rule: Rule,
   outcome: string,
   find: () => Found | undefined,
   { timeoutMs = WAIT_MS.default }: { readonly timeoutMs?: number },
   signal: AbortSignal,
 ): Promise<Found> {
-  const deadlineMs = realClock.nowMs() + Math.min(timeoutMs, WAIT_MS.max);
-  for (;;) {
+  const check = (): Found | undefined => {
     const found = find();
-    if (found !== undefined) return found;
-    if (!rule.active) {
-      const cause = rule.count < rule.options.times ? 'was removed' : 'is used up';
-      throw new LabError(409, 'rule', `rule ${rule.id} ${cause}, so the wait cannot end; add another rule`);
-    }
-    if (realClock.nowMs() >= deadlineMs) {
-      const remedy = 'compare its matchers with the output of kvorum trace';
-      throw new LabError(504, 'timeout', `rule ${rule.id} has not ${outcome} within ${timeoutMs} ms; ${remedy}`);
-    }
-    await sleep(realClock, POLL_INTERVAL_MS, { ref: false, signal });
-  }
+    if (found !== undefined || rule.active) return found;
+    const cause = rule.count < rule.options.times ? 'was removed' : 'is used up';
+    throw new LabError(409, 'rule', `rule ${rule.id} ${cause}, so the wait cannot end; add another rule`);
+  };
+  const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: Math.min(timeoutMs, WAIT_MS.max), ref: false, signal };
+  const found = await poll(realClock, check, options);
+  if (found !== undefined) return found;
+  const remedy = 'compare its matchers with the output of kvorum trace';
+  throw new LabError(504, 'timeout', `rule ${rule.id} has not ${outcome} within ${timeoutMs} ms; ${remedy}`);
 }
 
 function toRuleState({ id, options, count, active, held }: Rule): RuleState {

@@ -3,6 +3,8 @@ import { randomInt } from 'node:crypto';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
 import { LEASE_IDS } from '../../load/keepalive-load.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { retry } from '../../runtime/retry.js';
 import { GrpcCode } from '../../wire/errors.js';
 
 const TTL_SECONDS = 3_600;
@@ -31,7 +33,7 @@ export class RunLeases {
     await forEachIndex(count, async index => {
       this.#signal.throwIfAborted();
       const options = { ...CALL_OPTIONS, id: BigInt(firstId + index), ttlSeconds: TTL_SECONDS };
-      await retry(() => this.#client.leaseGrant(options), GrpcCode.FailedPrecondition);
+      await retryUnavailable(() => this.#client.leaseGrant(options), GrpcCode.FailedPrecondition);
       this.#granted.push(firstId + index);
     });
     this.#firstIds.set(count, firstId);
@@ -40,24 +42,26 @@ export class RunLeases {
 
   async revokeAll(): Promise<void> {
     await forEachIndex(this.#granted.length, async index => {
-      await retry(() => this.#client.leaseRevoke(BigInt(this.#granted[index]!), CALL_OPTIONS)).catch(error => {
-        if ((error as EtcdError).code !== GrpcCode.NotFound) throw error;
-      });
+      await retryUnavailable(() => this.#client.leaseRevoke(BigInt(this.#granted[index]!), CALL_OPTIONS)).catch(
+        error => {
+          if ((error as EtcdError).code !== GrpcCode.NotFound) throw error;
+        },
+      );
     });
   }
 }
 
 /** Retries a call that failed with Unavailable. On a retry, `doneCode` means that an earlier attempt took effect. */
-async function retry(call: () => Promise<unknown>, doneCode?: GrpcCode): Promise<void> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return void (await call());
-    } catch (error) {
-      const code = error instanceof EtcdError ? error.code : GrpcCode.Unknown;
-      if (attempt > 1 && code === doneCode) return;
-      if (attempt === ATTEMPTS || code !== GrpcCode.Unavailable) throw error;
-    }
-  }
+async function retryUnavailable(call: () => Promise<unknown>, doneCode?: GrpcCode): Promise<void> {
+  const hasCode = (error: unknown, code?: GrpcCode): boolean => error instanceof EtcdError && error.code === code;
+  const callOnce = (attempt: number): Promise<unknown> =>
+    call().catch(error => {
+      if (attempt === 1 || !hasCode(error, doneCode)) throw error;
+    });
+  await retry(realClock, callOnce, {
+    delayMs: 0,
+    shouldRetry: (error, attempt) => attempt < ATTEMPTS && hasCode(error, GrpcCode.Unavailable),
+  });
 }
 
 /** Calls `call` concurrently for each index. After a failure, waits for the calls in flight and rejects. */

@@ -4,12 +4,13 @@
  *     browser ──> Grafana ──> Prometheus ──> relay, in this process ──> members
  */
 import { randomBytes } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
 import { parse } from 'yaml';
 import { freePorts } from '../../host/endpoint/ports.js';
 import { StartError } from '../../host/start-error.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import { watchNpm } from '../npm-parent.js';
 import type { Printer } from '../terminal/printer.js';
 import { type Discovery, instanceOf, type ScrapedCluster } from './discovery.js';
@@ -135,7 +136,7 @@ async function waitForPrometheus({ ports }: RunSettings, servers: Subprocess[], 
 
 /** Rejects with StartError if `check` does not succeed in time. */
 async function expect(check: () => Promise<boolean>, problem: string, signal: AbortSignal): Promise<void> {
-  if (await poll(check, READY_TIMEOUT_MS, signal)) return;
+  if (await poll(realClock, check, { delayMs: POLL_INTERVAL_MS, timeoutMs: READY_TIMEOUT_MS, signal })) return;
   throw new StartError(
     'KVORUM_COMMAND_FAILED',
     `${problem} after ${READY_TIMEOUT_MS / 1_000} s; try another --runtime`,
@@ -145,17 +146,9 @@ async function expect(check: () => Promise<boolean>, problem: string, signal: Ab
 /** Only warns, because Grafana may still be downloading the plugin, and Prometheus is useful by itself. */
 async function checkDataSource({ ports, password }: RunSettings, uid: string, signal: AbortSignal, print: Printer) {
   const isHealthy = () => responds(ports.grafana, `/api/datasources/uid/${uid}/health`, signal, `admin:${password}`);
-  if (await poll(isHealthy, DATA_SOURCE_TIMEOUT_MS, signal)) return;
+  if (await poll(realClock, isHealthy, { delayMs: POLL_INTERVAL_MS, timeoutMs: DATA_SOURCE_TIMEOUT_MS, signal }))
+    return;
   print.error('kvorum: warning: Grafana cannot query Prometheus; if the panels stay empty, try another --runtime\n');
-}
-
-/** Returns whether `check` has succeeded in time. Rejects when the signal is aborted. */
-async function poll(check: () => Promise<boolean>, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
-  for (const untilMs = performance.now() + timeoutMs; performance.now() < untilMs; ) {
-    if (await check()) return true;
-    await delay(POLL_INTERVAL_MS, undefined, { signal });
-  }
-  return false;
 }
 
 function responds(port: number, path: string, signal: AbortSignal, auth?: string): Promise<boolean> {

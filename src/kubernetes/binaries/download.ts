@@ -1,8 +1,8 @@
 /** Downloads over HTTP. An interrupted transfer continues where it stopped, if the server supports ranges. */
 import { open, writeFile } from 'node:fs/promises';
 import { StartError } from '../../host/start-error.js';
-import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { retry } from '../../runtime/retry.js';
 
 export interface DownloadOptions {
   readonly bytesMax: number;
@@ -21,16 +21,17 @@ class TransientError extends Error {}
 
 /** Writes the resource at `url` to a new file. Rejects with StartError, a file system error, or the signal's reason. */
 export async function download(url: URL, path: string, options: DownloadOptions): Promise<void> {
-  for (let attempt = 0; ; attempt += 1) {
-    try {
-      return await transferRest(url, path, options);
-    } catch (error) {
-      options.signal.throwIfAborted();
-      if (!(error instanceof TransientError)) throw error;
-      const delayMs = RETRY_DELAYS_MS[attempt];
-      if (delayMs === undefined) throw downloadError(url, error.message, 'check the connection, and try again');
-      await sleep(realClock, delayMs, { signal: options.signal });
-    }
+  const { signal } = options;
+  try {
+    await retry(realClock, () => transferRest(url, path, options), {
+      delayMs: attempt => RETRY_DELAYS_MS[attempt - 1] as number,
+      shouldRetry: (error, attempt) => error instanceof TransientError && attempt <= RETRY_DELAYS_MS.length,
+      signal,
+    });
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!(error instanceof TransientError)) throw error;
+    throw downloadError(url, error.message, 'check the connection, and try again');
   }
 }
 

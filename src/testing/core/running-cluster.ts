@@ -8,8 +8,8 @@
  */
 import { type Checkpoint, type Cluster, type ClusterOptions, KvorumError, startCluster } from 'kvorum';
 import type { Kubernetes, KubernetesCheckpoint, KubernetesOptions } from 'kvorum/kubernetes';
-import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { retry, withTimeout } from '../../runtime/retry.js';
 import { ApiServerLog } from './api-server-log.js';
 import { type Baseline, takeSnapshot } from './baseline.js';
 import { ClusterLog } from './cluster-log.js';
@@ -77,7 +77,7 @@ export class RunningCluster {
 
   /** Clears all faults, and waits until every member has caught up. */
   async recover(): Promise<void> {
-    await withTimeout(() => this.#heal());
+    await limitRecovery(() => this.#heal());
   }
 
   /** Records the current state as `baseline`. With `withSnapshot`, other clusters can start from it, too. */
@@ -100,7 +100,7 @@ export class RunningCluster {
     const saved = this.#saved[at];
     if (saved === undefined) return false;
     try {
-      return await withTimeout(async signal => {
+      return await limitRecovery(async signal => {
         if (!(await this.#recoverUnchanged(saved.membership, signal))) return false;
         for (const { checkpoint } of this.#saved.splice(at + 1))
           if ('release' in checkpoint) await checkpoint.release();
@@ -114,12 +114,14 @@ export class RunningCluster {
 
   /** Rejects if the members' data differ. A cluster that a test closed, or left without a quorum for good, passes. */
   async compareMembers(): Promise<void> {
-    const hashes = await withTimeout(async signal => {
+    const hashes = await limitRecovery(async signal => {
       const isUnchanged = await this.#recoverUnchanged(this.#saved.at(-1)?.membership, signal);
-      if (isUnchanged) return await retry(() => this.cluster.internals.hashes(), signal);
+      if (isUnchanged) return await retryAnyError(() => this.cluster.internals.hashes(), signal);
       if (this.cluster.closed) return undefined;
       // After a membership change, the members that are left may never have a quorum again.
-      return await withTimeout(() => this.cluster.internals.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(() => undefined);
+      return await limitRecovery(() => this.cluster.internals.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(
+        () => undefined,
+      );
     });
     if (hashes === undefined || new Set(hashes.values()).size <= 1) return;
     const list = [...hashes].map(([name, hash]) => `${name} ${hash.toString(16)}`).join(', ');
@@ -158,10 +160,10 @@ export class RunningCluster {
     if (cluster.closed) return false;
     const healed = this.#heal();
     // Checked meanwhile, because a changed cluster may have no quorum to recover with.
-    const check = retry(isUnchanged, signal);
+    const check = retryAnyError(isUnchanged, signal);
     if (!(await Promise.race([check, healed.then(() => check)]))) return false;
     await healed;
-    return await retry(isUnchanged, signal);
+    return await retryAnyError(isUnchanged, signal);
   }
 
   async #heal(): Promise<void> {
@@ -184,25 +186,11 @@ async function startKubernetes(options: KubernetesOptions): Promise<Kubernetes> 
 }
 
 /** Repeats `operation` until it succeeds or `signal` is aborted. A member can still crash from an injected fault. */
-async function retry<T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> {
-  for (;;) {
-    try {
-      return await operation();
-    } catch {
-      await sleep(realClock, RETRY_DELAY_MS, { signal });
-    }
-  }
+function retryAnyError<T>(operation: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  return retry(realClock, operation, { delayMs: RETRY_DELAY_MS, signal });
 }
 
-async function withTimeout<T>(run: (signal: AbortSignal) => Promise<T>, timeoutMs = RECOVERY_TIMEOUT_MS): Promise<T> {
-  const finished = new AbortController();
-  const timeout = sleep(realClock, timeoutMs, { signal: finished.signal }).then(() => {
-    const message = `the fixture's cluster did not recover within ${timeoutMs} ms; set logLevel: 'info' to see why`;
-    throw new KvorumError('KVORUM_FIXTURE_UNAVAILABLE', message);
-  });
-  try {
-    return await Promise.race([run(finished.signal), timeout]);
-  } finally {
-    finished.abort();
-  }
+function limitRecovery<T>(run: (signal: AbortSignal) => Promise<T>, timeoutMs = RECOVERY_TIMEOUT_MS): Promise<T> {
+  const message = `the fixture's cluster did not recover within ${timeoutMs} ms; set logLevel: 'info' to see why`;
+  return withTimeout(realClock, run, timeoutMs, () => new KvorumError('KVORUM_FIXTURE_UNAVAILABLE', message));
 }

@@ -4,6 +4,8 @@
  */
 import type { EtcdClient } from '../../../client/client.js';
 import type { Watch } from '../../../client/watch.js';
+import { realClock } from '../../../runtime/real-clock.js';
+import { withTimeout } from '../../../runtime/retry.js';
 import { connectTo } from '../../connect/server.js';
 import type { Reading } from '../figures.js';
 import { median } from '../numbers.js';
@@ -27,7 +29,7 @@ export async function measureMixed(target: Target, warmUpSeconds: number, second
     const watches = Array.from({ length: WATCHERS }, (_, at) =>
       clients[at % clients.length]!.watch({ prefix: prefixOf(at) }, { previous: true }),
     );
-    await withTimeout('the creation of the watchers', Promise.all(watches.map(({ created }) => created)));
+    await waitFor('the creation of the watchers', Promise.all(watches.map(({ created }) => created)));
     const load = new MixedLoad(clients, prefixOf(ACTIVE_WATCHER));
     const warmUp = listRequests(warmUpSeconds, () => load.createCycle());
     const measured = listRequests(seconds, () => load.createCycle());
@@ -36,7 +38,7 @@ export async function measureMixed(target: Target, warmUpSeconds: number, second
     watched.catch(() => undefined);
     await sendPaced(warmUp);
     const { cpuMs, result: latenciesMs } = await measureUsage(target, () => sendPaced(measured));
-    if ((await withTimeout('the last watch event', watched)).join() !== load.revisions.join()) {
+    if ((await waitFor('the last watch event', watched)).join() !== load.revisions.join()) {
       throw new Error(`the watch events of ${target.name} differ from the writes`);
     }
     const subject = `mixed request, ${REQUESTS_PER_SECOND}/s`;
@@ -102,10 +104,7 @@ async function readRevisions(watch: Watch, events: number): Promise<number[]> {
   return revisions;
 }
 
-function withTimeout<Result>(subject: string, promise: Promise<Result>): Promise<Result> {
-  return new Promise((resolve, reject) => {
-    const fail = (): void => reject(new Error(`${subject} took more than ${REQUEST_TIMEOUT_MS / 1_000} s`));
-    const timer = setTimeout(fail, REQUEST_TIMEOUT_MS);
-    promise.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
+function waitFor<Result>(subject: string, promise: Promise<Result>): Promise<Result> {
+  const createError = (): Error => new Error(`${subject} took more than ${REQUEST_TIMEOUT_MS / 1_000} s`);
+  return withTimeout(realClock, () => promise, REQUEST_TIMEOUT_MS, createError);
 }

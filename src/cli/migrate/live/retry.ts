@@ -1,7 +1,8 @@
 /** Retries of requests that fail while a server restarts or the network is down. */
-import { setTimeout as delay } from 'node:timers/promises';
 import { ClosedError, EtcdError, GrpcCode } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
+import { realClock } from '../../../runtime/real-clock.js';
+import { retry } from '../../../runtime/retry.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 
 /** Receives one line of progress. */
@@ -20,14 +21,11 @@ export function isTransient(error: unknown): error is EtcdError {
 }
 
 /** Retries `operation` while it fails with a transient error. Logs the first failure; rethrows any other error. */
-export async function retryTransient<T>(operation: () => Promise<T>, log: Log): Promise<T> {
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await operation();
-    } catch (error) {
-      if (!isTransient(error)) throw error;
-      if (attempt === 0) log(`waiting: ${error.message}`);
-      await delay(RETRY_DELAY_MS);
-    }
-  }
+export function retryTransient<T>(operation: () => Promise<T>, log: Log): Promise<T> {
+  const shouldRetry = (error: unknown, attempt: number): boolean => {
+    if (!isTransient(error)) return false;
+    if (attempt === 1) log(`waiting: ${error.message}`);
+    return true;
+  };
+  return retry(realClock, () => operation(), { delayMs: RETRY_DELAY_MS, shouldRetry });
 }
