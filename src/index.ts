@@ -83,3 +83,5 @@ export type {
 export type { SavedSnapshot } from './host/member/snapshots.js';
 export { StartError } from './host/start-error.js';
 export type { ClientCredentials } from './host/tls/auto.js';
+export type { Faults as PermilleFaults } from './transport/faults.js';
+export type { EncodedSnapshot } from './transport/tasks.js';

@@ -8,7 +8,12 @@ import { LIB, listPackageFolders, ROOT, TYPES, toProjectPath, WITH_SOURCE_MAPS }
 const RECORD = join(LIB, '.build.json');
 const SOURCE_FOLDERS = ['src', 'workers', 'scripts/build'];
 const SOURCE_FILES = ['build.js', 'package.json', 'package-lock.json', 'tsconfig.json'];
-const TOOLS = ['node_modules/esbuild', 'node_modules/rolldown', 'node_modules/typescript'];
+const TOOLS = [
+  'node_modules/esbuild',
+  'node_modules/rolldown',
+  'node_modules/rolldown-plugin-dts',
+  'node_modules/typescript',
+];
 const ENVIRONMENT = { node: process.version, withSourceMaps: WITH_SOURCE_MAPS };
 
 /**

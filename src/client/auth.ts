@@ -47,6 +47,7 @@ export interface AuthStatus {
 export class Auth {
   readonly #channel: Channel;
 
+  /** @internal */
   constructor(channel: Channel) {
     this.#channel = channel;
   }
@@ -113,6 +114,7 @@ export class Auth {
 export class Users {
   readonly #channel: Channel;
 
+  /** @internal */
   constructor(channel: Channel) {
     this.#channel = channel;
   }
@@ -233,6 +235,7 @@ export class Users {
 export class Roles {
   readonly #channel: Channel;
 
+  /** @internal */
   constructor(channel: Channel) {
     this.#channel = channel;
   }

@@ -144,6 +144,7 @@ export class EtcdClient {
   readonly role: Roles;
   #context: QueueContext;
 
+  /** @internal */
   constructor(channel: Channel) {
     this.channel = channel;
     this.auth = new Auth(channel);

@@ -118,6 +118,7 @@ export class Leadership extends Ownership implements AsyncDisposable {
   /** Settles after the calls of `proclaim` so far. Each waits for it, so that the last value stays. */
   #proclaimed: Promise<unknown> = Promise.resolve();
 
+  /** @internal */
   protected override get kind(): string {
     return 'Leadership';
   }

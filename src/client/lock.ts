@@ -56,6 +56,7 @@ export class Lock extends Ownership implements AsyncDisposable {
     return acquisition && new Lock(acquisition);
   }
 
+  /** @internal */
   protected override get kind(): string {
     return 'Lock';
   }

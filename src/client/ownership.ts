@@ -137,9 +137,11 @@ export class Ownership {
   readonly keyBytes: Uint8Array;
   /** The create revision of the key. It increases from one owner to the next, so it can serve as a fencing token. */
   readonly revision: number;
+  /** @internal */
   protected readonly acquisition: Acquisition;
   readonly #monitor: OwnershipMonitor;
 
+  /** @internal */
   constructor(acquisition: Acquisition) {
     const { context, entry } = acquisition;
     this.keyBytes = context.namespace.toLocalKey(entry.key);
@@ -161,7 +163,10 @@ export class Ownership {
     return this.#monitor.lost;
   }
 
-  /** The class name to show in logs. */
+  /**
+   * The class name to show in logs.
+   * @internal
+   */
   protected get kind(): string {
     return 'Ownership';
   }
@@ -177,7 +182,10 @@ export class Ownership {
     return formatInstance(this.kind, shown, options, inspect);
   }
 
-  /** Passes the ownership to the next waiter. Succeeds even if it has already been lost. */
+  /**
+   * Passes the ownership to the next waiter. Succeeds even if it has already been lost.
+   * @internal
+   */
   protected release(options: CallOptions = {}): Promise<void> {
     return withCallerStack(this.#release(options), options);
   }

@@ -21,6 +21,7 @@ export class KeyValue {
   /** The id of the lease that the key is attached to, or `0n` if there is none. */
   readonly lease: bigint;
 
+  /** @internal */
   constructor(kv: WireKeyValue) {
     this.keyBytes = kv.key;
     this.valueBytes = kv.value;

@@ -121,6 +121,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #failure: Error | undefined;
   #readers: (() => void)[] = [];
 
+  /** @internal */
   constructor(channel: Channel, range: Range, options: WatchOptions, namespace = Namespace.ROOT) {
     checkOptions(options, WATCH_OPTIONS);
     const { key, rangeEnd } = namespace.toStoreBounds(parseWatchRange(range));

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { join, sep } from 'node:path';
+import { join, posix, sep } from 'node:path';
 import { test } from 'node:test';
 import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
@@ -114,23 +114,63 @@ test('kvorum and kvorum/client export the same values, through import and requir
   await assert.rejects(library.startCluster({ members: 0 }), client.KvorumError);
 });
 
-test('every published type can be imported from an entry', () => {
-  const code = new Map(
-    listFiles('dist/types', /\.d\.m?ts$/).map(path => [path, read(path).replace(/\/\*.*?\*\//gs, '')]),
-  );
-  const entries = read('package.json').match(/dist\/types\/[\w/-]+\.d\.m?ts/g) ?? [];
-  const exports = entries.flatMap(path => code.get(path)?.match(/^export .*/gm) ?? []).join('\n');
-  const importable = new Set(exports.match(/(?<=(?:[{,]|type|interface) )\w+/g));
-  const all = [...code.values()].join('\n');
-  // An exported alias gives its target a name.
-  for (const [, alias = '', target = ''] of all.matchAll(/^export type (\w+) = (\w+);/gm)) {
-    if (importable.has(alias)) importable.add(target);
+/** The bundled declarations without comments, by their paths. */
+const declarations = new Map(
+  listFiles('dist/types', /\.d\.ts$/).map(path => [path, read(path).replace(/\/\*.*?\*\//gs, '')]),
+);
+
+/** Parses a list such as `A, type B as C`. */
+function parseSpecifiers(list = ''): { name: string; alias: string; isType: boolean }[] {
+  const specifiers = [...list.matchAll(/(type )?([\w$]+)(?: as ([\w$]+))?/g)];
+  return specifiers.map(([, type, name = '', alias = name]) => ({ name, alias, isType: type !== undefined }));
+}
+
+function listExports(path: string) {
+  return parseSpecifiers(/^export \{(.*)\};/m.exec(declarations.get(path) as string)?.[1]);
+}
+
+/** Follows the imports of `name` in a file to its declaration, and returns `path#name`. */
+function findDeclaration(path: string, name: string): string {
+  for (const [, list, from = ''] of (declarations.get(path) as string).matchAll(
+    /^import \{(.*)\} from "(\..*)\.js"/gm,
+  )) {
+    const imported = parseSpecifiers(list).find(({ alias }) => alias === name)?.name;
+    const chunk = posix.join(path, '..', `${from}.d.ts`);
+    const exported = listExports(chunk).find(({ alias }) => alias === imported);
+    if (exported !== undefined) return findDeclaration(chunk, exported.name);
   }
-  const declared = all.match(/(?<=^(?:export |declare |abstract )*(?:interface|type|class) )\w+/gm) ?? [];
-  assert.ok(declared.length > 80, 'too few declarations were parsed');
+  return `${path}#${name}`;
+}
+
+/** Returns `path#name` for each declaration that begins with one of the keywords. */
+function listDeclared(...keywords: string[]): string[] {
+  const pattern = new RegExp(`(?<=^(?:declare )?(?:abstract )?(?:${keywords.join('|')}) )[\\w$]+`, 'gm');
+  return [...declarations].flatMap(([path, code]) => (code.match(pattern) ?? []).map(name => `${path}#${name}`));
+}
+
+test('every type that a published declaration mentions can be imported from an entry', () => {
+  const entries = read('package.json').match(/dist\/types\/[\w/-]+\.d\.ts/g) ?? [];
+  const importable = new Set(entries.flatMap(path => listExports(path).map(({ name }) => findDeclaration(path, name))));
+  const types = listDeclared('interface', 'type', 'class');
+  assert.ok(types.length > 80, 'too few declarations were parsed');
   assert.deepEqual(
-    declared.filter(name => !importable.has(name)),
+    types.filter(name => !importable.has(name)),
     [],
     'export these from an entry, or mark the member that refers to them @internal',
   );
+});
+
+test('the declarations export as values exactly what exists at run time', () => {
+  const require = createRequire(import.meta.url);
+  const declared = listDeclared('class', 'const', 'function');
+  const listValues = (path: string): string[] =>
+    listExports(path)
+      .filter(({ name, isType }) => !isType && declared.includes(findDeclaration(path, name)))
+      .map(({ alias }) => alias);
+  for (const entry of ['client', 'simulator', 'kubernetes', 'testing']) {
+    const values = listValues(`dist/types/${entry}/index.d.ts`);
+    assert.deepEqual(values.sort(), Object.keys(require(`kvorum/${entry}`)).sort(), entry);
+  }
+  const values = ['dist/types/index.d.ts', 'dist/types/client/index.d.ts'].flatMap(listValues);
+  assert.deepEqual(values.sort(), Object.keys(require('kvorum')).sort());
 });

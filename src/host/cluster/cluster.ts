@@ -219,6 +219,7 @@ export class Cluster implements TestCluster {
    * @param options - The cluster's options.
    * @param threads - Threads that may already be loading. The cluster takes ownership of them.
    * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
+   * @internal
    */
   static start(options: ClusterOptions = {}, threads = new MemberThreads(options)): Promise<Cluster> {
     return keepAliveUntil(Cluster.#start(options, threads));
