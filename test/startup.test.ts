@@ -41,5 +41,6 @@ test('a default start loads only the packages that it needs', needsPosix('sends 
     );
     assert.deepEqual(loaded, expected[thread], thread);
     assert.ok(!scripts.some(url => url.includes('/yaml-reader')), 'the reader of YAML key files was loaded');
+    assert.ok(!scripts.some(url => url.includes('/chunks/openapi-')), "the lab's schemas were loaded");
   }
 });

@@ -33,7 +33,6 @@ import { LoadGenerator } from './load.js';
 import { readLog } from './log.js';
 import { decodeMatcher } from './matcher.js';
 import { MetricsSampler } from './metrics.js';
-import { buildOpenApi } from './openapi.js';
 import { clampLimit } from './page-budget.js';
 import { findProxy, readProxies } from './proxies.js';
 import {
@@ -99,7 +98,8 @@ export class Lab {
     triggered: (params, { signal }) => this.#context.rules.waitForTrigger(params, signal),
     held: async (params, requester) =>
       this.#context.rules.waitForHeld(params, await this.#accessFor(requester), requester.signal),
-    openapi: async () => buildOpenApi(),
+    // Loaded on demand, because only this query needs TypeBox.
+    openapi: async () => (await import('./openapi.js')).buildOpenApi(),
   };
   #lastActionId = 0;
 

@@ -1,253 +1,95 @@
 /**
- * The OpenAPI description of the lab API, generated from the server's action and query tables and the response schemas
- * below. `GET /lab/openapi` returns it, and docs/lab.openapi.json is a copy.
+ * The OpenAPI description of the lab API, generated from the server's action and query tables and the schemas of its
+ * responses. `GET /lab/openapi` returns it, and docs/lab.openapi.json is a copy.
  */
+import * as Type from 'typebox';
 import { KVORUM_VERSION } from '../base/version.js';
 import { REQUEST_METHODS } from '../host/intercept/options.js';
 import { ACTIONS } from './actions.js';
 import { CLIENT_ACTIONS } from './client-actions.js';
 import { type Field, type FieldKind, type Fields, LIST_ITEMS_MAX } from './fields.js';
+import { BOOLEAN, FRACTION, INTEGER, NUMBER, object, oneOf, optional, TEXT } from './json-schema.js';
 import { EXPORT_FIELDS, IMPORT_FIELDS, QUERIES, type QueryName, TRACE_FIELDS } from './queries.js';
+import {
+  CLUSTER_STATE,
+  HELD_REQUEST,
+  HISTORY_PAGE,
+  IMPORT_REPORT,
+  KEY_PAGE,
+  LEADER,
+  LEASE_PAGE,
+  LOG_PAGE,
+  PROXY_STATE,
+  RULE_PAGE,
+  RULE_STATE,
+  TRACE_RECORD,
+  WATCHER_PAGE,
+} from './responses.js';
 
-type Schema = Readonly<Record<string, unknown>>;
+type Schema = Type.TSchema;
 
-const text: Schema = { type: 'string' };
-const count: Schema = { type: 'integer' };
-const number: Schema = { type: 'number' };
-const rate: Schema = { type: 'number', minimum: 0, maximum: 1 };
-const flag: Schema = { type: 'boolean' };
-const orNull = (schema: Schema): Schema => ({ ...schema, type: [schema.type, 'null'] });
-const list = (items: Schema): Schema => ({ type: 'array', items });
-const oneOf = (...values: readonly (string | null)[]): Schema => ({ enum: values });
-
-/** Returns the schema of an object with exactly these properties. */
-function object(required: Readonly<Record<string, Schema>>, optional: Readonly<Record<string, Schema>> = {}): Schema {
-  const properties = { ...required, ...optional };
-  return { type: 'object', required: Object.keys(required), properties, additionalProperties: false };
-}
-
-/** Returns the properties for a byte string: `name` for UTF-8 text, `name64` for base64. */
-const bytesField = (name: string): Readonly<Record<string, Schema>> => ({ [name]: text, [`${name}64`]: text });
-
-const method: Schema = { $ref: '#/components/schemas/method' };
+const METHOD = Type.Ref('#/components/schemas/method');
 
 const FIELD_SCHEMAS: Readonly<Record<FieldKind, Schema>> = {
-  member: text,
-  text,
-  methods: { oneOf: [method, { ...list(method), minItems: 1, maxItems: LIST_ITEMS_MAX }] },
-  lease: { type: 'string', pattern: '^[0-9a-fA-F]{1,16}$' },
-  groups: { ...list({ ...list(text), maxItems: LIST_ITEMS_MAX }), maxItems: LIST_ITEMS_MAX },
-  milliseconds: { type: 'integer', minimum: 0 },
-  seconds: { type: 'number', exclusiveMinimum: 0 },
-  permille: { type: 'integer', minimum: 0, maximum: 1000 },
-  count: { type: 'integer', minimum: 0 },
-  boolean: flag,
+  member: TEXT,
+  text: TEXT,
+  methods: { oneOf: [METHOD, Type.Array(METHOD, { minItems: 1, maxItems: LIST_ITEMS_MAX })] },
+  lease: Type.String({ pattern: '^[0-9a-fA-F]{1,16}$' }),
+  groups: Type.Array(Type.Array(TEXT, { maxItems: LIST_ITEMS_MAX }), { maxItems: LIST_ITEMS_MAX }),
+  milliseconds: Type.Integer({ minimum: 0 }),
+  seconds: Type.Number({ exclusiveMinimum: 0 }),
+  permille: Type.Integer({ minimum: 0, maximum: 1000 }),
+  count: Type.Integer({ minimum: 0 }),
+  boolean: BOOLEAN,
 };
-
-const run: Schema = { type: 'array', items: count, minItems: 2, maxItems: 2 };
-const member = object({
-  name: text,
-  id: text,
-  endpoint: text,
-  state: oneOf('running', 'paused', 'down'),
-  role: oneOf('follower', 'pre-candidate', 'candidate', 'leader', 'learner', null),
-  term: count,
-  leader: orNull(text),
-  vote: orNull(text),
-  voteTerm: count,
-  lastIndex: count,
-  commitIndex: count,
-  appliedIndex: count,
-  terms: list(run),
-  discarded: list(run),
-  discardedCount: count,
-  isLearner: flag,
-  isBlocked: flag,
-  isDamaged: flag,
-  disk: object({ delayMs: count, failNextSync: flag, full: flag }),
-  sizeBytes: orNull(count),
-  sizeInUseBytes: orNull(count),
-});
-const link = object({
-  from: text,
-  to: text,
-  cut: flag,
-  delayMs: count,
-  dropRate: rate,
-  dropPermille: { ...count, deprecated: true },
-  roundTripMs: orNull(number),
-});
-
-const proxy = object({ name: text, endpoints: list(text), cut: flag, delayMs: count, connections: count });
-
-const RULE_REQUIRED = {
-  id: count,
-  methods: list(text),
-  matchesKeys: flag,
-  hold: flag,
-  when: oneOf('before', 'after'),
-  skip: count,
-  times: orNull(count),
-  count,
-  active: flag,
-  heldCount: count,
-};
-const RULE_OPTIONAL = { proxy: text, error: text, delayMs: number };
-const rule = object(RULE_REQUIRED, RULE_OPTIONAL);
-
-const REQUEST_REQUIRED = {
-  kind: oneOf('request', 'event', 'keep-alive'),
-  method: text,
-  keys: list(
-    object(
-      { operation: oneOf('get', 'put', 'delete', 'compare', 'watch') },
-      { ...bytesField('key'), ...bytesField('rangeEnd'), ...bytesField('value'), valueError: text },
-    ),
-  ),
-  member: text,
-  startMs: number,
-};
-const REQUEST_OPTIONAL = { key: text, lease: text, client: text, proxy: text, user: text };
-const heldRequest = object({ rule: count, id: count, ...REQUEST_REQUIRED, isRedacted: flag }, REQUEST_OPTIONAL);
-const traceRecord = object(
-  { ...REQUEST_REQUIRED, code: count, durationMs: number },
-  { ...REQUEST_OPTIONAL, error: text, revision: count, succeeded: flag, rule: count, fault: text },
-);
 
 const RESPONSE_SCHEMAS: Readonly<Record<QueryName, Schema>> = {
-  state: object({
-    leader: orNull(text),
-    quorum: count,
-    revision: count,
-    compactRevision: count,
-    keys: count,
-    checkpoint: orNull(text),
-    checkpoints: list(object({ name: text, revision: count, retainsHistory: flag })),
-    quotaBytes: orNull(count),
-    clock: object({ advancedSeconds: number }),
-    alarms: list(oneOf('NOSPACE', 'CORRUPT')),
-    load: orNull(object({ rate: count, prefix: text, endsAt: count })),
-    loadFailure: orNull(text),
-    members: list(member),
-    links: list(link),
-    proxies: list(proxy),
-    rules: list(rule),
-  }),
-  leader: object({ leader: text, term: count, endpoint: text }),
-  log: object(
-    {
-      entries: list(
-        object({
-          index: count,
-          term: count,
-          type: text,
-          text,
-          members: list(text),
-          committed: list(text),
-          discarded: list(text),
-        }),
-      ),
-    },
-    { next: count },
-  ),
-  keys: object(
-    {
-      count,
-      revision: count,
-      items: list(
-        object(
-          {},
-          {
-            ...bytesField('key'),
-            ...bytesField('prefix'),
-            version: count,
-            modRevision: count,
-            lease: text,
-            count,
-            sizeBytes: count,
-            ...bytesField('preview'),
-            previewOffset: count,
-          },
-        ),
-      ),
-    },
-    { ...bytesField('prefix'), ...bytesField('next'), searched: count },
-  ),
-  history: object(
-    {
-      compactRevision: count,
-      revisions: list(object({ type: oneOf('put', 'delete'), revision: count, version: count }, { value: text })),
-    },
-    { ...bytesField('key'), next: count },
-  ),
-  watchers: object(
-    {
-      watchers: list(
-        object(
-          { client: text, member: text, startRevision: count, revision: count, behind: count },
-          { proxy: text, ...bytesField('key'), ...bytesField('prefix'), ...bytesField('from'), ...bytesField('to') },
-        ),
-      ),
-    },
-    { next: count, count },
-  ),
-  leases: object(
-    {
-      leases: list(
-        object({ id: text, ttl: count, grantedTtl: count, keys: list(text) }, { keyCount: count, nextKeys: count }),
-      ),
-    },
-    { next: text, count },
-  ),
-  proxies: object({ proxies: list(proxy) }),
-  rules: object(
-    {
-      rules: list(
-        object(
-          { ...RULE_REQUIRED, held: list(heldRequest) },
-          { ...RULE_OPTIONAL, ...bytesField('key'), ...bytesField('prefix') },
-        ),
-      ),
-    },
-    { next: count },
-  ),
-  triggered: rule,
-  held: heldRequest,
+  state: CLUSTER_STATE,
+  leader: LEADER,
+  log: LOG_PAGE,
+  keys: KEY_PAGE,
+  history: HISTORY_PAGE,
+  watchers: WATCHER_PAGE,
+  leases: LEASE_PAGE,
+  proxies: object({ proxies: Type.Array(PROXY_STATE) }),
+  rules: RULE_PAGE,
+  triggered: RULE_STATE,
+  held: HELD_REQUEST,
   openapi: { type: 'object' },
 };
 
 /** Response fields that only some actions return. */
-const RESULT_FIELDS: Readonly<Record<string, Schema>> = {
-  member: text,
-  checkpoint: text,
-  prefix: text,
-  revision: count,
-  expired: list(text),
-  keptAlive: list(text),
-  expiredCount: count,
-  keptAliveCount: count,
+const RESULT_FIELDS: Type.TProperties = {
+  member: optional(TEXT),
+  checkpoint: optional(TEXT),
+  prefix: optional(TEXT),
+  revision: optional(INTEGER),
+  expired: optional(Type.Array(TEXT)),
+  keptAlive: optional(Type.Array(TEXT)),
+  expiredCount: optional(INTEGER),
+  keptAliveCount: optional(INTEGER),
 };
 
-const INACTIVE_MEMBERS = { down: list(text), paused: list(text) };
+const INACTIVE_MEMBERS = { down: Type.Array(TEXT), paused: Type.Array(TEXT) };
 
 /** The further response fields of single actions. */
-const RESULT_FIELDS_BY_ACTION: Readonly<Record<string, Readonly<Record<string, Schema>>>> = {
+const RESULT_FIELDS_BY_ACTION: Readonly<Record<string, Type.TProperties>> = {
   kill: INACTIVE_MEMBERS,
   stop: INACTIVE_MEMBERS,
   heal: INACTIVE_MEMBERS,
-  proxy: { endpoints: list(text) },
-  inject: { rule: count },
-  'release-held': { request: count },
-  'remove-rule': { count },
-  'clear-rules': { count },
+  proxy: { endpoints: Type.Array(TEXT) },
+  inject: { rule: INTEGER },
+  'release-held': { request: INTEGER },
+  'remove-rule': { count: INTEGER },
+  'clear-rules': { count: INTEGER },
 };
 
-const ERROR_SCHEMA = object({ error: object({ code: text, message: text }) });
+const ERROR_SCHEMA = object({ error: object({ code: TEXT, message: TEXT }) });
 const ERROR_RESPONSE = { $ref: '#/components/responses/refusal' } as const;
 const STREAM_RESPONSES = {
   200: {
     description: 'event stream, open until either side disconnects',
-    content: { 'text/event-stream': { schema: text } },
+    content: { 'text/event-stream': { schema: TEXT } },
   },
   default: ERROR_RESPONSE,
 };
@@ -256,22 +98,11 @@ const KEY_FILE_CONTENT = { 'application/yaml': { schema: {} }, 'application/json
 const EXPORT_RESPONSE = {
   description: 'a key file',
   headers: {
-    'Kvorum-Exported': { description: 'number of keys in the file', schema: count },
-    'Kvorum-Leased': { description: 'number of leased keys, which are left out', schema: count },
+    'Kvorum-Exported': { description: 'number of keys in the file', schema: INTEGER },
+    'Kvorum-Leased': { description: 'number of leased keys, which are left out', schema: INTEGER },
   },
   content: KEY_FILE_CONTENT,
 };
-const IMPORT_REPORT = object({
-  created: count,
-  updated: count,
-  deleted: count,
-  unchanged: count,
-  leased: count,
-  conflicts: count,
-  changes: list(object({ kind: oneOf('create', 'update', 'delete') }, bytesField('key'))),
-  warnings: list(text),
-  plan: text,
-});
 
 /** Returns the OpenAPI document. */
 export function buildOpenApi(): object {
@@ -288,7 +119,7 @@ export function buildOpenApi(): object {
     summary: 'stream cluster events as server-sent events: state, raft, lab, writes, metrics, change, dropped',
     operationId: 'events',
     parameters: [
-      { name: 'changes', in: 'query', description: 'also stream changes of keys with this prefix', schema: text },
+      { name: 'changes', in: 'query', description: 'also stream changes of keys with this prefix', schema: TEXT },
     ],
     responses: STREAM_RESPONSES,
   };
@@ -318,7 +149,7 @@ export function buildOpenApi(): object {
     servers: [{ url: 'http://127.0.0.1:{port}', variables: { port: { default: '0' } } }],
     security: [{ bearer: [] }, { basic: [] }],
     components: {
-      schemas: { method: oneOf(...REQUEST_METHODS), traceRecord },
+      schemas: { method: oneOf(...REQUEST_METHODS), traceRecord: TRACE_RECORD },
       responses: { refusal: jsonResponse('error, with a code and a message', ERROR_SCHEMA) },
       securitySchemes: { bearer: { type: 'http', scheme: 'bearer' }, basic: { type: 'http', scheme: 'basic' } },
     },
@@ -349,25 +180,15 @@ function parametersOf(fields: Fields): object[] {
 
 function describeField({ description, kind }: Field): { readonly description: string; readonly schema: Schema } {
   // A query string separates the items of a list with commas.
-  return { description, schema: kind === 'methods' ? text : FIELD_SCHEMAS[kind] };
+  return { description, schema: kind === 'methods' ? TEXT : FIELD_SCHEMAS[kind] };
 }
 
-function bodySchema(fields: Fields): Schema {
-  const entries = Object.entries(fields);
-  const properties = (isOptional: boolean): Readonly<Record<string, Schema>> =>
-    Object.fromEntries(
-      entries
-        .filter(([, field]) => (field.isOptional === true) === isOptional)
-        .map(([name, field]) => [
-          name,
-          {
-            ...FIELD_SCHEMAS[field.kind],
-            ...(field.choices && { enum: field.choices }),
-            description: field.description,
-          },
-        ]),
-    );
-  return object(properties(false), properties(true));
+function bodySchema(fields: Fields): Type.TObject {
+  const properties = Object.entries(fields).map(([name, { kind, choices, description, isOptional }]) => {
+    const schema = Type.Unsafe({ ...FIELD_SCHEMAS[kind], ...(choices && { enum: choices }), description });
+    return [name, isOptional === true ? optional(schema) : schema];
+  });
+  return object(Object.fromEntries(properties));
 }
 
 /** Returns the schema of a request, which has either a field or its `rateAlias`. No action has more than one alias. */
@@ -375,11 +196,11 @@ function requestSchema(fields: Fields): Schema {
   const schema = bodySchema(fields);
   const [name, { rateAlias } = {}] = Object.entries(fields).find(([, field]) => field.rateAlias !== undefined) ?? [];
   if (rateAlias === undefined) return schema;
-  const alias = { ...rate, description: `${name} as a fraction, rounded to 0.001` };
+  const alias = { ...FRACTION, description: `${name} as a fraction, rounded to 0.001` };
   return {
     ...schema,
-    required: (schema.required as string[]).filter(other => other !== name),
-    properties: { ...(schema.properties as Schema), [rateAlias]: alias },
+    required: schema.required.filter(other => other !== name),
+    properties: { ...schema.properties, [rateAlias]: alias },
     oneOf: [{ required: [name] }, { required: [rateAlias] }],
   };
 }
@@ -390,6 +211,7 @@ function requestBody(fields: Fields): object {
 }
 
 function actionResponseSchema(name: string, fields: Fields): Schema {
-  const common = { id: count, verb: oneOf(name), body: bodySchema(fields), tookMs: number };
-  return object({ ...common, ...RESULT_FIELDS_BY_ACTION[name] }, name in CLIENT_ACTIONS ? {} : RESULT_FIELDS);
+  const common = { id: INTEGER, verb: oneOf(name), body: bodySchema(fields), tookMs: NUMBER };
+  const others = name in CLIENT_ACTIONS ? {} : RESULT_FIELDS;
+  return object({ ...common, ...RESULT_FIELDS_BY_ACTION[name], ...others });
 }

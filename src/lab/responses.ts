@@ -1,104 +1,124 @@
 /**
- * The JSON responses and events of the lab API, shared by the server and the console. This module has types only.
+ * The JSON responses and events of the lab API, shared by the server and the console. A response is a schema, from
+ * which its type is inferred. Only openapi.ts imports values from here, so that nothing else loads TypeBox.
  *
  * A byte string has two fields, of which one is present: `name` if it is valid UTF-8, and otherwise `name64` in base64.
  */
+import * as Type from 'typebox';
 import type { RequestJson, TraceRecordJson } from '../base/trace-json.js';
 import type { RequestInfo } from '../base/trace-record.js';
 import type { ActionName, AnyBody } from './actions.js';
-
-export type MemberRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner';
+import {
+  BOOLEAN,
+  bytesField,
+  FRACTION,
+  INTEGER,
+  type Infer,
+  NUMBER,
+  object,
+  oneOf,
+  optional,
+  orNull,
+  TEXT,
+} from './json-schema.js';
 
 /** A log index and a term. */
 export type IndexAndTerm = readonly [index: number, term: number];
+const INDEX_AND_TERM = Type.Unsafe<IndexAndTerm>(Type.Array(INTEGER, { minItems: 2, maxItems: 2 }));
 
-export interface MemberState {
-  readonly name: string;
-  readonly id: string;
-  readonly endpoint: string;
-  readonly state: 'running' | 'paused' | 'down';
+const MEMBER_STATE = object({
+  name: TEXT,
+  id: TEXT,
+  endpoint: TEXT,
+  state: oneOf('running', 'paused', 'down'),
   /** Null if the member is down. */
-  readonly role: MemberRole | null;
-  readonly term: number;
+  role: oneOf('follower', 'pre-candidate', 'candidate', 'leader', 'learner', null),
+  term: INTEGER,
   /** The leader that this member follows. */
-  readonly leader: string | null;
+  leader: orNull(TEXT),
   /** The member that it voted for in `voteTerm`. */
-  readonly vote: string | null;
-  readonly voteTerm: number;
-  readonly lastIndex: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
+  vote: orNull(TEXT),
+  voteTerm: INTEGER,
+  lastIndex: INTEGER,
+  commitIndex: INTEGER,
+  appliedIndex: INTEGER,
   /** The tail of the log, as the first index of each term. */
-  readonly terms: readonly IndexAndTerm[];
+  terms: Type.Array(INDEX_AND_TERM),
   /** Entries that a new leader has recently overwritten: at most 200, and their total number. */
-  readonly discarded: readonly IndexAndTerm[];
-  readonly discardedCount: number;
+  discarded: Type.Array(INDEX_AND_TERM),
+  discardedCount: INTEGER,
   /** Unlike `role`, this is also known while the member is down. */
-  readonly isLearner: boolean;
+  isLearner: BOOLEAN,
   /** Whether the member is running, but its loop has not advanced for two election timeouts. */
-  readonly isBlocked: boolean;
+  isBlocked: BOOLEAN,
   /** Whether damaged files keep the member down. */
-  readonly isDamaged: boolean;
+  isDamaged: BOOLEAN,
   /** The injected disk faults. `full` is also true if the real disk is full. */
-  readonly disk: { readonly delayMs: number; readonly failNextSync: boolean; readonly full: boolean };
+  disk: object({ delayMs: INTEGER, failNextSync: BOOLEAN, full: BOOLEAN }),
   /** Size of the store's file, which counts against the quota, as of the member's last tick. Null if it is down. */
-  readonly sizeBytes: number | null;
+  sizeBytes: orNull(INTEGER),
   /** The part of `sizeBytes` that a defragmentation keeps. */
-  readonly sizeInUseBytes: number | null;
-}
+  sizeInUseBytes: orNull(INTEGER),
+});
+export type MemberState = Infer<typeof MEMBER_STATE>;
+export type MemberRole = NonNullable<MemberState['role']>;
 
-export interface LinkState {
-  readonly from: string;
-  readonly to: string;
-  readonly cut: boolean;
-  readonly delayMs: number;
+const LINK_STATE = object({
+  from: TEXT,
+  to: TEXT,
+  cut: BOOLEAN,
+  delayMs: INTEGER,
   /** Fraction of messages that are dropped, from 0 to 1. */
-  readonly dropRate: number;
+  dropRate: FRACTION,
   /** @deprecated Use `dropRate`. */
-  readonly dropPermille: number;
-  readonly roundTripMs: number | null;
-}
+  dropPermille: Type.Integer({ deprecated: true }),
+  roundTripMs: orNull(NUMBER),
+});
+export type LinkState = Infer<typeof LINK_STATE>;
 
 /** A run of the `load` action. */
-export interface LoadState {
+const LOAD_STATE = object({
   /** Puts per second. */
-  readonly rate: number;
-  readonly prefix: string;
+  rate: INTEGER,
+  prefix: TEXT,
   /** The end of the run, in milliseconds since 1970. */
-  readonly endsAt: number;
-}
+  endsAt: INTEGER,
+});
+export type LoadState = Infer<typeof LOAD_STATE>;
 
-export interface ProxyState {
-  readonly name: string;
-  readonly endpoints: readonly string[];
-  readonly cut: boolean;
-  readonly delayMs: number;
+export const PROXY_STATE = object({
+  name: TEXT,
+  endpoints: Type.Array(TEXT),
+  cut: BOOLEAN,
+  delayMs: INTEGER,
   /** Number of open connections. */
-  readonly connections: number;
-}
+  connections: INTEGER,
+});
+export type ProxyState = Infer<typeof PROXY_STATE>;
 
 /** A rule without its key or prefix, which need permission. */
-export interface RuleState {
-  readonly id: number;
+export const RULE_STATE = object({
+  id: INTEGER,
   /** Empty for all methods. */
-  readonly methods: readonly string[];
-  readonly proxy?: string | undefined;
+  methods: Type.Array(TEXT),
+  proxy: optional(TEXT),
   /** Whether the rule has a key or a prefix. */
-  readonly matchesKeys: boolean;
-  readonly error?: string | undefined;
-  readonly delayMs?: number | undefined;
-  readonly hold: boolean;
-  readonly when: 'before' | 'after';
-  readonly skip: number;
+  matchesKeys: BOOLEAN,
+  error: optional(TEXT),
+  delayMs: optional(NUMBER),
+  hold: BOOLEAN,
+  when: oneOf('before', 'after'),
+  skip: INTEGER,
   /** Null for no limit. */
-  readonly times: number | null;
+  times: orNull(INTEGER),
   /** Number of times that the rule has fired. */
-  readonly count: number;
+  count: INTEGER,
   /** Whether the rule can still fire. */
-  readonly active: boolean;
+  active: BOOLEAN,
   /** Number of requests that it holds now. */
-  readonly heldCount: number;
-}
+  heldCount: INTEGER,
+});
+export type RuleState = Infer<typeof RULE_STATE>;
 
 /** Without permission for all of its keys, a request has no `key`, `keys`, `lease`, `client` or `user`. */
 export interface HeldRequestInfo extends RequestJson<RequestInfo> {
@@ -107,191 +127,251 @@ export interface HeldRequestInfo extends RequestJson<RequestInfo> {
   readonly isRedacted: boolean;
 }
 
+const REQUEST_KEY = object({
+  operation: oneOf('get', 'put', 'delete', 'compare', 'watch'),
+  ...bytesField('key'),
+  ...bytesField('rangeEnd'),
+  ...bytesField('value'),
+  valueError: optional(TEXT),
+});
+
+/** The JSON form of `RequestInfo`. The library publishes that type and `TraceRecord`, so they are not inferred. */
+const REQUEST = {
+  kind: oneOf('request', 'event', 'keep-alive'),
+  method: TEXT,
+  keys: Type.Array(REQUEST_KEY),
+  member: TEXT,
+  startMs: NUMBER,
+  key: optional(TEXT),
+  lease: optional(TEXT),
+  client: optional(TEXT),
+  proxy: optional(TEXT),
+  user: optional(TEXT),
+};
+
+export const HELD_REQUEST = Type.Unsafe<HeldRequestInfo>(
+  object({ rule: INTEGER, id: INTEGER, ...REQUEST, isRedacted: BOOLEAN }),
+);
+
+export const TRACE_RECORD = object({
+  ...REQUEST,
+  code: INTEGER,
+  durationMs: NUMBER,
+  error: optional(TEXT),
+  revision: optional(INTEGER),
+  succeeded: optional(BOOLEAN),
+  rule: optional(INTEGER),
+  fault: optional(TEXT),
+});
+
 /** The key or prefix is absent without permission to read it. */
-export interface RuleInfo extends RuleState, KeyName, PrefixName {
+const RULE_INFO = object({
+  ...RULE_STATE.properties,
+  ...bytesField('key'),
+  ...bytesField('prefix'),
   /** The oldest of the requests that it holds. */
-  readonly held: readonly HeldRequestInfo[];
-}
+  held: Type.Array(HELD_REQUEST),
+});
+export type RuleInfo = Infer<typeof RULE_INFO>;
 
-export interface RulePage {
-  readonly rules: readonly RuleInfo[];
+export const RULE_PAGE = object({
+  rules: Type.Array(RULE_INFO),
   /** The `from` of the next page. */
-  readonly next?: number;
-}
+  next: optional(INTEGER),
+});
+export type RulePage = Infer<typeof RULE_PAGE>;
 
-export interface CheckpointState {
-  readonly name: string;
-  readonly revision: number;
+const CHECKPOINT_STATE = object({
+  name: TEXT,
+  revision: INTEGER,
   /** Whether compactions free no space until it is released. False for a checkpoint of Kubernetes objects. */
-  readonly retainsHistory: boolean;
-}
+  retainsHistory: BOOLEAN,
+});
+export type CheckpointState = Infer<typeof CHECKPOINT_STATE>;
 
-export interface ClusterState {
-  readonly leader: string | null;
-  readonly quorum: number;
-  readonly revision: number;
-  readonly compactRevision: number;
-  readonly keys: number;
+export const CLUSTER_STATE = object({
+  leader: orNull(TEXT),
+  quorum: INTEGER,
+  revision: INTEGER,
+  compactRevision: INTEGER,
+  keys: INTEGER,
   /** Name of the latest checkpoint. */
-  readonly checkpoint: string | null;
+  checkpoint: orNull(TEXT),
   /** All checkpoints of the lab, oldest first. */
-  readonly checkpoints: readonly CheckpointState[];
+  checkpoints: Type.Array(CHECKPOINT_STATE),
   /** The size at which a member's store raises the NOSPACE alarm. Null if the quota is disabled. */
-  readonly quotaBytes: number | null;
-  readonly clock: { readonly advancedSeconds: number };
-  /** etcd's names of the active alarms: `NOSPACE`, `CORRUPT`. */
-  readonly alarms: readonly string[];
-  readonly load: LoadState | null;
+  quotaBytes: orNull(INTEGER),
+  clock: object({ advancedSeconds: NUMBER }),
+  /** etcd's names of the active alarms. */
+  alarms: Type.Array(oneOf('NOSPACE', 'CORRUPT')),
+  load: orNull(LOAD_STATE),
   /** Why the last run of `load` ended early. */
-  readonly loadFailure: string | null;
-  readonly members: readonly MemberState[];
-  readonly links: readonly LinkState[];
-  readonly proxies: readonly ProxyState[];
+  loadFailure: orNull(TEXT),
+  members: Type.Array(MEMBER_STATE),
+  links: Type.Array(LINK_STATE),
+  proxies: Type.Array(PROXY_STATE),
   /** The rules that can still fire, or for which a request waits. */
-  readonly rules: readonly RuleState[];
-}
+  rules: Type.Array(RULE_STATE),
+});
+export type ClusterState = Infer<typeof CLUSTER_STATE>;
 
-export interface LogEntryInfo {
-  readonly index: number;
-  readonly term: number;
+const LOG_ENTRY_INFO = object({
+  index: INTEGER,
+  term: INTEGER,
   /** etcd's name of the request, or `unknown` if no running member has the entry. */
-  readonly type: string;
-  readonly text: string;
-  readonly members: readonly string[];
-  readonly committed: readonly string[];
+  type: TEXT,
+  text: TEXT,
+  members: Type.Array(TEXT),
+  committed: Type.Array(TEXT),
   /** Members that had the entry until a new leader overwrote it. */
-  readonly discarded: readonly string[];
-}
+  discarded: Type.Array(TEXT),
+});
+export type LogEntryInfo = Infer<typeof LOG_ENTRY_INFO>;
 
-export interface LogPage {
-  readonly entries: readonly LogEntryInfo[];
+export const LOG_PAGE = object({
+  entries: Type.Array(LOG_ENTRY_INFO),
   /** The `before` of the next page. */
-  readonly next?: number;
-}
+  next: optional(INTEGER),
+});
+export type LogPage = Infer<typeof LOG_PAGE>;
 
-export interface KeyName {
-  readonly key?: string;
-  readonly key64?: string;
-}
+const KEY_NAME = object(bytesField('key'));
+export type KeyName = Infer<typeof KEY_NAME>;
 
-interface PrefixName {
-  readonly prefix?: string;
-  readonly prefix64?: string;
-}
-
-export interface KeyItem extends KeyName {
-  readonly version: number;
-  readonly modRevision: number;
+const KEY_ITEM = object({
+  ...bytesField('key'),
+  version: INTEGER,
+  modRevision: INTEGER,
   /** ID of the attached lease, in hexadecimal. */
-  readonly lease?: string;
+  lease: optional(TEXT),
   /** With `previews`: the size of the value, and a part of it. */
-  readonly sizeBytes?: number;
-  readonly preview?: string;
-  readonly preview64?: string;
+  sizeBytes: optional(INTEGER),
+  ...bytesField('preview'),
   /** The position of the preview in the value. Present if it begins near a match, and not at the start. */
-  readonly previewOffset?: number;
-}
+  previewOffset: optional(INTEGER),
+});
+export type KeyItem = Infer<typeof KEY_ITEM>;
 
 /** All keys that share a prefix up to the next delimiter, as one item. */
-export interface Folder extends PrefixName {
-  readonly count: number;
-}
+const FOLDER = object({
+  ...bytesField('prefix'),
+  count: INTEGER,
+});
+export type Folder = Infer<typeof FOLDER>;
 
-export interface KeyPage extends PrefixName {
+/** One object whose fields are all optional, which is simpler for generated clients than a union. */
+const KEY_ITEM_OR_FOLDER = Type.Unsafe<KeyItem | Folder>({
+  ...object({}),
+  properties: { ...KEY_ITEM.properties, ...FOLDER.properties },
+});
+
+export const KEY_PAGE = object({
+  ...bytesField('prefix'),
   /** Number of keys with the prefix, on all pages. */
-  readonly count: number;
-  readonly revision: number;
-  readonly items: readonly (KeyItem | Folder)[];
+  count: INTEGER,
+  revision: INTEGER,
+  items: Type.Array(KEY_ITEM_OR_FOLDER),
   /** With `search`: the number of keys that this page has searched. */
-  readonly searched?: number;
+  searched: optional(INTEGER),
   /** The `from` of the next page. */
-  readonly next?: string;
-  readonly next64?: string;
-}
+  ...bytesField('next'),
+});
+export type KeyPage = Infer<typeof KEY_PAGE>;
 
 /** The response of `POST /lab/import`. For a dry run, the numbers are those that an import would have. */
-export interface ImportReport {
-  readonly created: number;
-  readonly updated: number;
-  readonly deleted: number;
-  readonly unchanged: number;
+export const IMPORT_REPORT = object({
+  created: INTEGER,
+  updated: INTEGER,
+  deleted: INTEGER,
+  unchanged: INTEGER,
   /** Number of keys that are not written, because they have a lease in the cluster. */
-  readonly leased: number;
+  leased: INTEGER,
   /** Number of keys that are not written, because another client has changed them during the import. */
-  readonly conflicts: number;
+  conflicts: INTEGER,
   /** The first changes of each kind. */
-  readonly changes: readonly (KeyName & { readonly kind: 'create' | 'update' | 'delete' })[];
-  readonly warnings: readonly string[];
+  changes: Type.Array(object({ kind: oneOf('create', 'update', 'delete'), ...bytesField('key') })),
+  warnings: Type.Array(TEXT),
   /** Identifies the changes, for the parameter `plan`. */
-  readonly plan: string;
-}
+  plan: TEXT,
+});
+export type ImportReport = Infer<typeof IMPORT_REPORT>;
 
-export interface Revision {
-  readonly type: 'put' | 'delete';
-  readonly revision: number;
-  readonly version: number;
+const REVISION = object({
+  type: oneOf('put', 'delete'),
+  revision: INTEGER,
+  version: INTEGER,
   /** The value in base64. Absent for a deletion. */
-  readonly value?: string;
-}
+  value: optional(TEXT),
+});
+export type Revision = Infer<typeof REVISION>;
 
-export interface HistoryPage extends KeyName {
-  readonly compactRevision: number;
-  readonly revisions: readonly Revision[];
+export const HISTORY_PAGE = object({
+  ...bytesField('key'),
+  compactRevision: INTEGER,
+  revisions: Type.Array(REVISION),
   /** The `before` of the next page. */
-  readonly next?: number | undefined;
-}
+  next: optional(INTEGER),
+});
+export type HistoryPage = Infer<typeof HISTORY_PAGE>;
 
 /** A single key, a prefix, or a range from `from` to `to`. Without `to` the range is open-ended. */
-export interface WatchedRange extends KeyName, PrefixName {
-  readonly from?: string;
-  readonly from64?: string;
-  readonly to?: string;
-  readonly to64?: string;
-}
+const WATCHED_RANGE = object({
+  ...bytesField('key'),
+  ...bytesField('prefix'),
+  ...bytesField('from'),
+  ...bytesField('to'),
+});
+export type WatchedRange = Infer<typeof WATCHED_RANGE>;
 
-export interface Watcher extends WatchedRange {
-  readonly client: string;
+const WATCHER = object({
+  ...WATCHED_RANGE.properties,
+  client: TEXT,
   /** The proxy that the client uses, if any. */
-  readonly proxy?: string | undefined;
-  readonly member: string;
-  readonly startRevision: number;
-  readonly revision: number;
+  proxy: optional(TEXT),
+  member: TEXT,
+  startRevision: INTEGER,
+  revision: INTEGER,
   /** Number of revisions that have not been delivered yet. */
-  readonly behind: number;
-}
+  behind: INTEGER,
+});
+export type Watcher = Infer<typeof WATCHER>;
 
-export interface WatcherPage {
-  readonly watchers: readonly Watcher[];
+export const WATCHER_PAGE = object({
+  watchers: Type.Array(WATCHER),
   /** Total number of watchers. Present if there is a next page. */
-  readonly count?: number;
+  count: optional(INTEGER),
   /** The `from` of the next page. */
-  readonly next?: number;
-}
+  next: optional(INTEGER),
+});
+export type WatcherPage = Infer<typeof WATCHER_PAGE>;
 
-export interface Lease {
-  readonly id: string;
-  readonly ttl: number;
-  readonly grantedTtl: number;
-  readonly keys: readonly string[];
+const LEASE = object({
+  id: TEXT,
+  ttl: INTEGER,
+  grantedTtl: INTEGER,
+  keys: Type.Array(TEXT),
   /** Total number of attached keys. Present if `keys` is incomplete. */
-  readonly keyCount?: number;
+  keyCount: optional(INTEGER),
   /** The `keysFrom` of the next page of keys. */
-  readonly nextKeys?: number;
-}
+  nextKeys: optional(INTEGER),
+});
+export type Lease = Infer<typeof LEASE>;
 
-export interface LeasePage {
-  readonly leases: readonly Lease[];
+export const LEASE_PAGE = object({
+  leases: Type.Array(LEASE),
   /** Total number of leases. Present if there is a next page. */
-  readonly count?: number;
+  count: optional(INTEGER),
   /** The `from` of the next page. */
-  readonly next?: string;
-}
+  next: optional(TEXT),
+});
+export type LeasePage = Infer<typeof LEASE_PAGE>;
 
-export interface Leader {
-  readonly leader: string;
-  readonly term: number;
-  readonly endpoint: string;
-}
+export const LEADER = object({
+  leader: TEXT,
+  term: INTEGER,
+  endpoint: TEXT,
+});
+export type Leader = Infer<typeof LEADER>;
 
 export type StageName = 'queue' | 'propose' | 'persist' | 'commit' | 'apply' | 'reply';
 

@@ -37,7 +37,10 @@ const ROLE_NAMES: ReadonlyMap<number, MemberRole> = new Map([
 ]);
 
 /** The values of etcdserverpb.AlarmType. */
-const ALARM_TYPES = { NOSPACE: 1, CORRUPT: 2 } as const;
+const ALARMS = [
+  { name: 'NOSPACE', type: 1 },
+  { name: 'CORRUPT', type: 2 },
+] as const;
 
 /** Timeout for a control request to a member. */
 const QUERY_TIMEOUT_MS = 2_000;
@@ -104,7 +107,7 @@ export function readState(
     checkpoints: checkpoints.state,
     quotaBytes: (source && new MemberView(source.handle).quotaBytes) || null,
     clock: { advancedSeconds },
-    alarms: Object.entries(ALARM_TYPES).flatMap(([name, type]) => (alarmBits & alarmBit(type) ? [name] : [])),
+    alarms: ALARMS.filter(({ type }) => alarmBits & alarmBit(type)).map(({ name }) => name),
     load: load.state,
     loadFailure: load.failure,
     members,

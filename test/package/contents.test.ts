@@ -95,6 +95,11 @@ test('the library, the simulator and Kubernetes share one copy of each module', 
   );
 });
 
+test("TypeBox is only in the chunk of the lab's OpenAPI document, and not in the console", () => {
+  const withTypeBox = listFiles('dist/lib', /\.m?js$/).filter(path => read(path).includes('~kind'));
+  assert.match(withTypeBox.join(), /^dist\/lib\/src\/chunks\/openapi-[\w-]+\.js$/);
+});
+
 test('the entry shim of kvorum exports the values of src/index.ts', async () => {
   const exported = Object.keys(createRequire(import.meta.url)('kvorum'));
   assert.deepEqual(exported.sort(), Object.keys(await import('../../src/index.js')));
