@@ -4,10 +4,10 @@
  */
 import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv-requests.js';
+import { runUserCommand } from '../../runtime/user-command.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
 import type { FlagTable } from '../args/flag.js';
-import { runUserCommand } from '../user-command.js';
 import type { Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 

@@ -4,10 +4,10 @@
  */
 import { quote } from '../../base/escape.js';
 import { type EtcdClient, EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
+import { runUserCommand } from '../../runtime/user-command.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { parseArguments, readVariable } from '../args/parse.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
-import { runUserCommand } from '../user-command.js';
 import { ETCDCTL_DIALECT, type Invocation, type Subcommand } from './command.js';
 import { printEvents } from './decoded-output.js';
 import { ControlError, ExitCode } from './errors.js';

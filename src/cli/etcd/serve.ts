@@ -10,7 +10,7 @@ import { type Log, openLog } from '../../host/logger.js';
 import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
 import { StartError } from '../../host/start-error.js';
-import { watchNpm } from '../npm-parent.js';
+import { watchNpm } from '../../runtime/npm-parent.js';
 import { withServer } from '../start/from.js';
 import { stopOnSignals } from '../start/start.js';
 import type { Settings } from './settings.js';

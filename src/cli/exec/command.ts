@@ -14,6 +14,7 @@ import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
+import { runUserCommand } from '../../runtime/user-command.js';
 import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
@@ -23,7 +24,6 @@ import { writeGitIgnore } from '../start/git-ignore.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
-import { runUserCommand } from '../user-command.js';
 import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
 
 /** The flags that `start` does not have. */

@@ -7,10 +7,10 @@
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';
+import { watchNpm } from '../../runtime/npm-parent.js';
 import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
 import type { FlagTexts } from '../args/parse.js';
 import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plane.js';
-import { watchNpm } from '../npm-parent.js';
 import { withServer } from './from.js';
 import { writeGitIgnore } from './git-ignore.js';
 import { prepareKubernetes } from './kubernetes-flags.js';

@@ -8,7 +8,7 @@
  * shells keep waiting, and npm with them, until npm is killed. A server that is meant to outlive its shell keeps
  * running.
  */
-import { readProcessStat, readProcFile } from '../runtime/proc.js';
+import { readProcessStat, readProcFile } from './proc.js';
 
 const POLL_INTERVAL_MS = 500;
 

@@ -3,11 +3,8 @@ import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import crossSpawn from 'cross-spawn';
-import { platform } from '../runtime/platform.js';
-
-type Spawn = (command: string, args: readonly string[], options: SpawnOptions) => ChildProcess;
-/** `file` is the path that the command resolves to. */
-type CrossSpawn = Spawn & { _parse(...args: Parameters<Spawn>): { readonly file: string | undefined } };
+import which from 'which';
+import { platform } from './platform.js';
 
 export interface CommandExit {
   /** The exit code, or 128 plus the number of the signal, as in shells. */
@@ -22,7 +19,7 @@ export interface CommandExit {
 export async function runUserCommand(
   command: string,
   args: readonly string[],
-  options: SpawnOptions,
+  options: Omit<SpawnOptions, 'cwd'>,
   onSpawn?: (pid: number) => void,
 ): Promise<CommandExit> {
   const child = (platform.hasBatchFiles ? spawnOnWindows : spawn)(command, args, options);
@@ -35,9 +32,14 @@ export async function runUserCommand(
  * Commands such as npm, mvn and gradlew are batch files, which Node neither finds nor runs. cross-spawn passes them to
  * cmd.exe with their arguments escaped, and throws for a line break, which cannot be escaped.
  */
-function spawnOnWindows(...args: Parameters<Spawn>): ChildProcess {
+function spawnOnWindows(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   // It would also pass an unknown command to cmd.exe, which prints a message of its own.
-  return (crossSpawn as unknown as CrossSpawn)._parse(...args).file === undefined
-    ? spawn(...args)
-    : crossSpawn(...args);
+  return (existsOnWindows(command, options.env ?? process.env) ? crossSpawn : spawn)(command, args, options);
+}
+
+/** Searches as cross-spawn does: with the extensions of programs, and then without, for a script with a `#!` line. */
+function existsOnWindows(command: string, env: NodeJS.ProcessEnv): boolean {
+  // A copy of `process.env` is case-sensitive, and Windows spells the name `Path`.
+  const path = Object.entries(env).findLast(([name]) => name.toUpperCase() === 'PATH')?.[1];
+  return [process.env.PATHEXT, ';'].some(pathExt => which.sync(command, { path, pathExt, nothrow: true }) !== null);
 }
