@@ -3,7 +3,6 @@ export { applyImport, checkEntrySizes, type ImportResult } from './apply.js';
 export { exportKeys } from './export.js';
 export { KEY_FILE_BYTES_MAX, KEY_FILE_LIMITS, type KeyFile, quoteKey } from './format/entries.js';
 export { parseKeyFile } from './format/parse.js';
-export type { KeyFileFormat } from './format/write.js';
 export { toKeyFile } from './from-object.js';
 export { type ImportPlan, type KeyChange, planImport } from './plan.js';
 export { readKeyFile } from './read.js';

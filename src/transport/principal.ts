@@ -13,7 +13,7 @@
 import { assert } from '../base/assert.js';
 
 const PrincipalKind = { none: 0, token: 1, claims: 2, commonName: 3 } as const;
-export type PrincipalKind = (typeof PrincipalKind)[keyof typeof PrincipalKind];
+type PrincipalKind = (typeof PrincipalKind)[keyof typeof PrincipalKind];
 
 /** A principal as the member sees it. */
 export interface Principal {

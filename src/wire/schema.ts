@@ -13,7 +13,7 @@ import { type FieldSpec, type Message, type MessageInput, type MessageName, sche
 
 export { enums, type Message, type MessageInput, type MessageName } from './schema/messages.js';
 
-export type Scalar = 'bytes' | 'string' | 'bool' | 'int64' | 'uint64' | 'int32' | 'uint32' | 'enum';
+type Scalar = 'bytes' | 'string' | 'bool' | 'int64' | 'uint64' | 'int32' | 'uint32' | 'enum';
 
 /** A compiled field. Also used by the JSON gateway. */
 export interface FieldTable {

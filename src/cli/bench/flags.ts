@@ -11,7 +11,7 @@ import { accessFlags } from '../connect/server.js';
 
 /** The operations, named as in etcd's benchmark tool. */
 const BENCH_OPERATIONS = ['put', 'range', 'txn-put', 'txn-mixed', 'watch', 'watch-latency', 'lease-keepalive'] as const;
-export type BenchOperation = (typeof BENCH_OPERATIONS)[number];
+type BenchOperation = (typeof BENCH_OPERATIONS)[number];
 /** The operations that support --cold. The others need setup, which would warm up the cluster. */
 const COLD_OPERATIONS: readonly BenchOperation[] = ['put', 'txn-put', 'txn-mixed'];
 

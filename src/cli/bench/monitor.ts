@@ -8,7 +8,7 @@ const POLL_TIMEOUT_MS = 2_000;
 
 export type MemberState = 'leader' | 'follower' | 'no leader' | 'no response';
 
-export interface StateChange {
+interface StateChange {
   /** Milliseconds since the start of the process. */
   readonly atMs: number;
   readonly state: MemberState;

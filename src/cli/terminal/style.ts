@@ -4,7 +4,7 @@ import { usesColor } from '../../host/color.js';
 import type { Health } from '../../lab/health.js';
 import { escapeLine } from './escape.js';
 
-export type Color = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
+type Color = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';
 
 /** Returns one line of text, escaped, and colored if the output has colors. */
 export type Paint = (color: Color | undefined, text: string) => string;

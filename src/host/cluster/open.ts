@@ -32,7 +32,7 @@ import { type LoadInitialKeys, prepareInitialKeys, readInitialKeys } from './ini
 import type { RemoteMembers } from './remote-members.js';
 
 /** The parts of the original cluster that a fork uses. */
-export interface ForkParent {
+interface ForkParent {
   /** The fork logs to the same outputs, whose paths may no longer exist. */
   readonly log: Log;
   readonly fill: (directory: DataDirectory) => Promise<void>;

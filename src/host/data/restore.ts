@@ -43,7 +43,7 @@ export interface RestoreOptions {
   readonly onProgress?: (progress: RestoreProgress) => void;
 }
 
-export type { RestoredSnapshot, RestoreProgress };
+export type { RestoredSnapshot };
 
 /** The identity of a new cluster. With `standsFor`, only that member's store is created. */
 export type NewCluster = Pick<ClusterDescription, 'clusterId' | 'token' | 'members' | 'standsFor'>;

@@ -29,7 +29,7 @@ import { debugVars } from './debug-vars.js';
 import { type HealthMember, serveHealth } from './health.js';
 
 /** The parts of a member that plain HTTP uses. */
-export type HttpMember = HealthMember;
+type HttpMember = HealthMember;
 
 export interface PlainHttpOptions {
   readonly access: AccessRules;

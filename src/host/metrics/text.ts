@@ -9,7 +9,7 @@
  * the main thread for several milliseconds.
  */
 
-export type FamilyType = 'counter' | 'gauge' | 'histogram';
+type FamilyType = 'counter' | 'gauge' | 'histogram';
 
 /** The names and values, in any order. */
 export type Labels = readonly (readonly [name: string, value: string])[];

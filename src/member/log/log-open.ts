@@ -33,7 +33,7 @@ import {
 } from './write-ahead-log.js';
 
 /** The first content of the log of a new cluster's member. */
-export interface InitialLog {
+interface InitialLog {
   /** Consecutive from index 1. */
   readonly entries: readonly Entry[];
   readonly hardState: HardState;

@@ -14,7 +14,7 @@ import { StoreGate } from '../../transport/store-gate.js';
 import { type TickedMember, Ticker } from './ticker.js';
 
 /** Measures the loop. */
-export interface LoopObserver {
+interface LoopObserver {
   /** A turn of `turnMs` has ended. `busyMs` is the time of all turns in this thread since the member's start. */
   turned(turnMs: number, busyMs: number): void;
   /** The thread was woken from its sleep `latencyMs` after its doorbell was rung. */

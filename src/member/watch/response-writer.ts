@@ -15,7 +15,7 @@ import { encodeWatchResponse, eventSize, type WatchNotice, watchIdSize } from '.
 import type { Stream, Watcher } from './watcher.js';
 
 /** Receives the responses. */
-export interface WatchSink {
+interface WatchSink {
   /** Sends a complete WatchResponse to one stream. The sink copies the bytes. */
   message(streamId: number, response: Uint8Array): void;
   /**

@@ -27,8 +27,6 @@ import { WatchResponseWriter, type WatchResponseWriterOptions } from './response
 import { Stream, Watcher, WatcherState } from './watcher.js';
 import { Watchers } from './watchers.js';
 
-export type { WatchSink } from './response-writer.js';
-
 /** Authorizes the clients of watch streams. */
 export interface WatchPermissions {
   /**

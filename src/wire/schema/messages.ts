@@ -23,7 +23,7 @@ export const schema = { ...etcdserverpb, ...packages, ...raft, ...kvorumpb } as 
 >;
 
 export type FieldSpec = readonly [number: number, type: string, label?: string];
-export type Schema = typeof schema;
+type Schema = typeof schema;
 export type MessageName = keyof Schema;
 
 /** Enum -> value name -> number. */
