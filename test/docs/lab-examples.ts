@@ -1,15 +1,14 @@
-/** Runs the example tests in docs/lab.md as written. The first line of each gives its file name and command. */
+/** Runs the tests in examples/lab. The first line of each gives its command. */
 import assert from 'node:assert/strict';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { KVORUM, runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { packageRoot } from '../support/package-root.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
-import { pages } from './pages.js';
 
-/** All blocks of the page. */
-export const blocks = pages.find(({ path }) => path === 'docs/lab.md')?.blocks ?? [];
+export const LAB_EXAMPLES = join(packageRoot, 'examples', 'lab');
 
 /** Debian's golang-etcd-server-dev provides the etcd 3.4 client, under its old import path. */
 export const GO_SOURCES = '/usr/share/gocode';
@@ -26,16 +25,15 @@ interface ExampleOptions {
   readonly edit?: (text: string) => string;
 }
 
-/** Writes the example in `language` to its file and runs it against a cluster. */
+/** Copies the example file `name` to a temporary directory and runs it against a cluster. */
 export async function runExample(
   t: TestContext,
-  language: string,
+  name: string,
   { programs = {}, variables = {}, edit = text => text }: ExampleOptions = {},
 ): Promise<void> {
-  const text =
-    blocks.find(block => block.language === language && block.settings.get('not-run') === 'file')?.text ?? '';
-  const [, name = '', words = ''] = /^(?:#|\/\/) (\S+): kvorum exec --lab -- (.*)$/m.exec(text) ?? [];
-  assert.ok(name !== '', `docs/lab.md has no ${language} example whose first line gives its command`);
+  const text = readFileSync(join(LAB_EXAMPLES, name), 'utf8');
+  const words = /^.*: kvorum exec --lab -- (.*)/.exec(text)?.[1];
+  assert.ok(words !== undefined, `the first line of ${name} must give its command`);
   const directory = temporaryDirectory(t);
   writeFileSync(join(directory, name), edit(text));
   const bin = join(directory, 'bin');

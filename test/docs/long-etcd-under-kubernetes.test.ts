@@ -1,6 +1,6 @@
 /**
- * Runs the commands of docs/etcd-under-kubernetes.md in one shell. The output of a block must contain the lines of the
- * text block that follows it, in their order. `…` stands for any text.
+ * Runs the `not-run=session` commands of docs/kubernetes.md in one shell. The output of a block must contain the lines of
+ * the text block that follows it, in their order. `…` stands for any text.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,7 +13,7 @@ const SEPARATOR = '== next block ==';
 /** After a failed command, a background job would keep the shell's output open. */
 const PROLOGUE = `exec 2>&1; trap 'code=$?; trap "" TERM; kill 0; exit $code' EXIT`;
 
-const blocks = pages.find(({ path }) => path === 'docs/etcd-under-kubernetes.md')?.blocks ?? [];
+const blocks = pages.find(({ path }) => path === 'docs/kubernetes.md')?.blocks ?? [];
 
 function toPattern(line: string): RegExp {
   const escaped = line.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -21,10 +21,10 @@ function toPattern(line: string): RegExp {
   return new RegExp(`^${escaped.replace(/(?<=\S) +/g, ' +').replaceAll('…', '.*')}$`);
 }
 
-test('the guide "etcd under Kubernetes" runs as written', NEEDS_KUBERNETES, async () => {
+test('the shell session of the Kubernetes guide runs as written', NEEDS_KUBERNETES, async () => {
   const sandbox = Sandbox.open();
   const directory = sandbox.checkout();
-  const commands = blocks.filter(({ language }) => language === 'sh');
+  const commands = blocks.filter(({ settings }) => settings.get('not-run') === 'session');
   assert.ok(commands.length > 0);
   const script = [PROLOGUE, ...commands.map(({ text }) => `${text}echo '${SEPARATOR}'`)].join('\n');
   const { code, output } = await sandbox.run(['/bin/sh', '-ec', script], directory, {
