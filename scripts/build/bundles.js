@@ -40,11 +40,18 @@ const LIBRARY = {
   // Only the simulator imports the members' code here, and its disks are in memory.
   plugins: [emptyPackages('lmdb'), builtInsWithoutRequire, realRandomInComlink],
   output: {
-    chunkFileNames: 'src/chunks/[name]-[hash].js',
+    // jest-setup.ts loads src/chunks outside of jest's sandbox, but Kubernetes must read the sandbox's `process.env`.
+    chunkFileNames: ({ moduleIds }) =>
+      `src/${moduleIds.some(isKubernetesModule) ? 'kubernetes' : 'chunks'}/[name]-[hash].js`,
     // The client and its imports form one chunk, which a user's bundler may take in.
     codeSplitting: { groups: [{ name: 'client', test: id => toProjectPath(id) === 'src/client/index.ts' }] },
   },
 };
+
+/** @param {string} id */
+function isKubernetesModule(id) {
+  return toProjectPath(id).startsWith('src/kubernetes/');
+}
 
 /** @type {BuildOptions} */
 const FIXTURES = {

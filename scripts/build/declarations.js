@@ -1,7 +1,7 @@
 /** Emits the declarations with tsc, and bundles those that the entries export or refer to. */
 import { execFile } from 'node:child_process';
-import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'rolldown';
 import { dts } from 'rolldown-plugin-dts';
@@ -9,19 +9,6 @@ import { MANIFEST, ROOT, TYPES } from './project.js';
 
 /** Receives the output of tsc, and is removed afterwards. */
 const EMITTED = join(TYPES, 'emitted');
-/** The entries, as paths in src. src/tsconfig.json lists them too. */
-const ENTRIES = [
-  'index.d.ts',
-  'client/index.d.ts',
-  'simulator/index.d.ts',
-  'kubernetes/index.d.ts',
-  'testing/index.d.ts',
-  'testing/vitest.d.mts',
-  'testing/playwright.d.ts',
-  'testing/jest-environment.d.ts',
-  'testing/jest-globals.d.ts',
-  'testing/jest-preset.d.ts',
-];
 
 export async function emitDeclarations() {
   const args = [
@@ -37,7 +24,7 @@ export async function emitDeclarations() {
   });
   await build({
     cwd: EMITTED,
-    input: Object.fromEntries(ENTRIES.map(path => [path.replace(/\.m?ts$/, ''), `./${path}`])),
+    input: listEntries(),
     external: [
       /^node:/,
       /^kvorum\b/,
@@ -57,4 +44,14 @@ export async function emitDeclarations() {
   // These entries have a file for `import` and one for `require`.
   writeFileSync(join(TYPES, 'client/index.d.mts'), "export * from './index.js';\n");
   copyFileSync(join(TYPES, 'testing/vitest.d.ts'), join(TYPES, 'testing/vitest.d.mts'));
+}
+
+/** Maps the name of each bundle to the file that tsc has emitted for an entry in src/tsconfig.json. */
+function listEntries() {
+  /** @type {{ files: string[] }} */
+  const { files } = JSON.parse(readFileSync(join(ROOT, 'src/tsconfig.json'), 'utf8'));
+  const entries = files.filter(file => !file.endsWith('.d.ts')).map(file => posix.parse(file));
+  return Object.fromEntries(
+    entries.map(({ dir, name, ext }) => [posix.join(dir, `${name}.d`), `./${posix.join(dir, name)}.d${ext}`]),
+  );
 }

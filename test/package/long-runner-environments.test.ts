@@ -99,6 +99,23 @@ test('vitest: the entries share their classes when kvorum is inlined, as a linke
   await assertPasses(project, ['run'], /Tests +1 passed/);
 });
 
+test('jest: kvorum/kubernetes reads the environment of the test file, and throws the classes of kvorum', async t => {
+  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom@30']], {
+    'jest.config.json': JSON.stringify({
+      testEnvironment: 'kvorum/testing/jest-environment',
+      testEnvironmentOptions: { members: 1 },
+      transform: {},
+    }),
+    'a.test.js': `test('fails to start', async () => {
+      process.env.TEST_ASSET_KUBE_APISERVER = 'set-by-the-test';
+      const error = await require('kvorum/kubernetes').startKubernetes().then(k8s => k8s.close(), error => error);
+      expect(error).toBeInstanceOf(require('kvorum').StartError);
+      expect(error.message).toContain('set-by-the-test');
+    }, 120_000);`,
+  });
+  await assertPasses(project, [], /Tests: +1 passed/);
+});
+
 test('jest: fake timers and jsdom as the base environment; no data directory is left', async t => {
   const file = (check: string, beforeImport = '', afterImport = ''): string => `
     ${beforeImport};
