@@ -18,17 +18,15 @@ export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   machines: 'needs etcd on separate machines',
   packing: 'changes the checkout and a project next to it',
   runner: 'test/package/long-runners.test.ts runs equivalent code in separate projects',
-  session: 'test/docs/long-etcd-under-kubernetes.test.ts runs all blocks of this page in one shell',
+  session: 'test/docs/long-etcd-under-kubernetes.test.ts runs these blocks in one shell',
   suite: 'runs the test suite itself',
 };
 
 /** Maps the ports in the documentation to the free ports that replace them. */
 export type Ports = ReadonlyMap<string, number>;
 
-/** Test runners for blocks such as `with=jest`: the program, its arguments and the suffix of test files. */
+/** Test runners for blocks such as `with=vitest`: the program, its arguments and the suffix of test files. */
 export const RUNNERS: Readonly<Record<string, { program: string; flags: readonly string[]; suffix: string }>> = {
-  jest: { program: 'bin/jest.js', flags: ['--rootDir', '.'], suffix: '.test.cjs' },
-  mocha: { program: 'bin/mocha.js', flags: [], suffix: '.test.mjs' },
   vitest: { program: 'vitest.mjs', flags: ['run'], suffix: '.test.ts' },
 };
 
