@@ -42,7 +42,7 @@ export const builtInsWithoutRequire = {
 export const realRandomInComlink = {
   name: 'real-random-in-comlink',
   transform: {
-    filter: { id: '**/node_modules/comlink/**' },
+    filter: { id: /node_modules[\\/]comlink[\\/]/ },
     async handler(source, id) {
       const random = join(ROOT, 'src/runtime/bundle-globals.ts');
       const { code, map } = await transform(id, source, {
