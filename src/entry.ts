@@ -3,7 +3,7 @@
  * in a way that a user's bundler does not follow. Inside a user's bundle only the client works, because members need the
  * package's files and addons.
  */
-import { StartError } from './host/start-error.js';
+import { StartError } from './base/start-error.js';
 
 type Library = typeof import('./index.js');
 

@@ -32,6 +32,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
 }
 
 export type { Logger } from 'pino';
+export { StartError } from './base/start-error.js';
 export * from './client/index.js';
 export type {
   AddMemberOptions,
@@ -81,7 +82,6 @@ export type {
   TraceRecord,
 } from './host/intercept/types.js';
 export type { SavedSnapshot } from './host/member/snapshots.js';
-export { StartError } from './host/start-error.js';
 export type { ClientCredentials } from './host/tls/auto.js';
 export type { Faults as PermilleFaults } from './transport/faults.js';
 export type { EncodedSnapshot } from './transport/tasks.js';

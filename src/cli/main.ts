@@ -5,11 +5,11 @@
  */
 import { isatty } from 'node:tty';
 import { didYouMean } from '../base/nearest.js';
+import { explainFileError, invalidOption, StartError } from '../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
-import { explainFileError, invalidOption, StartError } from '../host/start-error.js';
 import { clusterOptions, readFlags, readLabFlags } from './args/cluster-options.js';
 import { toValues } from './args/parse.js';
 import { START_HELP_FLAGS } from './args/start-flags.js';

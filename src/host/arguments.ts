@@ -1,7 +1,8 @@
 /** Validates the arguments of real and simulated clusters at run time. Every check throws StartError. */
+
+import { invalidOption, StartError } from '../base/start-error.js';
 import { findProblem, type OptionRules, type optionRules } from '../runtime/option-rules.js';
 import { anyOf, isRecord, mustBe, OBJECT, orNull, type Rule, STRING } from '../runtime/value-rules.js';
-import { invalidOption, StartError } from './start-error.js';
 
 /** The properties by which a member can be named. */
 interface Named {

@@ -1,9 +1,9 @@
 /** Starts the threads that open stores when the host is itself a worker, which its parent may terminate at any time. */
 import { isMainThread, Worker } from 'node:worker_threads';
 import type { GuardedOptions } from '../guard/boot.js';
+import { inheritedOptions } from '../runtime/exec-argv.js';
 import { platform } from '../runtime/platform.js';
 import { bundledPath } from './bundled.js';
-import { inheritedOptions } from './exec-argv.js';
 
 /** Whether a thread that opens a store must be a {@link GuardedWorker}. */
 export const NEEDS_GUARDS = !isMainThread && platform.exportsLibuv;

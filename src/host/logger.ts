@@ -12,15 +12,15 @@ import { createRequire } from 'node:module';
 import { isatty } from 'node:tty';
 import pino, { type Logger } from 'pino';
 import { EMPTY_BYTES } from '../base/bytes.js';
+import { invalidOption, StartError } from '../base/start-error.js';
 import type { Timer } from '../runtime/clock.js';
+import { usesColor } from '../runtime/color.js';
 import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
 import { sleepSync } from '../runtime/sleep-sync.js';
 import { bundledPath } from './bundled.js';
-import { usesColor } from './color.js';
 import { nameOf } from './config/option-names.js';
 import type { LogFormat, LogLevel } from './config/options.js';
-import { invalidOption, StartError } from './start-error.js';
 
 export interface LogSettings {
   readonly level: LogLevel;

@@ -9,10 +9,10 @@
  * is between two turns (transport/store-gate.ts), and removes the directories of ephemeral clusters.
  */
 import { getEnvironmentData } from 'node:worker_threads';
+import { StartError } from '../base/start-error.js';
 import { describeAddonFailure } from '../loader/addon-failure.js';
 import loadLmdbAddon, { LMDB_ADDON_KEY } from '../loader/lmdb-addon.js';
 import { STORE_GATE_KEY, StoreGate } from '../transport/store-gate.js';
-import { StartError } from './start-error.js';
 
 /** A member's turn takes milliseconds. One that takes this long is blocked by an unresponsive disk. */
 const EXIT_TIMEOUT_MS = 10_000;

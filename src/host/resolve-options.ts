@@ -7,6 +7,7 @@
  */
 
 import { parseDurationMs } from '../base/duration.js';
+import { invalidOption } from '../base/start-error.js';
 import type { Http2Limits } from '../http2/limits.js';
 import type { MemberSettings } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
@@ -29,7 +30,6 @@ import { OPTIONS } from './config/schema.js';
 import { checkClusterOptionTypes, checkOptionValues } from './config/validate.js';
 import type { AccessRules } from './gateway/access.js';
 import type { LogSettings } from './logger.js';
-import { invalidOption } from './start-error.js';
 
 /** The HTTP features of an endpoint, its access rules and its connection limits. */
 export interface HttpSettings extends AccessRules {

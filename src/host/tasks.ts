@@ -9,6 +9,8 @@ import { once } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import type { KvorumErrorCode } from '../base/errors.js';
+import { StartError } from '../base/start-error.js';
+import { inheritedOptions } from '../runtime/exec-argv.js';
 import type {
   CertificateTask,
   EncodedSnapshot,
@@ -22,10 +24,8 @@ import type {
   TaskOutcome,
 } from '../transport/tasks.js';
 import { bundledPath } from './bundled.js';
-import { inheritedOptions } from './exec-argv.js';
 import { GuardedWorker, NEEDS_GUARDS } from './guarded-worker.js';
 import { prepareStoreThreads } from './process.js';
-import { StartError } from './start-error.js';
 
 const THREADS_MAX = 2;
 const IDLE_TIMEOUT_MS = 5_000;

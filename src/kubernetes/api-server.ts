@@ -1,5 +1,5 @@
 /** Runs kube-apiserver on any etcd, with generated credentials, and waits until it is ready. */
-import { StartError } from '../host/start-error.js';
+import { StartError } from '../base/start-error.js';
 import type { Workspace } from '../host/workspace/workspace.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
 import { ApiClient } from './api-client.js';

@@ -1,7 +1,8 @@
 /** Finds the fault of the cluster that keeps an operation of Kubernetes from finishing. */
+
+import { StartError } from '../base/start-error.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterMember, MemberSupervisor } from '../host/cluster/supervisor.js';
-import { StartError } from '../host/start-error.js';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 

@@ -8,12 +8,12 @@
  * Checkpoints and resets run one at a time.
  */
 import { inspect } from 'node:util';
+import { StartError } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
 import { orAborted } from '../client/scope.js';
 import { checkNoArgument } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
-import { StartError } from '../host/start-error.js';
 import { Workspace } from '../host/workspace/workspace.js';
 import { keepAliveUntil } from '../runtime/hold-process.js';
 import { realClock } from '../runtime/real-clock.js';

@@ -1,7 +1,8 @@
 /** Validates the options of `startKubernetes` at run time, for callers without a type checker. */
+
+import { invalidOption } from '../base/start-error.js';
 import { checkOptionsArgument, nullableRules } from '../host/arguments.js';
 import { optionOrFlag } from '../host/config/option-names.js';
-import { invalidOption } from '../host/start-error.js';
 import { TIMER_MS_MAX } from '../runtime/clock.js';
 import { anyOf, BOOLEAN, mustBe, NUMBER, OBJECT, SIGNAL, STRING, STRINGS } from '../runtime/value-rules.js';
 import type { KubernetesOptions } from './types.js';

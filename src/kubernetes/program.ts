@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, join, parse } from 'node:path';
 import { escapeLine } from '../base/escape.js';
-import { StartError } from '../host/start-error.js';
+import { StartError } from '../base/start-error.js';
 import type { Workspace } from '../host/workspace/workspace.js';
 import { platform } from '../runtime/platform.js';
 

@@ -1,7 +1,7 @@
 /** Returns the store to a baseline, and repeats that until nothing that acted on the previous objects writes any more. */
 import { escapeLine } from '../base/escape.js';
+import { StartError } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
-import { StartError } from '../host/start-error.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { Baseline, Differences } from './baseline.js';
 import { DEFINITIONS, finishDeletion, isBeingDeleted } from './definitions.js';

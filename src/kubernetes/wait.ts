@@ -1,6 +1,7 @@
 /** Polling and deadlines, on the real clock. */
+
+import { StartError } from '../base/start-error.js';
 import { orAborted } from '../client/scope.js';
-import { StartError } from '../host/start-error.js';
 import { realClock } from '../runtime/real-clock.js';
 import { poll } from '../runtime/retry.js';
 

@@ -1,7 +1,7 @@
 /** The errors of the lab API, and the HTTP status of every other error. */
 import type { KvorumError } from '../base/errors.js';
+import { StartError } from '../base/start-error.js';
 import { EtcdError, GrpcCode } from '../client/client.js';
-import { StartError } from '../host/start-error.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 
 const MESSAGE_LENGTH_MAX = 1_000;

@@ -1,6 +1,7 @@
 /** Waits for a leader on behalf of a lab request. */
+
+import { StartError } from '../base/start-error.js';
 import type { Cluster } from '../host/cluster/cluster.js';
-import { StartError } from '../host/start-error.js';
 import { LabError } from './error.js';
 import { type QueryParams, WAIT_MS } from './queries.js';
 import type { Leader } from './responses.js';

@@ -1,7 +1,7 @@
 /** The arguments of `simulate`. */
 
+import { invalidOption } from '../base/start-error.js';
 import { checkOptionsArgument, invalidArgument } from '../host/arguments.js';
-import { invalidOption } from '../host/start-error.js';
 import { optionRules } from '../runtime/option-rules.js';
 import { BOOLEAN, FUNCTION, mustBe, NUMBER, type Rule as ValueRule } from '../runtime/value-rules.js';
 

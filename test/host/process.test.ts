@@ -1,7 +1,7 @@
 /** Programs that exit while their cluster is open exit promptly and leave no files behind. Threads inherit few options. */
 import assert from 'node:assert/strict';
 import { beforeEach, type TestContext, test } from 'node:test';
-import { inheritedOptions } from '../../src/host/exec-argv.js';
+import { inheritedOptions } from '../../src/runtime/exec-argv.js';
 import { type RunningCommand, startCommand } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';

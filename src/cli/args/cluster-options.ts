@@ -3,6 +3,7 @@
  * means `--flag`, and setting both a flag and its variable is an error.
  */
 import { nearest } from '../../base/nearest.js';
+import { invalidOption } from '../../base/start-error.js';
 import type { OptionSpec } from '../../host/config/option-spec.js';
 import type { ClusterOptions, ClusterTlsOptions } from '../../host/config/options.js';
 import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../host/config/schema.js';
@@ -10,7 +11,6 @@ import { checkValue } from '../../host/config/validate.js';
 import { initialMemberCount } from '../../host/data/description.js';
 import { restoredMemberCount } from '../../host/data/etcd-files.js';
 import { isSharedUrl } from '../../host/resolve-options.js';
-import { invalidOption } from '../../host/start-error.js';
 import { findFlag } from './etcd-flags.js';
 import { type Flag, type FlagTable, variableOf } from './flag.js';
 import { type FlagTexts, KVORUM_DIALECT, parseArguments, requireValue, toValues } from './parse.js';

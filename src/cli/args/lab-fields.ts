@@ -1,5 +1,5 @@
 /** The fields of lab requests (lab/fields.ts) as command-line flags. */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { FIELD_KINDS, type Field } from '../../lab/fields.js';
 import type { Flag } from './flag.js';
 

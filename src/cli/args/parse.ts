@@ -6,7 +6,7 @@
  * {@link parseArguments} returns both. `kvorum-etcd` collects the texts itself, also from a configuration file.
  */
 import { didYouMean } from '../../base/nearest.js';
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { type Flag, type FlagTable, type FlagValues, placeholderOf } from './flag.js';
 import { type Dialect, tokenize } from './tokens.js';
 import { describeValues, parseValue } from './values.js';

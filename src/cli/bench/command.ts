@@ -6,8 +6,8 @@
  * Flags that etcd's benchmark tool also has keep its names.
  */
 import { loadavg } from 'node:os';
+import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
-import { StartError } from '../../host/start-error.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { printHelp } from '../args/help.js';

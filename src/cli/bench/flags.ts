@@ -1,7 +1,7 @@
 /**
  * The flags of `kvorum bench`, and their conversion to a benchmark plan.
  */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { type HelpText, helpFlags } from '../args/help.js';

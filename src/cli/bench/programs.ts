@@ -1,5 +1,5 @@
 /** Turns the arguments into the measurements of one of the four modes. */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { createGroups, createSizeFlags, type Group } from './compare/groups.js';
 import { type BenchPlan, countPairs, createPlan, rejectFlags, startsAllSides, type Values } from './flags.js';
 import type { Cell } from './measure.js';

@@ -2,7 +2,7 @@
  * Decides which clusters a run measures. A cluster of the user is loaded only if a flag names it: neither a cluster in
  * the current folder nor ETCDCTL_ENDPOINTS is enough.
  */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { variableOf } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { findRunningCluster, findTarget } from '../connect/running-cluster.js';

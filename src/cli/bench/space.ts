@@ -2,7 +2,7 @@
  * Limits the writes of a run, so that the cluster stays below its storage quota. Every put adds a revision, also if it
  * overwrites a key. The size is estimated in advance, because the size that a member reports lags behind its log.
  */
-import { StartError } from '../../host/start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { megabytes } from '../terminal/printer.js';
 
 const USABLE_QUOTA_FRACTION = 0.8;

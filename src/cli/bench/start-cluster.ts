@@ -5,17 +5,17 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { TlsOptions } from '../../client/connect.js';
 import { bundledPath } from '../../host/bundled.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { freePorts } from '../../host/endpoint/ports.js';
-import { inheritedOptions } from '../../host/exec-argv.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { autoTls } from '../../host/tls/auto.js';
 import type { RunOptions, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
+import { inheritedOptions } from '../../runtime/exec-argv.js';
 
 export interface StartedCluster {
   readonly name: string;

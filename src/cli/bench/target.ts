@@ -5,10 +5,10 @@
  * also after Ctrl-C. It compacts only on request, because that discards the history of the user's keys too.
  */
 import { randomInt } from 'node:crypto';
+import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient, MemberStatus } from '../../client/client.js';
 import { Login } from '../../client/login.js';
-import { StartError } from '../../host/start-error.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
 import { GrpcCode } from '../../wire/errors.js';

@@ -1,7 +1,8 @@
 /** Opens the load of an operation on a target, and creates the keys or leases that it needs. */
+
+import { invalidOption } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
-import { invalidOption } from '../../host/start-error.js';
 import { Driver, type Load } from '../../load/driver.js';
 import { openKeepaliveLoad } from '../../load/keepalive-load.js';
 import type { LoadError } from '../../load/recorder.js';

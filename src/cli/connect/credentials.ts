@@ -4,7 +4,7 @@
  * stdin.
  */
 import { StringDecoder } from 'node:string_decoder';
-import { invalidOption, type StartError } from '../../host/start-error.js';
+import { invalidOption, type StartError } from '../../base/start-error.js';
 import type { FlagTable } from '../args/flag.js';
 import { readInputLine } from '../terminal/input.js';
 

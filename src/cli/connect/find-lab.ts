@@ -1,4 +1,4 @@
-import { StartError } from '../../host/start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { readVariable } from '../args/parse.js';
 import { type LabAddress, parseLabUrl } from './lab-client.js';
 import { requireRunningCluster } from './running-cluster.js';

@@ -1,5 +1,5 @@
 /** Requests to the lab of a running cluster. */
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { type Credentials, LOGIN_REMEDY } from './credentials.js';
 

@@ -8,6 +8,7 @@
  */
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { hasRemoteMembers } from '../../host/data/description.js';
 import { readDescriptionFile } from '../../host/data/description-file.js';
@@ -16,7 +17,6 @@ import { DirectoryLock } from '../../host/data/lock.js';
 import { isSuspended } from '../../host/data/process-identity.js';
 import { RECORD_FILE, type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
 import { isPortFree } from '../../host/endpoint/ports.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { accessFlags, endpointsFlag, readServer, type Server } from './server.js';

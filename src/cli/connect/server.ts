@@ -2,10 +2,11 @@
  * Reads the connection settings of a command as etcdctl does: from --endpoints, --cacert, --cert, --key,
  * --insecure-skip-tls-verify, --user and --password, or from ETCDCTL_ENDPOINTS, ETCDCTL_CACERT and so on.
  */
+
+import { invalidOption } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import { type ConnectOptions, connect, connectInternally as connectWithoutRules } from '../../client/connect.js';
 import { endpointsOf } from '../../client/connect-options.js';
-import { invalidOption } from '../../host/start-error.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from './credentials.js';

@@ -1,8 +1,8 @@
 /** The flags `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify`, with etcdctl's variables. */
 import { readFileSync } from 'node:fs';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { ConnectOptions, TlsOptions } from '../../client/connect.js';
 import type { RecordedTls } from '../../host/data/running-record.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 
 export const tlsFlags = {

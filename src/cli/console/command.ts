@@ -1,5 +1,5 @@
 /** `kvorum console`: prints the URL of a running cluster's web console. */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { findLab } from '../connect/find-lab.js';

@@ -4,8 +4,9 @@
  *
  *     arguments --flags--> Invocation { values, output, connect } --run--> exit code; on failure `Error: …` on stderr
  */
+
+import { StartError } from '../../base/start-error.js';
 import { type CallOptions, type EtcdClient, EtcdError } from '../../client/client.js';
-import { StartError } from '../../host/start-error.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments, suggestFlag } from '../args/parse.js';

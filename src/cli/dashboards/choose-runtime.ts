@@ -1,5 +1,5 @@
 /** Chooses what runs Prometheus and Grafana, and tells the user what to do if one of them is missing. */
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { findProgram } from '../../runtime/programs.js';
 import type { Printer } from '../terminal/printer.js';

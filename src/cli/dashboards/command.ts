@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { shellQuote } from '../../host/data/files.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';

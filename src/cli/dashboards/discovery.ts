@@ -7,10 +7,10 @@ import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError, GrpcCode, type Member } from '../../client/client.js';
 import type { TlsOptions } from '../../client/connect.js';
 import { type ListenAddress, parseClientUrl, urlOf } from '../../host/config/listen-address.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import {
   type ConnectionValues,
   DEFAULT_DATA_DIR,

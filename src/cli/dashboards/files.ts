@@ -7,9 +7,9 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { makeDirectories } from '../../host/data/files.js';
 import { type OutputFile, recognizeText, writeOutputFiles } from '../../host/output/files.js';
-import { StartError } from '../../host/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { instanceOf, type ScrapedCluster } from './discovery.js';
 import {

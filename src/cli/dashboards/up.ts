@@ -5,8 +5,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import { parse } from 'yaml';
+import { StartError } from '../../base/start-error.js';
 import { freePorts } from '../../host/endpoint/ports.js';
-import { StartError } from '../../host/start-error.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import { watchNpm } from '../../runtime/npm-parent.js';

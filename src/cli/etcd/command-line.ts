@@ -4,7 +4,7 @@
  * `-flag` and `--flag` are equivalent, a boolean takes its value only after `=`, and the first argument that is not a
  * flag ends the flags. The flags that only `kvorum start` has are accepted too.
  */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { type EtcdFlag, findFlag, GATE_FLAGS, listFlagNames } from '../args/etcd-flags.js';
 import { describeFlag } from '../args/flag.js';

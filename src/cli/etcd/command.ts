@@ -3,8 +3,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { MemberThreads } from '../../host/member/thread.js';
-import { StartError } from '../../host/start-error.js';
 import { variableOf } from '../args/flag.js';
 import type { FlagTexts } from '../args/parse.js';
 import { readVariable } from '../args/parse.js';

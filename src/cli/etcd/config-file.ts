@@ -12,7 +12,7 @@ import { readFileSync } from 'node:fs';
 import { isCollection, isMap, isScalar, isSeq } from 'yaml';
 import { decodeUtf8OrUtf16 } from '../../base/byte-order-mark.js';
 import { nearest } from '../../base/nearest.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { findValueError, setFlag } from './command-line.js';

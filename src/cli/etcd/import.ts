@@ -1,8 +1,9 @@
 /** Imports the output of etcd's restore before `kvorum-etcd` starts on it. */
+
+import { StartError } from '../../base/start-error.js';
 import { clusterWithAllMembers, importCluster } from '../../host/cluster/initial-data.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { resolveOptions } from '../../host/resolve-options.js';
-import { StartError } from '../../host/start-error.js';
 import { logFatal, openEtcdLog } from './serve.js';
 import type { Settings } from './settings.js';
 

@@ -2,8 +2,9 @@
  * Converts etcd's flags for TLS between members to the options of the peer port. A flag that restricts access is
  * rejected wherever it could not be enforced; etcd ignores it there.
  */
+
+import { invalidOption } from '../../base/start-error.js';
 import type { PeerTlsOptions } from '../../host/peers/port/types.js';
-import { invalidOption } from '../../host/start-error.js';
 import { findFlag, isEtcd2Flag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { isTrue } from '../args/values.js';

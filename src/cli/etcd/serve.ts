@@ -3,13 +3,13 @@
  * requests` on success, and `address already in use` if the harness should try another port.
  */
 import type { Logger } from 'pino';
+import { StartError } from '../../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import { type Log, openLog } from '../../host/logger.js';
 import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
-import { StartError } from '../../host/start-error.js';
 import { watchNpm } from '../../runtime/npm-parent.js';
 import { withServer } from '../start/from.js';
 import { stopOnSignals } from '../start/start.js';

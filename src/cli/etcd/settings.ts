@@ -2,6 +2,7 @@
  * Converts etcd's flags to the options of a cluster, by default with one member. Errors that etcd has use its text.
  */
 
+import { invalidOption, type StartError } from '../../base/start-error.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { type ClusterDescription, hasRemoteMembers, peekDescription } from '../../host/data/description.js';
@@ -9,7 +10,6 @@ import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import type { NamedMember, PeerOptions } from '../../host/peers/options.js';
 import { DEFAULT_CLIENT_PORTS } from '../../host/resolve-options.js';
-import { invalidOption, type StartError } from '../../host/start-error.js';
 import { canonicalPeerUrls, normalizePeerUrls } from '../../wire/peer-urls.js';
 import { clusterOptions, readLabFlags } from '../args/cluster-options.js';
 import { CURRENT_FLAGS, findFlag } from '../args/etcd-flags.js';

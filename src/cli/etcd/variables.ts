@@ -2,8 +2,9 @@
  * Reads the ETCD_* variables. Those of etcd's flags follow etcd's rules. The others may belong to some script that
  * happens to use the prefix, so they never prevent a start, and each one that takes effect is logged.
  */
+
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { resolveOptions } from '../../host/resolve-options.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { type EtcdFlag, isEtcd2Flag, isFlagOfEtcd } from '../args/etcd-flags.js';
 import { variableOf } from '../args/flag.js';
 import type { FlagTexts } from '../args/parse.js';

@@ -13,7 +13,7 @@ import {
   parseAllDocuments,
   type YAMLMap,
 } from 'yaml';
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 
 export interface YamlEntry {
   readonly key: string;

@@ -7,9 +7,10 @@
  * exits with its exit code. After a `kill -9` of this process, a watchdog terminates the command and removes the
  * temporary data. On Windows, the system terminates the command.
  */
+
+import { invalidOption } from '../../base/start-error.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
-import { invalidOption } from '../../host/start-error.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
 import { platform } from '../../runtime/platform.js';

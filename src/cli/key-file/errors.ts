@@ -1,8 +1,8 @@
 /** Converts the errors of an export or import to one line with a remedy. */
 import { KvorumError } from '../../base/errors.js';
+import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { hasEtcdMessage } from '../../client/errors.js';
-import { StartError } from '../../host/start-error.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { LOGIN_REMEDY } from '../connect/credentials.js';
 import { isUnanswered, requiresLogin } from '../connect/probe.js';

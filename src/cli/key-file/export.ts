@@ -1,5 +1,5 @@
 /** `kvorum export [PREFIX]`: prints the keys of kvorum or etcd as a key file. */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { exportKeys } from '../../key-file/index.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';

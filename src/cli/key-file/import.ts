@@ -1,6 +1,7 @@
 /** `kvorum import FILE`: validates a key file, compares it with kvorum or etcd, and writes the differences. */
+
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import {
   applyImport,
   type ImportPlan,

@@ -1,6 +1,6 @@
 /** `kvorum kubernetes install [VERSION]`: the only part of kvorum that downloads the programs of Kubernetes. */
 import { constants } from 'node:os';
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { installRelease } from '../../kubernetes/binaries/install.js';
 import { parseHttpUrl } from '../../kubernetes/binaries/release-index.js';
 import { findStore } from '../../kubernetes/binaries/store.js';

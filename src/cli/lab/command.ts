@@ -7,7 +7,7 @@
  * The commands and their arguments are defined in lab/actions.ts and lab/queries.ts.
  */
 import { didYouMean } from '../../base/nearest.js';
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';

@@ -9,9 +9,9 @@
  * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal.
  */
 import { existsSync } from 'node:fs';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError, type Member } from '../../client/client.js';
 import { freePeerUrl } from '../../host/resolve-options.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import type { FlagTable } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';

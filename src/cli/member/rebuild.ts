@@ -2,6 +2,7 @@
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { findMember } from '../../host/arguments.js';
 import { currentMembers, hasRemoteMembers, memberFolderName, peekDescription } from '../../host/data/description.js';
@@ -13,7 +14,6 @@ import {
   remoteReplacementError,
   StoppedCluster,
 } from '../../host/data/stopped-cluster.js';
-import { StartError } from '../../host/start-error.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { MEMBER_REPLACE } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';

@@ -5,8 +5,8 @@
  *     kvorum migrate --live --to URL,…                  copies later writes until the clients have moved
  */
 import { randomBytes } from 'node:crypto';
+import { invalidOption } from '../../base/start-error.js';
 import { ETCD_VERSION } from '../../base/version.js';
-import { invalidOption } from '../../host/start-error.js';
 import { evenSizeWarning } from '../args/cluster-options.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';

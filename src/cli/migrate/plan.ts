@@ -4,7 +4,7 @@
  * All values are inserted unquoted into a shell script, a systemd unit and YAML, so values that would need quoting are
  * rejected here.
  */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 
 export interface PlannedMember {
   readonly name: string;

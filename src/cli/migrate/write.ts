@@ -3,9 +3,9 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { makeDirectories } from '../../host/data/files.js';
 import { checkOutputFiles, writeOutputFiles } from '../../host/output/files.js';
-import { StartError } from '../../host/start-error.js';
 import type { Server } from '../connect/server.js';
 import { checkFile } from '../snapshot/check.js';
 import { saveSnapshot } from '../snapshot/save.js';

@@ -1,8 +1,8 @@
 /** `kvorum reclaim`: frees the space that the history of a cluster takes, and prints the sizes before and after. */
 
 import { formatList } from '../../base/prose.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { listRetainingCheckpoints, measureQuotaUsage, type QuotaUsage } from '../../lab/space.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';

@@ -6,7 +6,7 @@
  *   check    verifies every page, every record and the digest; prints each problem and exits with code 1 if any
  *   status   prints hash, revision, keys and size as etcdctl does; -w simple, json, fields, table
  */
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { BboltError } from '../../snapshot/bbolt/format.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { SnapshotFile } from '../../snapshot/file.js';

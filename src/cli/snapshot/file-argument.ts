@@ -1,4 +1,4 @@
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 
 /** Returns the single file argument of a snapshot subcommand. Throws StartError. */
 export function requireOneFile(subcommand: string, words: readonly string[]): string {

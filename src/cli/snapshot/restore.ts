@@ -6,10 +6,10 @@
  * `--initial-advertise-peer-urls` are only checked against it.
  */
 import { resolve } from 'node:path';
+import { invalidOption } from '../../base/start-error.js';
 import { shellQuote } from '../../host/data/files.js';
 import { type RestoreOptions, restoreSnapshot } from '../../host/data/restore.js';
 import { MEMBERS_MAX, memberName, peerUrl } from '../../host/resolve-options.js';
-import { invalidOption } from '../../host/start-error.js';
 import { ETCDCTL_GLOBAL_FLAGS } from '../args/etcdctl-flags.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';

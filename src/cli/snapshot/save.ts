@@ -1,10 +1,11 @@
 /**
  * `kvorum snapshot save FILE`: atomically saves the snapshot of a running kvorum or etcd server.
  */
+
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
 import { parseArguments } from '../args/parse.js';

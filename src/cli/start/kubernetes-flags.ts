@@ -1,5 +1,5 @@
 /** Parses `--kubernetes` and the flags that depend on it. */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import type { KubernetesOptions } from '../../kubernetes/types.js';
 import { type FlagTexts, toValues } from '../args/parse.js';
 import { KUBERNETES_FLAGS } from '../args/start-flags.js';

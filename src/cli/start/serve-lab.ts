@@ -4,11 +4,11 @@
  */
 import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { describeFileError } from '../../host/data/files.js';
 import { LAB_ADDRESS_FILE, writePrivateFile } from '../../host/data/running-record.js';
-import { StartError } from '../../host/start-error.js';
 import type { LabKubernetes } from '../../lab/checkpoints.js';
 import { type LabServer, openLab } from '../../lab/server.js';
 import { listMembers } from '../../lab/state.js';

@@ -1,6 +1,7 @@
 /** Collects the status of a cluster: from its lab if it has one, and otherwise from its members. */
+
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { Member } from '../../client/client.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { createRoute } from '../../load/route.js';
 import { readVariable } from '../args/parse.js';

@@ -1,5 +1,5 @@
 /** `kvorum status`: prints the members of a kvorum or etcd cluster and one sentence on its health. */
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';

@@ -1,9 +1,9 @@
 /** `kvorum stop`: ends the process that runs the cluster of a data directory, and waits for it. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { describeFileError } from '../../host/data/files.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { isAlive } from '../../host/data/process-identity.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';

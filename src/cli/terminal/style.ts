@@ -1,7 +1,7 @@
 /** Colors and tables. `Paint` and `formatTable` escape the text that they are given. */
 import { styleText } from 'node:util';
-import { usesColor } from '../../host/color.js';
 import type { Health } from '../../lab/health.js';
+import { usesColor } from '../../runtime/color.js';
 import { escapeLine } from './escape.js';
 
 type Color = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan';

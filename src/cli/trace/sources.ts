@@ -2,10 +2,11 @@
  * Finds the cluster to trace, as `kvorum status` does. The trace comes from the cluster's lab if it has one, because that
  * stream outlives every member, and otherwise from a member's endpoint.
  */
+
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { TraceBatch, TraceRecordJson } from '../../base/trace-json.js';
 import { type EtcdClient, EtcdError, GrpcCode } from '../../client/client.js';
 import { readStream } from '../../client/server-stream.js';
-import { invalidOption, StartError } from '../../host/start-error.js';
 import { LabError } from '../../lab/error.js';
 import { readEvents } from '../../lab/event-stream.js';
 import { decodeMatcher } from '../../lab/matcher.js';

@@ -1,11 +1,12 @@
 /** kvorumpb.Cluster/Trace, for `kvorum trace` on a cluster without a lab. */
+
+import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { decode, encode } from '../../wire/schema.js';
 import type { Call, CallListener } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import type { RequestMethod, Trace, TraceOptions } from '../intercept/types.js';
-import { StartError } from '../start-error.js';
 import { type FeedOptions, followTrace, type TraceReader } from './trace-feed.js';
 
 /** Each trace costs memory, and time for every request of the cluster. */

@@ -3,7 +3,7 @@
  * The host identifies the caller (principals.ts) and keeps passwords away from the members (password-calls.ts).
  */
 import type { Logger } from 'pino';
-import { ThrottledLog } from '../throttled-log.js';
+import { ThrottledLog } from '../../runtime/throttled-log.js';
 import type { JwtTokens } from './jwt.js';
 import type { TokenOptions } from './token-options.js';
 import { TokenUsers } from './token-users.js';

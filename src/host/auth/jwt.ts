@@ -11,8 +11,8 @@
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { jwtVerify, SignJWT } from 'jose';
+import type { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
-import type { StartError } from '../start-error.js';
 import { invalidTokenOption, type JwtOptions, SIGN_METHODS, type SignMethod } from './token-options.js';
 
 /** The content of a valid token. */

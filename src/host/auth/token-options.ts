@@ -8,8 +8,8 @@
  */
 
 import { parseDurationMs } from '../../base/duration.js';
+import { invalidOption, type StartError } from '../../base/start-error.js';
 import { nameOf } from '../config/option-names.js';
-import { invalidOption, type StartError } from '../start-error.js';
 
 /** The signature methods for JWTs, by their names in RFC 7518, with the kind of key for each. */
 export const SIGN_METHODS = {

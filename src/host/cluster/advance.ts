@@ -5,13 +5,14 @@
  * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
  * still in a socket buffer.
  */
+
+import { invalidOption } from '../../base/start-error.js';
 import type { LeaseHolder } from '../../client/channel.js';
 import { type Clock, nextRound, sleep } from '../../runtime/clock.js';
 import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import type { ClockOffset } from '../../transport/clock-offset.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import { invalidOption } from '../start-error.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
 import type { HostedMember } from './topology.js';

@@ -10,6 +10,7 @@
 import { accessSync, constants, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
+import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../config/option-names.js';
@@ -17,7 +18,6 @@ import { makeDirectories } from '../data/files.js';
 import type { SavedSnapshot } from '../member/snapshots.js';
 import { type BackupCounts, registerBackupCounts } from '../metrics/backup-counts.js';
 import type { BackupSettings } from '../resolve-options.js';
-import { StartError } from '../start-error.js';
 
 /** The delay after a failed backup, unless the interval is shorter. */
 const RETRY_MS = 60_000;

@@ -1,5 +1,6 @@
 /** The steps of a cluster's start before its members run: addresses, TLS, and the cluster's identity. */
 import type { Logger } from 'pino';
+import { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
@@ -10,7 +11,6 @@ import type { DataDirectory } from '../data/directory.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { BootConfig } from '../member/handle.js';
 import { addedMetricsAddresses, type ResolvedOptions } from '../resolve-options.js';
-import { StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 
 /** Opens the TLS settings of the endpoints; undefined if none of them uses TLS. */

@@ -3,10 +3,11 @@
  *
  * A request is retried if the leader fails before it responds. The members deduplicate it by its number.
  */
+
+import { StartError } from '../../base/start-error.js';
 import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
-import { StartError } from '../start-error.js';
 import type { ClusterInternals } from './internals.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';

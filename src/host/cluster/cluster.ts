@@ -10,6 +10,7 @@
  */
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
+import { StartError } from '../../base/start-error.js';
 import type { Channel } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
 import { holdProcess, keepAliveUntil, releaseProcess } from '../../runtime/hold-process.js';
@@ -37,7 +38,6 @@ import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
 import type { ResolvedOptions } from '../resolve-options.js';
-import { StartError } from '../start-error.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import { Backups } from './backups.js';
 import { type Checkpoint, Checkpoints } from './checkpoints.js';

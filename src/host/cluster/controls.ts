@@ -3,6 +3,7 @@
  * this class, so that they accept the same calls and fail with the same errors.
  */
 import { inspect } from 'node:util';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
@@ -19,7 +20,6 @@ import {
 } from '../arguments.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import type { Rule, RuleOptions } from '../intercept/types.js';
-import { invalidOption, StartError } from '../start-error.js';
 import { ClusterClock, type ClusterClockContext } from './advance.js';
 import { LabRequests, type LabRequestsContext, RETRY_MS } from './lab-requests.js';
 import type {

@@ -1,10 +1,10 @@
 /** Describes members that are down because their files are damaged, with the command that recovers them. */
 import { resolve } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
 import { RESTORE_REMEDY, recoverCommand, rejoinRemedy, remoteReplacementError } from '../data/stopped-cluster.js';
-import { StartError } from '../start-error.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 

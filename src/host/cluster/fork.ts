@@ -1,11 +1,12 @@
 /**
  * Forks a cluster. The fork has the same state, members, ids and settings, with free ports and a temporary directory.
  */
+
+import { StartError } from '../../base/start-error.js';
 import type { ClusterOptions } from '../config/options.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { ResolvedOptions } from '../resolve-options.js';
-import { StartError } from '../start-error.js';
 import type { LabRequests, LabResponse } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';

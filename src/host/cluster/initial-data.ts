@@ -1,6 +1,7 @@
 /** The data with which a new cluster starts: a snapshot file, a running server, or the output of etcd's restore. */
 import { existsSync, rmdirSync } from 'node:fs';
 import type { Logger } from 'pino';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { initialMemberId } from '../../transport/derived-ids.js';
 import { idToHex } from '../../wire/ids.js';
 import { nameOf } from '../config/option-names.js';
@@ -10,7 +11,6 @@ import { pendingEtcdRestore, restoredMemberCount } from '../data/etcd-files.js';
 import type { EtcdIdentity, EtcdMember } from '../data/etcd-wal.js';
 import type { NewCluster, RestoreOptions } from '../data/restore.js';
 import { freePeerUrl, type ResolvedOptions } from '../resolve-options.js';
-import { invalidOption, StartError } from '../start-error.js';
 
 /** Sets `members` for a directory that comes from etcd's restore, unless the options determine that number. */
 export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions {

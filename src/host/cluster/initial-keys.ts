@@ -8,6 +8,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { KvorumError } from '../../base/errors.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { KeyFile } from '../../key-file/index.js';
 import { nameOf } from '../config/option-names.js';
@@ -19,7 +20,6 @@ import { shellQuote } from '../data/files.js';
 import { awaitsInitialKeys, INITIAL_KEYS_MARKER, setAwaitsInitialKeys } from '../data/initial-keys-marker.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { ResolvedOptions } from '../resolve-options.js';
-import { invalidOption, StartError } from '../start-error.js';
 import type { RemoteMembers } from './remote-members.js';
 
 /** Writes the keys, and then lets the endpoints serve. Rejects with StartError. */

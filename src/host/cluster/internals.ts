@@ -1,4 +1,6 @@
 /** The operations on a cluster that the commands, the lab and the fixtures need beyond its public API. */
+
+import { StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
@@ -8,7 +10,6 @@ import { ReadAccess } from '../auth/read-access.js';
 import type { Interception } from '../endpoint/in-process.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import { StartError } from '../start-error.js';
 import type { ClusterControls } from './controls.js';
 import type { PendingChanges } from './pending-changes.js';
 import type { Recorder } from './recorder.js';

@@ -3,6 +3,8 @@
  *
  * Operations run one at a time. A request goes to a leader that has a quorum, and is retried if that leader fails.
  */
+
+import { StartError } from '../../base/start-error.js';
 import { type CallOptions, EtcdError } from '../../client/channel.js';
 import { ClosedError, type EtcdClient } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
@@ -10,7 +12,6 @@ import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import { StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
 import type { HostedMember, Topology, TopologyContext } from './topology.js';
 

@@ -17,6 +17,7 @@
  */
 import { existsSync } from 'node:fs';
 import type { Logger } from 'pino';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { ClosedError, type EtcdClient, type Member } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
 import { createDeferred, type Deferred } from '../../runtime/deferred.js';
@@ -32,7 +33,6 @@ import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { addedMetricsAddresses, freePeerUrl, memberName, type ResolvedOptions } from '../resolve-options.js';
-import { invalidOption, StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 import type { Mesh } from './mesh.js';
 import { SerialQueue } from './serial-queue.js';

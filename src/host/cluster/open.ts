@@ -6,6 +6,7 @@
  * Endpoints are bound before the description is written, so that a port in use leaves no half-created cluster behind.
  */
 
+import { explainFileError, StartError } from '../../base/start-error.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
@@ -16,7 +17,6 @@ import { type Log, openLog } from '../logger.js';
 import type { MemberThreads } from '../member/thread.js';
 import { clusterOpened } from '../process.js';
 import { type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../resolve-options.js';
-import { explainFileError, StartError } from '../start-error.js';
 import type { OpenTls } from '../tls/open.js';
 import { prepareBackups } from './backups.js';
 import {

@@ -7,10 +7,10 @@
 import type { Logger } from 'pino';
 import { escapeLine } from '../../base/escape.js';
 import { didYouMean } from '../../base/nearest.js';
+import { StartError } from '../../base/start-error.js';
 import { invalidArgument } from '../arguments.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { checkProxyName } from '../proxy/link.js';
-import { StartError } from '../start-error.js';
 import { type ProxyContext, RunningProxy } from './proxy.js';
 import { SerialQueue } from './serial-queue.js';
 

@@ -1,5 +1,6 @@
 /** A real or simulated cluster's proxy: its faults (proxy/link.ts), a listener for each member, and its clients. */
 import { type InspectOptions, inspect } from 'node:util';
+import { StartError } from '../../base/start-error.js';
 import type { Channel } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { Clock } from '../../runtime/clock.js';
@@ -11,7 +12,6 @@ import { proxiedChannel } from '../proxy/channel.js';
 import { ProxyLink } from '../proxy/link.js';
 import { ProxyListener } from '../proxy/listener.js';
 import { Relay } from '../proxy/relay.js';
-import { StartError } from '../start-error.js';
 import type { ClusterClientOptions, TestProxy } from './test-cluster.js';
 
 /** Options of {@link ClusterProxy.client}. */

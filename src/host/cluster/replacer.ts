@@ -10,13 +10,13 @@
  *     does not vote twice, and follows no leader older than a candidate that can still count its earlier vote.
  */
 import type { Logger } from 'pino';
+import { StartError } from '../../base/start-error.js';
 import { ClosedError } from '../../client/client.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { DataDirectory } from '../data/directory.js';
 import { clearStaging, installStaging } from '../data/member-directory.js';
 import { ReplaceRequest, type ReplaceResult } from '../data/replace-request.js';
-import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
 import type { LabRequests } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';

@@ -1,9 +1,10 @@
 /** Starts the members and waits until they are ready. Damaged members stay down if the others have a quorum. */
+
+import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberReport } from '../../transport/control.js';
 import { nameOf } from '../config/option-names.js';
-import { StartError } from '../start-error.js';
 import type { DamageReport } from './damage-report.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';

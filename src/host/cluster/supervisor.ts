@@ -14,6 +14,7 @@
 
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -31,7 +32,6 @@ import type { GrpcCounts } from '../grpc/counts.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
-import { invalidOption, StartError } from '../start-error.js';
 import { SerialQueue } from './serial-queue.js';
 import type { TestMember } from './test-cluster.js';
 import { type HostedMember, ROLE_NAMES } from './topology.js';

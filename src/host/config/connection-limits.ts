@@ -10,9 +10,9 @@
 
 import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { StartError } from '../../base/start-error.js';
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from '../../http2/limits.js';
 import { readSoftLimit } from '../../runtime/proc.js';
-import { StartError } from '../start-error.js';
 import { withDefaults } from './defaults.js';
 import type { ConnectionLimitOptions } from './options.js';
 import { OPTIONS } from './schema.js';

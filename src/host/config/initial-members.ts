@@ -1,6 +1,7 @@
 /** Validates the option `initialMembers`. Without it, the members are m1, m2, … with one client URL each. */
+
+import { invalidOption } from '../../base/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
-import { invalidOption } from '../start-error.js';
 import { type ListenAddress, parseClientUrl, parseMetricsUrl } from './listen-address.js';
 import { nameOf } from './option-names.js';
 import type { InitialMember } from './options.js';

@@ -4,8 +4,8 @@
  *     http://127.0.0.1:2379   https://[::1]:2379   unix:///run/etcd.sock   unixs:///run/etcd.sock (with TLS)
  */
 
+import { invalidOption } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
-import { invalidOption } from '../start-error.js';
 import { reachableHost } from './connection-limits.js';
 import { nameOf } from './option-names.js';
 

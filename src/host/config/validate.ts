@@ -1,10 +1,10 @@
 /** Validates the names, types and ranges of options against the schema. */
 
 import { formatDuration } from '../../base/duration.js';
+import { invalidOption } from '../../base/start-error.js';
 import type { OptionRules } from '../../runtime/option-rules.js';
 import { BOOLEAN, isRecord, NUMBER, type Rule, STRING, STRINGS } from '../../runtime/value-rules.js';
 import { checkOptions, checkOptionsArgument, nullableRules } from '../arguments.js';
-import { invalidOption } from '../start-error.js';
 import { nameOf } from './option-names.js';
 import type { OptionSpec, ValueKind } from './option-spec.js';
 import type { ClusterOptions, InitialMember } from './options.js';

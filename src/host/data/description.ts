@@ -4,9 +4,9 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
+import { StartError } from '../../base/start-error.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
 import { nameOf } from '../config/option-names.js';
-import { StartError } from '../start-error.js';
 import {
   type ClusterDescription,
   COPY_FILE,

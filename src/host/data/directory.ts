@@ -21,11 +21,11 @@
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
+import { StartError } from '../../base/start-error.js';
 import { syncDirectory, syncFile } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { renamePath } from '../../runtime/rename.js';
 import { nameOf } from '../config/option-names.js';
-import { StartError } from '../start-error.js';
 import {
   type ClusterDescription,
   memberFolderName,

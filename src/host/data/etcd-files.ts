@@ -10,7 +10,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { StartError } from '../start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { peekDescription } from './description.js';
 import { type EtcdIdentity, parseRestoredWal } from './etcd-wal.js';
 import { describeFileError, shellQuote } from './files.js';

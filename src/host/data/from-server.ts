@@ -1,8 +1,8 @@
 /** Downloads the snapshot of a running server, kvorum or etcd, for a new cluster. */
 import { closeSync, openSync, writeSync } from 'node:fs';
+import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
-import { StartError } from '../start-error.js';
 
 /** Writes the snapshot of `server` to a new file. Rejects with StartError if the server does not provide it. */
 export async function downloadSnapshot(server: string | ConnectOptions, file: string): Promise<void> {

@@ -11,10 +11,10 @@
  */
 import { existsSync, lstatSync, mkdirSync, readdirSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { renamePath } from '../../runtime/rename.js';
-import { StartError } from '../start-error.js';
 import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
 import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';

@@ -1,9 +1,9 @@
 /** Rebuilds members in the data directories of a stopped cluster: `kvorum member replace` and `kvorum member recover`. */
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
-import { StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { type ClusterDescription, currentMembers, memberFolderName } from './description.js';
 import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';

@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
-import { StartError } from '../start-error.js';
 import { type ClusterDescription, memberFolderName, peekDescription } from './description.js';
 
 /** Returns a name for a staging directory. No member's folder begins with a dot. */

@@ -7,11 +7,11 @@ import { existsSync, lstatSync, unlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
+import { StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { isExcludedPort } from '../../runtime/port-reservation.js';
 import { formatAddress, type ListenAddress, type UrlOption } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
-import { StartError } from '../start-error.js';
 import { tryRandomPort } from './ports.js';
 import { checkWildcardPort } from './wildcard-ports.js';
 

@@ -5,12 +5,13 @@
  *
  *     intercepts(info) ? intercept(call, ..., service) : service(call)
  */
+
+import { StartError } from '../../base/start-error.js';
 import type { Clock } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { METHODS, Method, type MethodInfo } from '../../wire/methods.js';
 import { INTERNAL_METADATA } from '../../wire/request-hints.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
-import { StartError } from '../start-error.js';
 import { InterceptedKeepAlives } from './keep-alive-stream.js';
 import { checkTraceOptions, proxyName, resolveRuleOptions } from './options.js';
 import { type Origin, Registry } from './registry.js';

@@ -1,11 +1,11 @@
 /** Validates the options of rules and traces. Pure. Every check throws StartError. */
 import { escapeLine } from '../../base/escape.js';
 import { didYouMean } from '../../base/nearest.js';
+import { invalidOption } from '../../base/start-error.js';
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import { type OptionRules, optionRules } from '../../runtime/option-rules.js';
 import { anyOf, BOOLEAN, BYTES, NUMBER, OBJECT, STRING, STRINGS } from '../../runtime/value-rules.js';
 import { checkOptionsArgument } from '../arguments.js';
-import { invalidOption } from '../start-error.js';
 import { ERROR_BITS, ERRORS_AFTER, KEY_METHODS, METHOD_ERRORS, SERVER_STREAMS } from './failures.js';
 import type {
   InjectedError,

@@ -6,10 +6,11 @@
  *
  * Invariant: count <= claims <= times. Each wait ends once: it proceeds, is canceled, or is aborted by the cluster's close.
  */
+
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { Clock, Timer } from '../../runtime/clock.js';
 import { createDeferred, type Deferred } from '../../runtime/deferred.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
-import { invalidOption, StartError } from '../start-error.js';
 import { ERROR_BITS, SERVER_STREAMS } from './failures.js';
 import { Matcher } from './matcher.js';
 import type { RequestSummary } from './request.js';

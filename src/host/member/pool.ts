@@ -14,13 +14,13 @@
 import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
+import { StartError } from '../../base/start-error.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { memberThreadShortage } from '../../transport/address-space.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
 import { prepareStoreThreads } from '../process.js';
-import { StartError } from '../start-error.js';
 import { endV8Tuning } from '../v8-tuning.js';
 import { takeWorker } from './worker.js';
 

@@ -5,10 +5,10 @@
  * That entry point is a separate bundle with its own copy of this module, so the worker is passed in a global.
  */
 import { Worker } from 'node:worker_threads';
+import { inheritedOptions } from '../../runtime/exec-argv.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
-import { inheritedOptions } from '../exec-argv.js';
 import { GuardedWorker, NEEDS_GUARDS } from '../guarded-worker.js';
 
 const PRESTARTED: unique symbol = Symbol.for('kvorum: prestarted worker');

@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { StartError } from '../start-error.js';
+import { StartError } from '../../base/start-error.js';
 
 /** Returns true if the regular file at `path` is unchanged output of an earlier run. */
 export type Recognizer = (path: string) => boolean | Promise<boolean>;

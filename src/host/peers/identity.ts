@@ -2,6 +2,8 @@
  * The identity of a member that has no data yet: it bootstraps a cluster with the others, or joins a running one.
  * Errors that etcd has begin with its text.
  */
+
+import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { normalizePeerUrls } from '../../wire/peer-urls.js';
@@ -9,7 +11,6 @@ import { describeInitialCluster } from '../cluster/initial-description.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { NewCluster } from '../data/restore.js';
 import { rejoinRemedy } from '../data/stopped-cluster.js';
-import { StartError } from '../start-error.js';
 import type { NamedMember, PeerOptions } from './options.js';
 import type { PeerPort } from './port/port.js';
 import type { MemberTable } from './port/types.js';

@@ -8,6 +8,7 @@
  * never be bootstrapped again in its directory.
  */
 import type { Logger } from 'pino';
+import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { BootstrapResult } from '../cluster/bootstrap.js';
@@ -18,7 +19,6 @@ import type { DataDirectory } from '../data/directory.js';
 import type { NewCluster } from '../data/restore.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { ResolvedOptions } from '../resolve-options.js';
-import { StartError } from '../start-error.js';
 import { type Description, describeNewMember, initialClusterOf } from './identity.js';
 import { Network } from './network.js';
 import type { PeerOptions } from './options.js';

@@ -1,11 +1,12 @@
 /**
  * Connects the local member to the others: one bridge for each link of the peer port, following the member table.
  */
+
+import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cell } from '../../transport/control.js';
 import type { LocalMember } from '../cluster/remote-members.js';
-import { StartError } from '../start-error.js';
 import { Bridge } from './bridge.js';
 import { isTable } from './identity.js';
 import type { PeerTable } from './peer-table.js';

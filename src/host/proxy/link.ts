@@ -7,10 +7,11 @@
  *
  * Invariant: as in TCP, a direction delivers in order and loses nothing, unless its connection is reset.
  */
+
+import { StartError } from '../../base/start-error.js';
 import type { Clock, Timer } from '../../runtime/clock.js';
 import { describeType } from '../../runtime/value-rules.js';
 import type { CallProxy } from '../grpc/call.js';
-import { StartError } from '../start-error.js';
 
 const PROXY_NAME = /^[\w.-]{1,64}$/;
 

@@ -13,11 +13,11 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
 import { writeOutputFiles } from '../output/files.js';
-import { invalidOption, StartError } from '../start-error.js';
 import { runTask } from '../tasks.js';
 import { matchesHost } from './peer-certificate.js';
 

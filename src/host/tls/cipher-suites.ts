@@ -5,8 +5,8 @@
  * fastest secure one first.
  */
 
+import { invalidOption } from '../../base/start-error.js';
 import { nameOf } from '../config/option-names.js';
-import { invalidOption } from '../start-error.js';
 
 const TLS13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
 

@@ -15,7 +15,7 @@ import { createServer, type SecureContext, type Server, type TLSSocket } from 'n
 import type { Logger } from 'pino';
 import { realClock } from '../../runtime/real-clock.js';
 import { remoteAddressOf } from '../../runtime/remote-address.js';
-import { ThrottledLog } from '../throttled-log.js';
+import { ThrottledLog } from '../../runtime/throttled-log.js';
 import type { TlsContext, TlsSource } from './contexts.js';
 import { CLIENT_GONE, describeHandshakeError } from './handshake-errors.js';
 import { checkClientCertificate, namesOf, peerCommonName } from './peer-certificate.js';

@@ -3,10 +3,10 @@
  */
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
+import { invalidOption } from '../../base/start-error.js';
 import type { ClusterTlsOptions } from '../config/options.js';
 import { TLS_OPTIONS } from '../config/schema.js';
 import type { RecordedTls } from '../data/running-record.js';
-import { invalidOption } from '../start-error.js';
 import { autoTls, type ClientCredentials } from './auto.js';
 import { TlsContexts, type TlsFiles } from './contexts.js';
 import { type Ready, TlsFront } from './front.js';

@@ -1,8 +1,9 @@
 /**
  * The TLS settings of the client endpoints: etcd's flags as options, with the checks that need no file.
  */
+
+import { invalidOption } from '../../base/start-error.js';
 import type { ClusterTlsOptions } from '../config/options.js';
-import { invalidOption } from '../start-error.js';
 import { cipherList } from './cipher-suites.js';
 
 /** The settings besides the files, ready for node:tls. */

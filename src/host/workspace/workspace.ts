@@ -8,12 +8,12 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, parse, resolve } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { makeDirectories, shellQuote } from '../data/files.js';
 import { DirectoryLock } from '../data/lock.js';
 import { sweepTemporaryDirectories, temporaryPath, temporaryPathPrefix } from '../data/temporary.js';
 import { COMMAND_TIMEOUT_MS, type Command, Watchdog, type WatchedProcess } from '../data/watchdog.js';
-import { StartError } from '../start-error.js';
 import { type RunOptions, Subprocess } from './subprocess.js';
 
 export class Workspace {

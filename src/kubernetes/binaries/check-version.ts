@@ -1,8 +1,8 @@
 /** Asks a program of Kubernetes for its version, because only the path of an installed release tells it. */
 import { escapeLine } from '../../base/escape.js';
+import { StartError } from '../../base/start-error.js';
 import { orAborted } from '../../client/scope.js';
 import { optionOrFlag } from '../../host/config/option-names.js';
-import { StartError } from '../../host/start-error.js';
 import type { Workspace } from '../../host/workspace/workspace.js';
 
 /** Rejects with StartError unless the program's version matches `pattern`, a result of `parseVersionPattern`. */

@@ -1,6 +1,6 @@
 /** Downloads over HTTP. An interrupted transfer continues where it stopped, if the server supports ranges. */
 import { open, writeFile } from 'node:fs/promises';
-import { StartError } from '../../host/start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { retry } from '../../runtime/retry.js';
 

@@ -9,7 +9,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { Readable } from 'node:stream';
 import { createTarDecoder } from 'modern-tar';
-import { StartError } from '../../host/start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { syncFile } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 

@@ -1,6 +1,6 @@
 /** Finds the programs of Kubernetes where envtest's users have them. Nothing is downloaded. */
 import { join, resolve } from 'node:path';
-import { StartError } from '../../host/start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { findProgramIn, isExecutable, listPathFolders } from '../../runtime/programs.js';
 import { findStore, listReleaseDirectories } from './store.js';
 import { parseVersionPattern } from './versions.js';

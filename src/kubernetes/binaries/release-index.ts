@@ -8,7 +8,7 @@
  *           selfLink: URL
  */
 import { parse } from 'yaml';
-import { invalidOption, StartError } from '../../host/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import { RELEASE_PLATFORM } from './store.js';
 import { selectVersions } from './versions.js';
 

@@ -1,5 +1,5 @@
 /** Kubernetes versions, and the patterns that select them. */
-import { invalidOption } from '../../host/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 
 const VERSION = /^\d+\.\d+\.\d+(-[a-z]+\.\d+)?$/;
 

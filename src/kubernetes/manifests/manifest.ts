@@ -1,6 +1,6 @@
 /** An object of the option `manifests`, and how it is taken from a parsed document. */
 import { escapeLine } from '../../base/escape.js';
-import { StartError } from '../../host/start-error.js';
+import { StartError } from '../../base/start-error.js';
 import { formatJson, isJsonObject } from './json.js';
 
 /** An object to create. The API server validates everything but its type and name. */

@@ -1,7 +1,7 @@
 /** Reads the files and directories of the option `manifests`, before anything starts. */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { explainFileError } from '../../host/start-error.js';
+import { explainFileError } from '../../base/start-error.js';
 import { readText, splitDocuments } from './documents.js';
 import { listResources } from './kustomization.js';
 import type { Kustomization, ManifestInput } from './load.js';

@@ -7,10 +7,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Command } from '../../../host/data/watchdog.js';
-import { inheritedOptions } from '../../../host/exec-argv.js';
 import { Driver, type PhaseResult } from '../../../load/driver.js';
 import { fixedRangeTemplate, requestTemplate } from '../../../load/request-templates.js';
 import { createKeyGenerator, openUnaryLoad, runUnaryLoad } from '../../../load/unary-load.js';
+import { inheritedOptions } from '../../../runtime/exec-argv.js';
 import { findProgramIn, listPathFolders } from '../../../runtime/programs.js';
 import { Method } from '../../../wire/methods.js';
 import { connectTo } from '../../connect/server.js';

@@ -2,7 +2,7 @@
  * The scenario groups of `kvorum bench compare`. With their default durations, all together take up to about 20 minutes
  * on two cores. --seconds, --warmup, --pairs and --key-space-size scale every group.
  */
-import { invalidOption } from '../../../host/start-error.js';
+import { invalidOption } from '../../../base/start-error.js';
 import { platform } from '../../../runtime/platform.js';
 import { oneOf } from '../../args/parse.js';
 import { type Figure, toFigures, toThroughput } from '../figures.js';

@@ -1,5 +1,5 @@
 /** Runs the groups of a comparison, each on clusters of its own. A failure costs only the results of its scenario. */
-import { StartError } from '../../../host/start-error.js';
+import { StartError } from '../../../base/start-error.js';
 import { escapeLine } from '../../terminal/escape.js';
 import type { Figure } from '../figures.js';
 import type { Outcome } from '../measure.js';

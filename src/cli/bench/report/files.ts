@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { invalidOption, StartError } from '../../../base/start-error.js';
 import { checkOutputPath, recognizeText, writeCheckedFile } from '../../../host/output/files.js';
-import { invalidOption, StartError } from '../../../host/start-error.js';
 import type { Printer } from '../../terminal/printer.js';
 
 interface Format {

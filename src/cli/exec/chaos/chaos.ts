@@ -4,8 +4,8 @@
  */
 
 import { plural } from '../../../base/prose.js';
+import { StartError } from '../../../base/start-error.js';
 import type { Cluster } from '../../../host/cluster/cluster.js';
-import { StartError } from '../../../host/start-error.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import type { Printer } from '../../terminal/printer.js';
 import { injectClusterFault } from './cluster-faults.js';

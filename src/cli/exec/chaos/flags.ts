@@ -1,6 +1,6 @@
 /** The flags `--chaos` and `--seed` of `kvorum exec`, which `kvorum start` does not have. */
 import { randomInt } from 'node:crypto';
-import { invalidOption } from '../../../host/start-error.js';
+import { invalidOption } from '../../../base/start-error.js';
 import type { FlagTable, FlagValues } from '../../args/flag.js';
 
 export const CHAOS_FLAGS = {

@@ -1,5 +1,5 @@
 /** The errors that stop `migrate --live`. */
-import { StartError } from '../../../host/start-error.js';
+import { StartError } from '../../../base/start-error.js';
 
 /** Returns the error for a migration that cannot continue. */
 export function migrationError(message: string): StartError {

@@ -8,9 +8,9 @@
  * The bookmark is the only persistent state: after any interruption, the comparison finds the missing changes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { invalidOption } from '../../../base/start-error.js';
 import { CompactedError, type EtcdClient, type WatchBatch } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
-import { invalidOption } from '../../../host/start-error.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { ALL_KEYS, type Change, currentRevision, differences, isBookmark } from './comparison.js';
 import { migrationError } from './errors.js';

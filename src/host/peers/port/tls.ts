@@ -12,9 +12,9 @@
 import { isIP, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import type { Logger } from 'pino';
+import { invalidOption } from '../../../base/start-error.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { type ListenAddress, urlOf } from '../../config/listen-address.js';
-import { invalidOption } from '../../start-error.js';
 import { runTask } from '../../tasks.js';
 import { type TlsContext, TlsContexts, type TlsFiles, type TlsSource } from '../../tls/contexts.js';
 import { plainSocketOf, TlsFront } from '../../tls/front.js';

@@ -1,4 +1,4 @@
-import { KvorumError, type KvorumErrorCode } from '../base/errors.js';
+import { KvorumError, type KvorumErrorCode } from './errors.js';
 
 /**
  * An error of a cluster, at its start or later, that the caller can fix. `code` identifies the cause, and the message

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { pino } from 'pino';
-import { ThrottledLog } from '../../src/host/throttled-log.js';
+import { ThrottledLog } from '../../src/runtime/throttled-log.js';
 
 test('the throttled log writes one record per second, with the number of suppressed records', () => {
   const lines: unknown[] = [];

@@ -6,7 +6,7 @@
  * A client that triggers a thousand events per second therefore cannot fill the log.
  */
 import type { Logger } from 'pino';
-import { realClock } from '../runtime/real-clock.js';
+import { realClock } from './real-clock.js';
 
 const INTERVAL_MS = 1_000;
 
