@@ -58,7 +58,7 @@ export class PlainHttp {
   readonly server: Server;
   readonly #options: PlainHttpOptions;
   #serveGateway: ServeGateway | undefined;
-  #registry: Promise<EndpointRegistry> | undefined;
+  #registry: EndpointRegistry | undefined;
 
   constructor(options: PlainHttpOptions) {
     this.#options = options;
@@ -140,10 +140,9 @@ export class PlainHttp {
   }
 
   async #scrape(): Promise<Scrape> {
-    this.#registry ??= import('../metrics/registry.js').then(
-      ({ EndpointRegistry }) => new EndpointRegistry(this.#options.metrics),
-    );
-    return await (await this.#registry).scrape();
+    const { EndpointRegistry } = await import('../metrics/registry.js');
+    this.#registry ??= new EndpointRegistry(this.#options.metrics);
+    return await this.#registry.scrape();
   }
 
   #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): boolean {
