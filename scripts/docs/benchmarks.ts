@@ -8,11 +8,12 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { plural } from '../../src/base/prose.js';
 import { wrapped } from '../../src/cli/args/help.js';
 import { describeBusyMachine } from '../../src/cli/bench/busy.js';
 import type { GroupResult } from '../../src/cli/bench/compare/run.js';
 import { compareSides, type Figure } from '../../src/cli/bench/figures.js';
-import { count, milliseconds, plural } from '../../src/cli/bench/numbers.js';
+import { count, milliseconds } from '../../src/cli/bench/numbers.js';
 import type { MatrixReport } from '../../src/cli/bench/report/report.js';
 import { listCaveats, listProblems } from '../../src/cli/bench/report/summary.js';
 import { createComparisonTable, type Table } from '../../src/cli/bench/report/tables.js';

@@ -3,9 +3,11 @@
  *
  *     embedded  put, 100 clients  [####----]  38,411/s  p50 2.11 ms  p99 7.80 ms
  */
+
+import { plural } from '../../base/prose.js';
 import type { LoadProgress } from '../../load/driver.js';
 import { ERASE_LINE, type Printer } from '../terminal/printer.js';
-import { count, milliseconds, plural } from './numbers.js';
+import { count, milliseconds } from './numbers.js';
 
 const DRAW_INTERVAL_MS = 200;
 const BAR_CELLS = { min: 5, max: 20 } as const;

@@ -1,7 +1,9 @@
 /** The rules by which measurements are judged. All are pure functions of the results. */
+
+import { plural } from '../../base/prose.js';
 import type { PhaseResult } from '../../load/driver.js';
 import type { Timeline } from '../../load/recorder.js';
-import { count, median, milliseconds, plural } from './numbers.js';
+import { count, median, milliseconds } from './numbers.js';
 
 /** The rate is steady when the highest of the last `windows` rates exceeds the lowest by at most `tolerance`. */
 const STEADY = { windowMs: 1_000, windows: 3, tolerance: 0.15 } as const;

@@ -1,7 +1,5 @@
 /** Number formatting and statistics for the benchmarks. */
 
-export { plural } from '../../base/prose.js';
-
 /** Formats a count like `38,411`, with one decimal below 10. */
 export function count(value: number): string {
   return value.toLocaleString('en-US', { maximumFractionDigits: value < 10 ? 1 : 0 });

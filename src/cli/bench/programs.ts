@@ -1,10 +1,12 @@
 /** Turns the arguments into the measurements of one of the four modes. */
+
+import { plural } from '../../base/prose.js';
 import { invalidOption } from '../../base/start-error.js';
 import { createGroups, createSizeFlags, type Group } from './compare/groups.js';
 import { type BenchPlan, countPairs, createPlan, rejectFlags, startsAllSides, type Values } from './flags.js';
 import type { Cell } from './measure.js';
 import { type Goal, isSteady } from './method.js';
-import { count, plural } from './numbers.js';
+import { count } from './numbers.js';
 import type { Program } from './runner.js';
 import { estimateRequestBytes } from './workloads.js';
 

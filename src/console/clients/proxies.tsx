@@ -1,9 +1,10 @@
 /** The proxies with their endpoints and faults, and the form that opens one. */
 import { useSignal } from '@preact/signals';
+import { plural } from '../../base/prose.js';
 import { describeProxyFault } from '../../lab/client-faults.js';
 import type { ClusterState, ProxyState } from '../../lab/responses.js';
 import { RowButton } from '../components/action.js';
-import { formatMs, plural } from '../format/numbers.js';
+import { formatMs } from '../format/numbers.js';
 import { runAction } from '../lab/store.js';
 
 const DELAYS_MS = [50, 200, 1000, 5000];

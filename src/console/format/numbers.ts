@@ -1,7 +1,5 @@
 /** Formats numbers, durations and lists for display. */
 
-export { formatList, plural } from '../../base/prose.js';
-
 const numberFormat = new Intl.NumberFormat('en-US');
 
 export const formatCount = (value: number | null | undefined): string =>

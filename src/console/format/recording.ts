@@ -1,8 +1,8 @@
 /** The recording of actions and their outcomes. An action is formatted as a line of test code, an outcome as prose. */
 
 import { posixQuote } from '../../base/escape.js';
+import { plural } from '../../base/prose.js';
 import { type ActionName, type AnyBody, formatCommand, formatTypeScript } from '../../lab/actions.js';
-import { plural } from './numbers.js';
 
 export type Language = 'Shell' | 'TypeScript' | 'Python';
 export const LANGUAGES: readonly Language[] = ['Shell', 'TypeScript', 'Python'];

@@ -3,9 +3,10 @@
  *
  *     writing ─> ready ─(isolate)─> isolating ─> electing ─> diverged ─(heal)─> healing ─> done
  */
+
+import { plural } from '../../base/prose.js';
 import { assessHealth, findFollowers } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
-import { plural } from './numbers.js';
 
 export interface Scenario {
   readonly step: 'writing' | 'ready' | 'isolating' | 'electing' | 'diverged' | 'healing' | 'done' | 'interrupted';

@@ -3,9 +3,10 @@
  *
  *     summarize(state, 0) -> { level: 'healthy', title: 'm1 leads term 3', details: ['Elected with the votes of …'] }
  */
+
+import { formatList, plural } from '../../base/prose.js';
 import { assessHealth, findFollowers, type Health } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
-import { formatList, plural } from './numbers.js';
 
 export interface Summary extends Pick<Health, 'level' | 'title'> {
   readonly details: readonly string[];

@@ -1,7 +1,9 @@
 /** Summarizes the requests in the samples of the Metrics view. */
+
+import { plural } from '../../base/prose.js';
 import type { Health } from '../../lab/health.js';
 import type { MethodSample, MetricsSample, WriteSample } from '../../lab/responses.js';
-import { formatCount, formatMs, plural } from './numbers.js';
+import { formatCount, formatMs } from './numbers.js';
 
 /** The number of samples, one per second, for which a failed write is reported. */
 const RECENT_SAMPLES = 10;

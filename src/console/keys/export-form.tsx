@@ -1,7 +1,7 @@
 /** The form that downloads the keys with a prefix as a key file. */
 import { useSignal } from '@preact/signals';
+import { plural } from '../../base/prose.js';
 import { RadioGroup } from '../components/radio-group.js';
-import { plural } from '../format/numbers.js';
 import { send } from '../lab/api.js';
 import type { Scope } from './pages.js';
 

@@ -1,12 +1,13 @@
 /** The form that imports a key file. It shows the changes first, and the lab then makes exactly those or none. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { plural } from '../../base/prose.js';
 import { IMPORT_BYTES_MAX } from '../../lab/queries.js';
 import type { ImportReport } from '../../lab/responses.js';
 import { formatSize } from '../../lab/space.js';
 import { askFirst } from '../components/confirm.js';
 import { formatKey } from '../format/names.js';
-import { formatCount, plural } from '../format/numbers.js';
+import { formatCount } from '../format/numbers.js';
 import { type ApiError, request } from '../lab/api.js';
 import type { Query, Scope } from './pages.js';
 

@@ -1,10 +1,12 @@
 /** The keys of a folder or a search, each with a preview of its value, its lease and its size. */
+
+import { plural } from '../../base/prose.js';
 import type { Folder, KeyItem } from '../../lab/responses.js';
 import { formatSize } from '../../lab/space.js';
 import { linkTo, route } from '../components/route.js';
 import { PAGE_ITEMS } from '../components/table.js';
 import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
-import { formatCount, plural } from '../format/numbers.js';
+import { formatCount } from '../format/numbers.js';
 import { formatPreview } from '../format/values.js';
 import { findCursor, loadNextPage, page, type Query } from './pages.js';
 

@@ -3,11 +3,12 @@
  * two entries.
  */
 import { useSignal } from '@preact/signals';
+import { formatList, plural } from '../../base/prose.js';
 import type { ClusterState, LogEntryInfo, LogPage } from '../../lab/responses.js';
 import { splitLog } from '../cluster/segments.js';
 import { LogIn } from '../components/log-in.js';
 import { WideTable } from '../components/table.js';
-import { formatCount, formatList, plural } from '../format/numbers.js';
+import { formatCount } from '../format/numbers.js';
 import { describeReplication } from '../format/summary.js';
 import { needsLogIn } from '../lab/api.js';
 import { usePoll } from '../lab/poll.js';

@@ -1,7 +1,9 @@
 /** The charts of the Metrics view, with their series. */
+
+import { plural } from '../../base/prose.js';
 import type { ClusterState, MemberSample, MethodSample, MetricsSample, WriteSample } from '../../lab/responses.js';
 import { formatQuotaUsage, formatSize, measureQuotaUsage } from '../../lab/space.js';
-import { formatCount, formatMs, plural } from '../format/numbers.js';
+import { formatCount, formatMs } from '../format/numbers.js';
 import { describeFailures, rankMethods, readWriteRate, sum } from '../format/traffic.js';
 import type { Chart, Series } from './plot.js';
 

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { Component } from 'preact';
 import { escapeLine } from '../../base/escape.js';
+import { plural } from '../../base/prose.js';
 import { fromRequestJson } from '../../base/trace-json.js';
 import { formatKeys } from '../../base/trace-record.js';
 import { assessHealth } from '../../lab/health.js';
@@ -9,7 +10,7 @@ import type { ClusterState } from '../../lab/responses.js';
 import { LogIn } from '../components/log-in.js';
 import { replaceRoute, route } from '../components/route.js';
 import { WideTable } from '../components/table.js';
-import { formatCount, formatMs, plural } from '../format/numbers.js';
+import { formatCount, formatMs } from '../format/numbers.js';
 import { needsLogIn } from '../lab/api.js';
 import { type Followed, RECORDS_PER_SECOND_MAX, ROWS_MAX, type Row, useTrace } from './follow.js';
 import { Values } from './values.js';

@@ -1,11 +1,12 @@
 /** The leases, with their remaining TTL and attached keys. */
 
 import { useSignal } from '@preact/signals';
+import { plural } from '../../base/prose.js';
 import type { Lease, LeasePage } from '../../lab/responses.js';
 import { RowButton } from '../components/action.js';
 import { LogInFirst } from '../components/log-in.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
-import { formatCount, formatDuration, plural } from '../format/numbers.js';
+import { formatCount, formatDuration } from '../format/numbers.js';
 import { needsLogIn } from '../lab/api.js';
 import { usePoll } from '../lab/poll.js';
 

@@ -1,10 +1,11 @@
 /** The open watches, with their range, start revision and lag. */
 
 import { useSignal } from '@preact/signals';
+import { formatList, plural } from '../../base/prose.js';
 import type { ClusterState, Watcher, WatcherPage } from '../../lab/responses.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
 import { formatField, formatKey } from '../format/names.js';
-import { formatCount, formatList, plural } from '../format/numbers.js';
+import { formatCount } from '../format/numbers.js';
 import { usePoll } from '../lab/poll.js';
 
 const POLL_INTERVAL_MS = 1000;

@@ -6,6 +6,7 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { plural } from '../../../base/prose.js';
 import type { Command } from '../../../host/data/watchdog.js';
 import { Driver, type PhaseResult } from '../../../load/driver.js';
 import { fixedRangeTemplate, requestTemplate } from '../../../load/request-templates.js';
@@ -17,7 +18,7 @@ import { connectTo } from '../../connect/server.js';
 import type { Reading } from '../figures.js';
 import type { BenchPlan } from '../flags.js';
 import { countErrors } from '../method.js';
-import { count, plural } from '../numbers.js';
+import { count } from '../numbers.js';
 import type { Program, Task } from '../runner.js';
 import { waitUntilIdle } from '../settle.js';
 import { MAIN_PATH, runMeasured } from '../start-cluster.js';

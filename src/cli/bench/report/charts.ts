@@ -1,8 +1,10 @@
 /** Chooses and draws the charts of a report. */
+
+import { plural } from '../../../base/prose.js';
 import { compareSides } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { spreadOf } from '../method.js';
-import { count, plural } from '../numbers.js';
+import { count } from '../numbers.js';
 import { type BenchReport, describeSide, type MatrixReport, type Report, ratioOf } from './report.js';
 import type { Summary } from './summary.js';
 import {

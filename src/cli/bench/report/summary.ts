@@ -1,4 +1,6 @@
 /** The statements of a report, which the terminal and the HTML page present in their own ways. */
+
+import { plural } from '../../../base/prose.js';
 import { mergeErrors } from '../../../load/recorder.js';
 import { hasLoadAverage } from '../../../runtime/platform.js';
 import { escapeLine } from '../../terminal/escape.js';
@@ -8,7 +10,7 @@ import { toThroughput } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, isGeneratorLimited } from '../method.js';
 import { listMemberEvents } from '../monitor.js';
-import { count, milliseconds, plural } from '../numbers.js';
+import { count, milliseconds } from '../numbers.js';
 import type { BenchProgram } from '../programs.js';
 import type { ClusterInfo } from '../target.js';
 import { type BenchReport, listOutcomes, type Report, type Verdict } from './report.js';
