@@ -1,4 +1,4 @@
-/** Formats numbers, durations and lists for display. */
+/** Formats numbers and durations for display. */
 
 const numberFormat = new Intl.NumberFormat('en-US');
 

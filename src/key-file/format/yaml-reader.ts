@@ -1,5 +1,5 @@
 /**
- * Reads a key file in YAML. This module has a bundle of its own, with the YAML library, and must be loaded on demand.
+ * Reads a key file in YAML. This module brings in the YAML library, so it must be loaded on demand.
  *
  * The library's syntax tree takes more than 50 times the memory of its text. The text is therefore parsed in pieces that
  * end between two top-level entries, and the size of a piece is limited.

@@ -40,7 +40,7 @@ export const COMMAND_STEPS = {
     assert.match(await kvorum(['exec', '--', process.execPath, ...RUN_ARGS, 'job.mjs'], 7), /http:\/\/127/);
   },
 
-  /** The reader of YAML is a bundle of its own, and the file is as PowerShell writes it. */
+  /** The reader of YAML loads on demand, and the file is as PowerShell writes it. */
   async 'initial-keys'() {
     writeFileSync('keys.yaml', '\ufeffgreeting: héllo\r\n', 'utf16le');
     const { server, endpoints } = await startServer(['--data-dir', 'with keys', '--initial-keys', 'keys.yaml']);
