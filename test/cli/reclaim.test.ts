@@ -62,6 +62,16 @@ test('reclaim names a checkpoint, and after its release makes every member accep
   assert.deepEqual([partial.code, partial.error.includes(follower.name)], [1, true]);
 });
 
+test('reclaim leaves out a learner that cannot report its role, and exits with code 0', async t => {
+  const dataDir = join(temporaryDirectory(t), 'data');
+  await using cluster = await startTestCluster(t, { members: 1, dataDir });
+  const learner = await cluster.addMember({ learner: true });
+  await learner.kill();
+  const { code, out, error } = await runSubcommand(reclaimCommand, '--data-dir', dataDir);
+  assert.deepEqual([code, error], [0, '']);
+  assert.match(out, new RegExp(`^${learner.name} is a learner`, 'm'));
+});
+
 test('reclaim fails if current keys fill the quota, and compact, defrag and alarm recover after a deletion', async t => {
   const options = { members: 1, dataDir: join(temporaryDirectory(t), 'data') };
   const first = await startTestCluster(t, { ...options, quotaBackendBytes: QUOTA_BYTES });

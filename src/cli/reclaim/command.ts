@@ -93,9 +93,7 @@ function formatResult(before: StatusReport, after: StatusReport, result: Reclaim
     ...formatTable(['member', 'before', 'after'], rows, paint),
     '',
     `discarded the history before revision ${result.revision}`,
-    ...before.members.flatMap(({ name, role }) =>
-      role === 'learner' ? escapeLine(`${name} is a learner, which cannot be defragmented`) : [],
-    ),
+    ...result.learners.map(name => escapeLine(`${name} is a learner, which cannot be defragmented`)),
     ...(result.hasClearedAlarm ? ['cleared the NOSPACE alarm'] : []),
     ...formatQuota(after, paint),
   ];

@@ -12,8 +12,10 @@ export const RECLAIM_TIMEOUT_MS = 120_000;
 export interface Reclaimed {
   /** The revision before which the history was discarded. */
   readonly revision: number;
-  /** Why a voting member was not defragmented, by its name. A learner serves no such request, and is left out. */
+  /** Why a voting member was not defragmented, by its name. */
   readonly failures: ReadonlyMap<string, string>;
+  /** The names of the learners, which serve no such request and are left out. */
+  readonly learners: readonly string[];
   readonly hasClearedAlarm: boolean;
 }
 
@@ -32,10 +34,14 @@ export async function reclaimSpace(
     await compact(client, revision, timeoutMs);
     return revision;
   });
+  // A learner that is down, or has not applied its own addition yet, does not report its role.
+  const listed = await withClient(server.endpoints, client => client.memberList({ timeoutMs }));
+  const isLearner = ({ id }: MemberReport): boolean =>
+    listed.some(each => each.isLearner && each.id.toString(16) === id);
   const failures = new Map<string, string>();
   // An etcd member serves nothing while it defragments, so the leader is last, in case that causes an election.
   const voters = members
-    .filter(({ role }) => role !== 'learner')
+    .filter(member => !isLearner(member))
     .toSorted((a, b) => Number(a.role === 'leader') - Number(b.role === 'leader'));
   for (const { name, state, endpoint } of voters) {
     const failure =
@@ -46,7 +52,8 @@ export async function reclaimSpace(
   }
   // CORRUPT has another cause, and must stay.
   const cleared = await withClient(server.endpoints, ({ channel }) => disarmAll(channel, { timeoutMs }, 'NOSPACE'));
-  return { revision, failures, hasClearedAlarm: cleared.length > 0 };
+  const learners = members.filter(isLearner).map(({ name }) => name);
+  return { revision, failures, learners, hasClearedAlarm: cleared.length > 0 };
 }
 
 /** Returns the message of a failure. */
