@@ -9,7 +9,7 @@
  * decrease. This adds an empty record at the last revision + `bumpRevision` and marks everything before it as
  * compacted.
  */
-import { utf8Decode, utf8Encode } from '../base/bytes.js';
+import { EMPTY_BYTES, utf8Decode, utf8Encode } from '../base/bytes.js';
 import { type Bucket, type Database, escapeName } from './bbolt/database.js';
 import {
   BUCKET_BY_TABLE,
@@ -23,6 +23,7 @@ import {
   SnapshotError,
   type StateTable,
 } from './buckets.js';
+import { RecordOrder } from './record-order.js';
 
 /** Receives the imported state. Keys and values are valid only during the call. */
 export interface StateSink {
@@ -77,8 +78,7 @@ class Importer {
   readonly #sink: StateSink;
   readonly #options: FromEtcdOptions;
   #records = 0;
-  #last = { main: 0, sub: -1 };
-  #compactRevision = 0;
+  readonly #order = new RecordOrder();
   #hasKeyBucket = false;
 
   constructor(sink: StateSink, options: FromEtcdOptions) {
@@ -93,24 +93,21 @@ class Importer {
         const key = leaf.key(at);
         const value = leaf.value(at);
         validateRecord('key', key, value, leaf.isBucket(at));
-        const { main, sub, tombstone } = decodeRecordKey(key)!;
-        if (main === this.#last.main && sub === this.#last.sub) {
-          throw new SnapshotError(
-            `bucket key, ${describeRecordKey(key)}: a put and a tombstone have the same revision`,
-          );
-        }
-        this.#last = { main, sub };
+        const revision = decodeRecordKey(key)!;
+        const problem = this.#order.addRecord(revision, value);
+        if (problem !== undefined) throw new SnapshotError(`bucket key, ${describeRecordKey(key)}: ${problem}`);
         this.#records += 1;
-        this.#sink.putRecord(main, sub, tombstone, value);
+        this.#sink.putRecord(revision.main, revision.sub, revision.tombstone, value);
       }
       this.#options.progress?.(leaf.bytes.length);
       yield;
     }
     const { bumpRevision = 0 } = this.#options;
     if (bumpRevision === 0) return;
-    this.#last = { main: this.#last.main + bumpRevision, sub: 0 };
-    if (this.#last.main > REVISION_MAX) throw new SnapshotError(`cannot bump the revision by ${bumpRevision}`);
-    this.#sink.putRecord(this.#last.main, 0, false, new Uint8Array(0));
+    const bumped = { main: this.#order.last.main + bumpRevision, sub: 0, tombstone: false };
+    if (bumped.main > REVISION_MAX) throw new SnapshotError(`cannot bump the revision by ${bumpRevision}`);
+    this.#order.addRecord(bumped, EMPTY_BYTES);
+    this.#sink.putRecord(bumped.main, 0, false, EMPTY_BYTES);
     this.#records += 1;
   }
 
@@ -129,12 +126,16 @@ class Importer {
 
   finish(): ImportResult {
     if (!this.#hasKeyBucket) throw new SnapshotError('not an etcd database: it has no bucket "key"');
-    const { bumpRevision = 0 } = this.#options;
-    if (bumpRevision > 0) {
-      const { main } = this.#last;
-      this.#sink.put('meta', utf8Encode(MetaKey.ScheduledCompact), encodeRecordKey({ main, sub: 0, tombstone: false }));
+    const { main } = this.#order.last;
+    if ((this.#options.bumpRevision ?? 0) > 0) {
+      const key = utf8Encode(MetaKey.ScheduledCompact);
+      const value = encodeRecordKey({ main, sub: 0, tombstone: false });
+      this.#order.addMeta(key, value);
+      this.#sink.put('meta', key, value);
     }
-    return { records: this.#records, revision: Math.max(this.#last.main, this.#compactRevision, 1) };
+    const problem = this.#order.findProblem();
+    if (problem !== undefined) throw new SnapshotError(problem);
+    return { records: this.#records, revision: Math.max(main, this.#order.compactRevision, 1) };
   }
 
   #importEntry(name: BucketName, key: Uint8Array, value: Uint8Array): void {
@@ -144,7 +145,7 @@ class Importer {
       if (!IMPORTED_META_KEYS.has(text)) return;
       // The compaction at the bumped revision supersedes the one in the file.
       if (text === MetaKey.ScheduledCompact && (this.#options.bumpRevision ?? 0) > 0) return;
-      this.#compactRevision = Math.max(this.#compactRevision, decodeRecordKey(value)!.main);
+      this.#order.addMeta(key, value);
     }
     this.#sink.put(TABLES.get(name)!, key, value);
   }

@@ -70,7 +70,7 @@ test('bumpRevision adds an empty record and marks earlier revisions as compacted
   );
 });
 
-test('import and export reject records that etcd could not have written', () => {
+test('import, check and export reject records that etcd could not have written', () => {
   const record = encodeRecordKey({ main: 6, sub: 0, tombstone: false });
   const deletion = encodeRecordKey({ main: 6, sub: 0, tombstone: true });
   const withLease = buildDatabase(writer => {
@@ -93,11 +93,19 @@ test('import and export reject records that etcd could not have written', () => 
       }),
       /6_0: a put and a tombstone have the same revision/,
     ],
+    [
+      buildDatabase(writer => {
+        writer.bucket(utf8Encode('key'));
+        writer.put(encodeRecordKey({ main: 2 ** 40, sub: 0, tombstone: true }), new Uint8Array([0x0a, 1, 0x61]));
+      }),
+      /revision 1099511627776 cannot follow revision 0/,
+    ],
     [encodeDatabase([['key', [['short', '']]]]), /bucket key, a key of 5 bytes: its key is not a revision/],
     [withLease, /bucket lease, id: its key is not 8 bytes/],
     [withRevision(2 ** 52), /its key is not a revision/],
   ];
   for (const [file, message] of files) {
+    assert.match(checkSnapshot(new MemorySource(file)).problems.join(), message);
     assert.throws(
       () => importStore(openDatabase(file)),
       (error: unknown) => {

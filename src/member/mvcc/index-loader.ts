@@ -3,6 +3,7 @@
  * store. The receiver of a snapshot adds them as they arrive, so that no turn has to read all of them.
  */
 
+import { RevisionGaps } from '../../base/revision-gaps.js';
 import type { LeasedKeys } from './index-snapshot.js';
 import { KeyIndex } from './key-index.js';
 import { generationOf, recordKey } from './record.js';
@@ -13,17 +14,14 @@ export interface LeaseAttachments extends LeasedKeys {
   attach(slot: number, lease: bigint): void;
 }
 
-/** A record's checksum covers the low 32 bits of its revision, so damage to the others leaves a gap of this size. */
-const SUSPECT_GAP = 2 ** 32;
-
 export class IndexLoader {
   readonly index = new KeyIndex();
   /** The highest revision that the index covers; 0 while it is empty. */
   revision = 0;
   /** The number of records that were added. */
   records = 0;
+  readonly gaps = new RevisionGaps();
   readonly #attachments: LeaseAttachments;
-  #lastGap: { readonly from: number; readonly to: number } | undefined;
 
   constructor(attachments: LeaseAttachments) {
     this.#attachments = attachments;
@@ -31,7 +29,7 @@ export class IndexLoader {
 
   /** Adds the next record. `value` is not retained. */
   add(main: number, sub: number, tombstone: boolean, value: Uint8Array): void {
-    if (main - this.revision >= SUSPECT_GAP && value.length > 0) this.#lastGap = { from: this.revision, to: main };
+    this.gaps.add(this.revision, main, value);
     this.revision = main;
     this.records += 1;
     if (tombstone) {
@@ -40,12 +38,5 @@ export class IndexLoader {
       const { key, createRevision, version, lease } = generationOf(main, value);
       this.#attachments.attach(this.index.restorePut(key, main, sub, createRevision, version), lease);
     }
-  }
-
-  /** Describes a gap between revisions that neither a compaction nor a bump explains; undefined if there is none. */
-  findInvalidGap(compactRevision: number): string | undefined {
-    const gap = this.#lastGap;
-    if (gap === undefined || gap.to - compactRevision < SUSPECT_GAP) return undefined;
-    return `revision ${gap.to} cannot follow revision ${gap.from}`;
   }
 }

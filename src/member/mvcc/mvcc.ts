@@ -299,7 +299,7 @@ export class Mvcc {
       loader.add(main, sub, tombstone, value);
       return true;
     });
-    const problem = loader.findInvalidGap(this.#compactRevision);
+    const problem = loader.gaps.findProblem(this.#compactRevision);
     if (problem !== undefined) throw this.storage.damaged(problem);
   }
 }
