@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
-import { withTestDefaults } from '../../support/cluster.js';
+import { waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { ONE_THREAD } from '../threads.js';
 
@@ -12,13 +12,14 @@ export function newDirectory(): string {
   return temporaryDirectory(undefined, { prefix: "it's data-" });
 }
 
-/** Returns the directory of a stopped cluster that has the key `k` with the value `v`. */
+/** Returns the directory of a stopped cluster in which every member has the key `k` with the value `v`. */
 export async function stoppedCluster(options: ClusterOptions = {}): Promise<string> {
   const dataDir = newDirectory();
   await using cluster = await startCluster(
     withTestDefaults({ ...ONE_THREAD, dataDir, logLevel: 'silent', ...options }),
   );
   await cluster.client().put('k', 'v');
+  await waitUntilSettled(cluster);
   return dataDir;
 }
 
