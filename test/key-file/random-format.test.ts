@@ -43,13 +43,15 @@ test('a nested value in JSON is accepted exactly if JSON.parse accepts it, and k
   for (const seed of seeds(2_000, 100_000)) {
     const prng = new Prng(seed);
     const json = `[${Array.from({ length: prng.nextBelow(6) }, () => pick(prng, tokens)).join('')}]`;
+    // The tokens may end the value and add another key, so both sides parse the whole file.
+    const file = `{"k":${json}}`;
     const [expected, actual] = await Promise.all(
       [
-        Promise.resolve(json),
-        parseKeyFile(Buffer.from(`{"k":${json}}`), 'f').then(({ entries }) =>
-          Buffer.from(entries[0]?.value ?? []).toString(),
+        Promise.resolve(file).then(text => JSON.parse(text).k),
+        parseKeyFile(Buffer.from(file), 'f').then(({ entries }) =>
+          JSON.parse(Buffer.from(entries[0]?.value ?? []).toString()),
         ),
-      ].map(text => text.then(JSON.parse).catch(() => 'invalid')),
+      ].map(value => value.catch(() => 'invalid')),
     );
     assert.deepEqual(actual, expected, `seed ${seed}: ${json}`);
   }

@@ -22,6 +22,7 @@ import { seeds } from '../../support/seeds.js';
 const SEEDS = seeds(10, 200);
 const STEPS = 250;
 const EXTEND_MS = 1_000;
+const SCAN_INTERVAL_MS = 500;
 const LEASE_IDS = [1n, 2n, 3n, -4n, 5n] as const;
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 
@@ -42,6 +43,8 @@ class Run {
   readonly #revocationProposedMs = new Map<bigint, number>();
   #revision = 1;
   #nowMs = 0;
+  /** When dueRevocations() last returned a lease. */
+  #lastScanMs = Number.NEGATIVE_INFINITY;
   #isLeader = false;
 
   constructor(seed: number) {
@@ -144,11 +147,13 @@ class Run {
     this.#nowMs += this.#prng.nextBelow(4) === 0 ? this.#prng.nextBelow(6_000) : 500 + this.#prng.nextBelow(900);
     const { lessor } = this.#subject.applier;
     this.#subject.applier.lessor.advance(this.#nowMs);
+    const isScanDue = this.#nowMs - this.#lastScanMs >= SCAN_INTERVAL_MS;
     const expected = [...this.#leases]
       .filter(([id, { expiryMs }]) => (this.#revocationProposedMs.get(id) ?? expiryMs - 3_000) + 3_000 <= this.#nowMs)
       .map(([id]) => id);
     const due = lessor.dueRevocations();
-    assert.deepEqual([...due].sort(), expected.sort());
+    assert.deepEqual([...due].sort(), isScanDue ? expected.sort() : []);
+    if (due.length > 0) this.#lastScanMs = this.#nowMs;
     for (const id of due) {
       assert.ok(this.#isLeader && this.#leases.get(id)!.expiryMs <= this.#nowMs, 'L1, L7');
       this.#revocationProposedMs.set(id, this.#nowMs);
