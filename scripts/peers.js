@@ -60,9 +60,11 @@ const DEBIAN_GROUPS = [
     packages: ['golang-go', 'golang-etcd-server-dev'],
   },
   {
-    checks: ['command -v wine', 'command -v wineserver'],
+    // Without the preloader, Linux sometimes places a new process's heap on an address that Wine needs, and the start
+    // of that process fails with `spawn UNKNOWN`.
+    checks: ['command -v wine', 'command -v wineserver', 'test -x /usr/lib/wine/wine64-preloader'],
     flags: ['--no-install-recommends'],
-    packages: ['wine', 'wine64'],
+    packages: ['wine', 'wine64', 'wine64-preloader'],
   },
 ];
 
