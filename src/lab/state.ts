@@ -91,7 +91,7 @@ export function readState(
   const supervisors = listMembers(cluster);
   const leader = findLeader(cluster);
   const members = supervisors.map(member => readMemberState(member, supervisors));
-  const voters = supervisors.filter(member => !isLearner(member)).length;
+  const voters = supervisors.filter(member => !member.isLearner).length;
   // Use the most up-to-date member: the leader, or else the one with the highest applied index.
   const appliedBy = ({ handle }: MemberSupervisor): number => handle.metrics.get(Scalar.proposalsApplied);
   const source = leader ?? supervisors.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
@@ -117,11 +117,6 @@ export function readState(
   };
 }
 
-/** Also works for a member that is down, so that a stopped learner is not counted as a voter. */
-function isLearner({ handle }: MemberSupervisor): boolean {
-  return handle.metrics.get(Scalar.isLearner) === 1;
-}
-
 /** Returns a size of a member's store. It is unknown while the member is down, and until its first tick. */
 export function readSizeBytes({ handle, running }: MemberSupervisor, scalar: number): number | null {
   return running && handle.metrics.get(Scalar.dbSizeBytes) > 0 ? handle.metrics.get(scalar) : null;
@@ -136,7 +131,7 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     return supervisors.find(other => other.handle.position === position)?.name ?? null;
   };
   const { lastIndex, runs, replaced } = readLogSummary(cells, Cell.logSummary);
-  const role = isLearner(member) ? 'learner' : ROLE_NAMES.get(cells.get(Cell.role));
+  const role = member.isLearner ? 'learner' : ROLE_NAMES.get(cells.get(Cell.role));
   const since = realClock.wallMs() - DISCARDED_RETENTION_MS;
   const recent = replaced.filter(({ atMs }) => atMs > since);
   const discarded = recent.flatMap(({ firstIndex, lastIndex: last, term }) =>
@@ -158,7 +153,7 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     terms: runs.map(({ firstIndex, term }) => [firstIndex, term] as const),
     discarded: discarded.slice(-DISCARDED_MAX),
     discardedCount: recent.reduce((sum, run) => sum + run.lastIndex - run.firstIndex + 1, 0),
-    isLearner: isLearner(member),
+    isLearner: member.isLearner,
     isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
     isDamaged: member.damage !== undefined,
     disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },

@@ -117,6 +117,23 @@ test('status reports a quorum if a read succeeds, although the other members are
   assert.equal(report(false).hasQuorum, false);
 });
 
+test('status shows a listed learner as one before it has applied its own addition', async t => {
+  const status = await (await startTestCluster(t, { members: 1 })).client().status();
+  const createMember = (name: string, memberId: bigint, isLearner: boolean) => ({
+    name,
+    id: memberId.toString(16),
+    endpoint: undefined,
+    isLearner,
+    isDown: false,
+    probe: { endpoint: '', hasResponded: true, status: { ...status, memberId } },
+  });
+  const { members } = reportFromProbes([createMember('a', status.memberId, false), createMember('b', 11n, true)]);
+  assert.deepEqual(
+    members.map(({ role }) => role),
+    ['leader', 'learner'],
+  );
+});
+
 test('trace finds the cluster of a data directory, and prints its requests until it stops', async t => {
   const cluster = await startTestCluster(t, { members: 1, dataDir: join(temporaryDirectory(t), 'data') });
   const trace = await startTrace(t, '--data-dir', cluster.dataDir);

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { ACTIONS } from '../../src/lab/actions.js';
+import { assessHealth } from '../../src/lab/health.js';
 import { buildOpenApi } from '../../src/lab/openapi.js';
 import { QUERIES } from '../../src/lab/queries.js';
 import type { ClusterState, Leader } from '../../src/lab/responses.js';
@@ -15,7 +16,7 @@ import { openLab } from '../../src/lab/server.js';
 import { followersOf, waitUntilSettled, withTestDefaults } from '../support/cluster.js';
 import { packageRoot } from '../support/package-root.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
-import { withDeadline } from '../support/wait.js';
+import { eventually, withDeadline } from '../support/wait.js';
 import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
 import { openTraceReader } from './trace-reader.js';
@@ -94,6 +95,34 @@ test('a learner that is down does not count toward the quorum', async () => {
   const { quorum, members } = await request<ClusterState>('/lab/state');
   assert.deepEqual([quorum, members.length, members.at(-1)?.role], [2, 4, null]);
   await request('/lab/remove', { member });
+});
+
+test('a learner that is promoted while it is down counts toward the quorum', async t => {
+  const own = await startTestLab(t, { members: 1, strictReconfigCheck: false });
+  const learner = await own.cluster.addMember({ learner: true });
+  // With a longer log, the learner counts as in sync even if it misses the last entry.
+  for (let count = 0; count < 30; count += 1) await own.cluster.client().put('key', 'value');
+  await waitUntilSettled(own.cluster);
+  await learner.kill();
+  await own.cluster.promoteMember(learner);
+  const state = await eventually(own.readState, ({ quorum }) => quorum === 2);
+  assert.equal(assessHealth(state).level, 'unavailable');
+});
+
+test('a learner does not count toward the quorum while it is added or removed', async t => {
+  const own = await startTestLab(t, { members: 1, strictReconfigCheck: false });
+  const quorums = new Set<number>();
+  const readMembers = async (): Promise<ClusterState['members']> => {
+    const { quorum, members } = await own.readState();
+    quorums.add(quorum);
+    return members;
+  };
+  const [learner] = await Promise.all([
+    own.cluster.addMember({ learner: true }),
+    eventually(readMembers, members => members[1]?.role === 'learner'),
+  ]);
+  await Promise.all([own.cluster.removeMember(learner), eventually(readMembers, ({ length }) => length === 1)]);
+  assert.deepEqual([...quorums], [1]);
 });
 
 test('the event stream starts with the state and reports actions', async () => {

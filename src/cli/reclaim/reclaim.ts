@@ -34,7 +34,7 @@ export async function reclaimSpace(
     await compact(client, revision, timeoutMs);
     return revision;
   });
-  // A learner that is down, or has not applied its own addition yet, does not report its role.
+  // A learner that is down has no role in the report.
   const listed = await withClient(server.endpoints, client => client.memberList({ timeoutMs }));
   const isLearner = ({ id }: MemberReport): boolean =>
     listed.some(each => each.isLearner && each.id.toString(16) === id);

@@ -142,7 +142,8 @@ function toHealthMember({ name, isLearner, isDown, probe }: ProbedMember, all: r
   return {
     name,
     state: 'running',
-    role: status.isLearner ? 'learner' : votingRole,
+    // A new learner does not report its role until it has applied its own addition.
+    role: isLearner || status.isLearner ? 'learner' : votingRole,
     term: status.raftTerm,
     sizeBytes: status.dbSizeBytes,
     // A partitioned member names its leader until an election timeout has passed.

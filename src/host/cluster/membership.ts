@@ -186,6 +186,7 @@ export class MembershipManager {
       clientUrls: member.clientURLs,
       isLearner: member.isLearner,
     }));
+    this.#updateLearners();
     if (follow === undefined) this.#work = this.#work.then(() => this.#reconcile());
     else follow({ index: appliedIndex, members: this.#listed, removedIds });
   }
@@ -287,6 +288,13 @@ export class MembershipManager {
     }
   }
 
+  #updateLearners(): void {
+    for (const { id, isLearner } of this.#listed) {
+      const member = this.members.find(other => other.id === id.toString(16));
+      if (member !== undefined) member.isLearner = isLearner;
+    }
+  }
+
   #logFailure(error: unknown, id: string): void {
     this.#context.logger.error({ err: error, 'remote-peer-id': id }, 'failed to follow a membership change');
   }
@@ -304,6 +312,7 @@ export class MembershipManager {
     this.record({ ...this.#description, added: [...others, entry], membersIndex: this.#membersIndex });
     const identity = { id: listed.id, name, peerUrls: listed.peerUrls, clientUrls: [endpoint.url] };
     const member = this.#context.createMember(identity, endpoint);
+    this.#updateLearners();
     this.#context.logger.info(
       { member: name, 'local-member-id': id, endpoint: endpoint.url },
       'starting an added member',

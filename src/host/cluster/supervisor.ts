@@ -22,7 +22,6 @@ import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
 import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
-import { Scalar } from '../../transport/metric-cells.js';
 import type { ReplaceMember } from '../api/replace-member.js';
 import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
@@ -116,6 +115,8 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   /** Resolves when the member was removed from the cluster and its thread has exited. */
   readonly whenRemoved: Promise<void>;
   removed = false;
+  /** From the last configuration that lists the member, which the member itself may not have applied. */
+  isLearner = false;
   damage: string | undefined;
   readonly #describeDamage: () => string;
   readonly #endpoint: Endpoint;
@@ -342,7 +343,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     if (this.removed) return 'removed';
     if (!this.running) return this.damage === undefined ? 'down' : 'damaged';
     if (this.paused) return 'paused';
-    return this.handle.metrics.get(Scalar.isLearner) === 1 ? 'learner' : ROLE_NAMES[this.handle.cells.get(Cell.role)];
+    return this.isLearner ? 'learner' : ROLE_NAMES[this.handle.cells.get(Cell.role)];
   }
 
   async #startThread(): Promise<MemberReport | undefined> {
