@@ -12,6 +12,7 @@
  *     crashes if it cannot grow the map, so a commit that might not fit is rejected before it begins.
  *   - likewise for the disk: LMDB never writes unless there is enough free space (disk-space.ts).
  *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
+ *   - LMDB can split a page into halves that do not fit, so some puts are preceded by a larger one (page-split.ts).
  *   - on macOS, a transaction may have to wait for a semaphore (semaphores.ts).
  *
  * Invariants: after a failed commit the environment rejects every use, because a later fsync can succeed although pages
@@ -28,6 +29,7 @@ import { admissibleBytes, checkSpace, explainRejection, FileReservation } from '
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
 import { lockFileIn, prepareLockFile } from './lock-file.js';
+import { createFiller, needsFiller } from './page-split.js';
 import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
@@ -101,6 +103,8 @@ export class LmdbEnvironment implements Environment {
   readonly #reservation: FileReservation;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
   #pageBytes = 4096;
+  /** Created by the first commit, because its size depends on that of a page. */
+  #filler: Uint8Array | undefined;
   #pagesAllocated = 0;
   #pagesInUse = 0;
   #treePages = 0;
@@ -168,9 +172,13 @@ export class LmdbEnvironment implements Environment {
     // lmdb would keep the store after its close, under a name that is new for each generation of the state.
     allDbs.clear();
     const database = this.#database;
+    const put = (key: Uint8Array, value: Uint8Array): void => {
+      assert(database.putSync(key, value) as unknown as boolean, 'LMDB rejected a put');
+    };
     this.#writer = {
       put: (key, value) => {
-        assert(database.putSync(key, value) as unknown as boolean, 'LMDB rejected a put');
+        if (needsFiller(key, value)) put(key, this.#filler!);
+        put(key, value);
       },
       append: (key, value) => {
         // The types expect a version here, but the library's source takes these options (write.js, putSync).
@@ -226,6 +234,7 @@ export class LmdbEnvironment implements Environment {
     const reserved = this.#reserved;
     this.#reserved = NOTHING_RESERVED;
     if (bytesEstimate > reserved.bytes || removals > reserved.removals) this.requireSpace(bytesEstimate, removals);
+    this.#filler ??= createFiller(this.pageBytes());
     this.#state = 'writing';
     try {
       this.#database.transactionSync(() => changes(this.#writer));
