@@ -16,6 +16,7 @@ import { signingKeys } from './signing-keys.js';
 
 const SEEDS = seeds(2, 8);
 const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
+const KEEPER_IS_ROOT = { user: 'keeper', role: 'root' };
 
 /** This many programs must produce every expected result. Otherwise the generator could silently lose coverage. */
 const SEEDS_FOR_FULL_COVERAGE = 8;
@@ -56,7 +57,7 @@ async function compare(t: TestContext, flags: string[], extra: string[]): Promis
   await using servers = await ServerGroup.start(FAMILIES, flags);
   for (const [call, request] of [
     ['UserAdd', { name: 'keeper', password: 'keeper' }],
-    ['UserGrantRole', { user: 'keeper', role: 'root' }],
+    ['UserGrantRole', KEEPER_IS_ROOT],
   ] as const) {
     await servers.send('', call, request);
   }
@@ -88,8 +89,12 @@ async function runStep(servers: ServerGroup, { identity, call, request }: Step):
   // Unauthenticated lease grants and revocations are the only changes that older releases apply without a check.
   const unchecked = (call === 'LeaseGrant' || call === 'LeaseRevoke') && servers.tokensOf(identity)[0] === undefined;
   if (unchecked) return void (await servers.send('forger', call, request));
-  if (call !== 'Authenticate') return void (await servers.send(identity, call, request));
-  await servers.login(String(request.name), String(request.password), identity);
+  if (call === 'Authenticate') return servers.login(String(request.name), String(request.password), identity);
+  // etcd 3.5 can keep reading a user that was changed and deleted in one backend batch. Hash commits the batch.
+  if (call === 'UserDelete') await servers.sendUncompared(identity, 'Hash', {});
+  await servers.send(identity, call, request);
+  // While auth is disabled, the role root can be deleted, which also revokes it from `keeper`.
+  if (call === 'RoleDelete' && request.role === 'root') await servers.send('', 'UserGrantRole', KEEPER_IS_ROOT);
 }
 
 /** Reads, and thereby compares, all stored state as `keeper`. */
@@ -105,7 +110,8 @@ async function compareState(servers: ServerGroup): Promise<void> {
 }
 
 async function cleanUp(servers: ServerGroup): Promise<void> {
-  const send = (...[call, request]: [Step['call'], Step['request']]) => servers.send('keeper', call, request);
+  const send = (call: Step['call'], request: Step['request']) =>
+    runStep(servers, { identity: 'keeper', call, request });
   await send('AuthDisable', {});
   for (const name of USER_NAMES) await send('UserDelete', { name });
   for (const role of ROLE_NAMES) await send('RoleDelete', { role });

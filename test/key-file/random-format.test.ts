@@ -48,9 +48,10 @@ test('a nested value in JSON is accepted exactly if JSON.parse accepts it, and k
     const [expected, actual] = await Promise.all(
       [
         Promise.resolve(file).then(text => JSON.parse(text).k),
-        parseKeyFile(Buffer.from(file), 'f').then(({ entries }) =>
-          JSON.parse(Buffer.from(entries[0]?.value ?? []).toString()),
-        ),
+        parseKeyFile(Buffer.from(file), 'f').then(({ entries }) => {
+          const entry = entries.find(({ key }) => Buffer.from(key).toString() === 'k');
+          return JSON.parse(Buffer.from(entry?.value ?? []).toString());
+        }),
       ].map(value => value.catch(() => 'invalid')),
     );
     assert.deepEqual(actual, expected, `seed ${seed}: ${json}`);
