@@ -26,7 +26,7 @@ export interface StampFault {
 }
 
 /** The format this version writes, and the newest it reads. */
-export const FORMAT_VERSION = 1;
+export const FORMAT_VERSION = 2;
 export const STAMP_FILE = 'stamp';
 export const STAMP_BYTES = 28;
 export const UNFINISHED_FOLDER = 'unfinished';

@@ -14,6 +14,8 @@
 import { join } from 'node:path';
 import { assert } from '../base/assert.js';
 import { currentFolder, formatFolder, type Stamp, UNFINISHED_FOLDER } from '../base/format.js';
+import { migrateToFormat2 } from './format-2.js';
+import type { Disk } from './store/disk.js';
 import type { Files } from './store/files.js';
 import { checkOwner, inspectStamp } from './store/stamp.js';
 
@@ -22,10 +24,10 @@ import { checkOwner, inspectStamp } from './store/stamp.js';
  * of its format do, but must leave it complete. On return, everything in `to` is on disk, including the stamp of the
  * new format. `stamp` is that of `from`. Throws StorageError.
  */
-export type Migration = (from: string, to: string, stamp: Stamp) => void;
+export type Migration = (disk: Disk, from: string, to: string, stamp: Stamp) => void;
 
 /** The first element migrates format 1 to format 2, and so on. */
-export const MIGRATIONS: readonly Migration[] = [];
+export const MIGRATIONS: readonly Migration[] = [migrateToFormat2];
 
 /**
  * Returns the directory with the member's files in the expected format, after migrating them if necessary. A new
@@ -33,11 +35,12 @@ export const MIGRATIONS: readonly Migration[] = [];
  * migration throws.
  */
 export function migrateDirectory(
-  files: Files,
+  disk: Disk,
   directory: string,
   expected: Stamp,
   steps: readonly Migration[] = MIGRATIONS,
 ): string {
+  const { files } = disk;
   const unfinished = join(directory, UNFINISHED_FOLDER);
   let current = join(directory, currentFolder(files.list(directory)));
   let stamp = inspectStamp(files, current);
@@ -48,12 +51,11 @@ export function migrateDirectory(
     const migrate = steps[stamp.formatVersion - 1];
     assert(migrate !== undefined, 'no migration exists for this format', { format: stamp.formatVersion });
     files.makeDirectory(unfinished);
-    migrate(current, unfinished, stamp);
+    migrate(disk, current, unfinished, stamp);
     const made = inspectStamp(files, unfinished);
     assert(made?.formatVersion === next.formatVersion, 'a migration leaves a complete directory');
     current = join(directory, formatFolder(next.formatVersion));
     files.rename(unfinished, current);
-    files.syncDirectory(directory);
     removeLeftovers(directory, current, files);
     stamp = next;
   }
@@ -62,7 +64,10 @@ export function migrateDirectory(
 
 /** Removes the leftovers of a finished or unfinished migration. */
 function removeLeftovers(directory: string, current: string, files: Files): void {
-  for (const name of files.list(directory)) {
+  const names = files.list(directory);
+  // The rename must be durable before the old files are removed, also if the process that made it was killed.
+  if (current !== directory && names.length > 1) files.syncDirectory(directory);
+  for (const name of names) {
     const isObsolete = current !== directory && join(directory, name) !== current;
     if (isObsolete || name === UNFINISHED_FOLDER) files.remove(join(directory, name));
   }

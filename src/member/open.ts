@@ -100,7 +100,7 @@ export interface OpenState {
 export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimits = {}): OpenMember {
   const { identity, initialMembers } = requested;
   const stamp = { clusterId: requested.clusterId, memberId: identity.id, formatVersion: FORMAT_VERSION };
-  const boot = { ...requested, directory: migrateDirectory(disk.files, requested.directory, stamp) };
+  const boot = { ...requested, directory: migrateDirectory(disk, requested.directory, stamp) };
   if (!boot.mayBootstrap && inspectStamp(disk.files, boot.directory) === undefined) throw lostDataError(boot, disk);
   const cells = new MetricCells(boot.metrics);
   const wrote = (bytes: number, writeMs: number, syncMs: number): void => {

@@ -80,7 +80,7 @@ function describeLog(log: RaftLog): LogEnd {
 /** Opens only the log, which may be intact although the state is not. */
 async function inspectLog({ clusterId, id, directory: root }: StoredMember): Promise<LogEnd | undefined> {
   const stamp = { clusterId, memberId: id, formatVersion: FORMAT_VERSION };
-  const directory = migrateDirectory(lmdbDisk.files, root, stamp);
+  const directory = migrateDirectory(lmdbDisk, root, stamp);
   // Without a stamp, the open would create a log.
   if (inspectStamp(lmdbDisk.files, directory) === undefined) return undefined;
   const log = RaftLog.open({ disk: lmdbDisk, directory, stamp });

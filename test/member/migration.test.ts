@@ -1,4 +1,4 @@
-/** Tests migration with a fictitious format 2, which stores every value reversed, and a crash at each step. */
+/** The migration of format 1 to format 2, with a crash at each step. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,11 +6,11 @@ import { test } from 'node:test';
 import { FORMAT_VERSION } from '../../src/base/format.js';
 import { RaftLog } from '../../src/member/log/raft-log.js';
 import { MIGRATIONS, type Migration, migrateDirectory } from '../../src/member/migration.js';
-import { nodeFiles } from '../../src/member/store/files.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { encodeStamp, type Stamp } from '../../src/member/store/stamp.js';
 import { stateDirectory } from '../../src/member/store/state-directory.js';
 import { StateStore } from '../../src/member/store/state-store.js';
+import { encodeSmallValue, smallKey } from '../../src/member/store/tables.js';
 import { CrashPoints } from '../support/crash-points.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { CONF_STATE, contentOf, entries, hardState } from './log/support.js';
@@ -30,35 +30,31 @@ function openState(directory: string, stamp: Stamp, generation: number): StateSt
   return StateStore.open({ directory: stateDirectory(directory, generation), stamp, mapSizeBytes: 1 << 26, disk });
 }
 
-const toFormat2: Migration = (from, to, stamp) => {
-  const next = { ...stamp, formatVersion: 2 };
-  const [log, newLog] = [openLog(from, stamp), openLog(to, next)];
-  const generation = newLog.stateGeneration + 1;
-  const [state, newState] = [openState(from, stamp, log.stateGeneration), openState(to, next, generation)];
-  state.scanRecords(zero, (main, sub, tombstone, value) => {
-    newState.putRecord(main, sub, tombstone, value.slice().reverse());
-    return true;
+/** Names at the lengths from which format 2 and format 1 hash them. */
+const NAMES = [1, 128, 129, 900, 1024, 1025].map(length => Buffer.alloc(length, 'n'));
+
+/** Adds users as format 1 stores them. They are the last keys so far, and only an append accepts their length. */
+async function appendFormat1Users(directory: string): Promise<void> {
+  const environment = disk.open({ what: 'state', directory, mapSizeBytes: 1 << 26 });
+  environment.commit(0, writer => {
+    for (const name of NAMES) {
+      const key = name.length > 1024 ? smallKey('authUsers', name) : Uint8Array.of(0x17, 0, ...name);
+      writer.append(key, encodeSmallValue(key, name, Buffer.from(`${name.length}`)));
+    }
   });
-  for (const [key, value] of state.list('authUsers')) newState.put('authUsers', key, value);
-  newState.setApplied(state.appliedIndex, state.appliedTerm);
-  newState.commit();
-  const { hardState: storedHardState } = log.initialState();
-  const { appliedIndex } = state;
-  newLog.installSnapshot(log.metadataAt(appliedIndex), generation, { ...storedHardState, commit: appliedIndex });
-  newLog.append(log.entries(appliedIndex + 1, log.lastIndex() + 1, Number.MAX_SAFE_INTEGER), storedHardState, true);
-  // Everything is durable, so the stores only need closing.
-  for (const each of [log, newLog]) void each.abandon();
-  for (const each of [state, newState]) void each.close();
-};
+  await environment.close();
+}
 
 /** Creates a member directory in format 1 with entries 1 to 9, of which 6 are applied. */
 async function createFormat1Directory(directory: string): Promise<void> {
   const log = openLog(directory, first);
   log.bootstrap(entries(1, 3, 1), hardState(1, 3), CONF_STATE);
   log.append(entries(4, 9, 2), hardState(2, 7), true);
+  log.setUncertainTerm(2);
+  await openState(directory, first, log.stateGeneration).close();
+  await appendFormat1Users(stateDirectory(directory, log.stateGeneration));
   const state = openState(directory, first, log.stateGeneration);
   for (let main = 2; main <= 6; main += 1) state.putRecord(main, 0, main === 5, new Uint8Array([main, 0, 1]));
-  state.put('authUsers', new Uint8Array([1]), new Uint8Array([2]));
   state.setApplied(6, 2);
   state.commit();
   await state.close();
@@ -72,10 +68,12 @@ async function contentAsFormat2(directory: string): Promise<unknown> {
   state.scanRecords(zero, (main, _, tombstone, value) => records.push([main, tombstone, ...value]) > 0);
   const content = {
     records,
-    users: state.list('authUsers').map(([key, value]) => [...key, ...value]),
+    users: NAMES.map(name => Number(Buffer.from(state.get('authUsers', name)!))),
+    userCount: state.list('authUsers').length,
+    uncertainTerm: log.uncertainTerm,
     applied: state.appliedIndex,
     log: contentOf(log),
-    hardState: log.initialState().hardState,
+    ...log.initialState(),
   };
   await state.close();
   await log.close();
@@ -83,8 +81,11 @@ async function contentAsFormat2(directory: string): Promise<unknown> {
 }
 
 const expected = {
-  records: [2, 3, 4, 5, 6].map(main => [main, main === 5, 1, 0, main]),
-  users: [[1, 2]],
+  records: [2, 3, 4, 5, 6].map(main => [main, main === 5, main, 0, 1]),
+  users: NAMES.map(name => name.length),
+  userCount: NAMES.length,
+  uncertainTerm: 2,
+  confState: CONF_STATE,
   applied: 6,
   log: entries(7, 9, 2).map(({ index, term, data }) => [index, term, Buffer.from(data).toString('hex')]),
   hardState: hardState(2, 7),
@@ -99,10 +100,10 @@ test('an older format is migrated, whichever step the process is killed at', asy
     const directory = join(base, `${steps}`);
     cpSync(join(base, 'old'), directory, { recursive: true });
     points.crashAfter(steps);
-    isDone = await points.live(() => void migrateDirectory(nodeFiles, directory, second, [toFormat2]));
+    isDone = await points.live(() => void migrateDirectory(disk, directory, second));
     let current = '';
     await points.live(() => {
-      current = migrateDirectory(nodeFiles, directory, second, [toFormat2]);
+      current = migrateDirectory(disk, directory, second);
     });
     assert.equal(current, join(directory, 'format-2'));
     assert.deepEqual(readdirSync(directory), ['format-2'], `killed at step ${steps}`);
@@ -111,20 +112,35 @@ test('an older format is migrated, whichever step the process is killed at', asy
   assert.ok(steps > 30, `${steps} steps`);
 });
 
+for (const isBootstrapped of [false, true]) {
+  test(`a member without a state is migrated with its ${isBootstrapped ? 'whole' : 'empty'} log`, async t => {
+    const directory = temporaryDirectory(t);
+    const old = openLog(directory, first);
+    if (isBootstrapped) old.bootstrap(entries(1, 3, 1), hardState(1, 3), CONF_STATE);
+    const describe = (log: RaftLog) => [log.bootstrapped, log.initialState(), contentOf(log)];
+    const before = describe(old);
+    await old.abandon();
+    const log = openLog(migrateDirectory(disk, directory, second), second);
+    const after = describe(log);
+    await log.abandon();
+    assert.deepEqual(after, before);
+  });
+}
+
 test('migrations run in sequence, and a directory in the current format is left unchanged', async t => {
   const directory = temporaryDirectory(t);
-  const restamp: Migration = (_, to, stamp) => {
+  const restamp: Migration = (_disk, _from, to, stamp) => {
     writeFileSync(join(to, 'stamp'), encodeStamp({ ...stamp, formatVersion: stamp.formatVersion + 1 }));
   };
-  assert.equal(migrateDirectory(nodeFiles, directory, first, []), directory);
+  assert.equal(migrateDirectory(disk, directory, first, []), directory);
   writeFileSync(join(directory, 'stamp'), encodeStamp(first));
-  assert.equal(migrateDirectory(nodeFiles, directory, first, []), directory);
+  assert.equal(migrateDirectory(disk, directory, first, []), directory);
   const third = { ...first, formatVersion: 3 };
-  const current = migrateDirectory(nodeFiles, directory, third, [restamp, restamp]);
+  const current = migrateDirectory(disk, directory, third, [restamp, restamp]);
   assert.equal(current, join(directory, 'format-3'));
   assert.deepEqual(readFileSync(join(current, 'stamp')), Buffer.from(encodeStamp(third)));
   const { mtimeMs } = statSync(directory);
-  assert.equal(migrateDirectory(nodeFiles, directory, third, [restamp, restamp]), current);
+  assert.equal(migrateDirectory(disk, directory, third, [restamp, restamp]), current);
   assert.equal(statSync(directory).mtimeMs, mtimeMs);
 });
 
@@ -133,12 +149,9 @@ test("a newer format and another member's files are rejected without changes", a
   mkdirSync(join(directory, 'format-2'));
   writeFileSync(join(directory, 'format-2', 'stamp'), encodeStamp(second));
   writeFileSync(join(directory, 'stamp'), encodeStamp(first));
-  assert.throws(() => migrateDirectory(nodeFiles, directory, first, []), /written in format 2, newer than format 1/);
+  assert.throws(() => migrateDirectory(disk, directory, first, []), /written in format 2, newer than format 1/);
   const other = { ...second, memberId: 5n };
-  assert.throws(
-    () => migrateDirectory(nodeFiles, directory, other, [toFormat2]),
-    /belongs to member a1, not to member 5/,
-  );
+  assert.throws(() => migrateDirectory(disk, directory, other), /belongs to member a1, not to member 5/);
   assert.deepEqual(readdirSync(directory), ['format-2', 'stamp']);
 });
 

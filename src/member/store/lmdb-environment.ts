@@ -29,7 +29,7 @@ import { admissibleBytes, checkSpace, explainRejection, FileReservation } from '
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
 import { lockFileIn, prepareLockFile } from './lock-file.js';
-import { createFiller, needsFiller } from './page-split.js';
+import { createFiller, needsFiller, SAFE_KEY_BYTES_MAX } from './page-split.js';
 import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
@@ -177,6 +177,7 @@ export class LmdbEnvironment implements Environment {
     };
     this.#writer = {
       put: (key, value) => {
+        assert(key.length <= SAFE_KEY_BYTES_MAX, 'key is too long for a page split');
         if (needsFiller(key, value)) put(key, this.#filler!);
         put(key, value);
       },

@@ -8,9 +8,15 @@
  * So such a key first gets a filler value, which is large enough that LMDB checks the sizes. The real value then either
  * fits in the filler's place, or is larger and is checked too. Appends are not affected: they start a new page.
  *
- * Branch pages have no such workaround. They are at risk only with many keys of several hundred bytes each, which in
- * the state would have to be the names of users or roles.
+ * Branch pages have only keys, so the length of keys is limited instead. A removal can split a branch page too, when it
+ * replaces a key there by a longer one.
  */
+
+/**
+ * Length of the longest key that fits after any split of a branch page. A split moves at least 16 nodes away. The first
+ * may have no key and take 10 bytes, and each of the others takes at least 12. That leaves 190 bytes for the new node.
+ */
+export const SAFE_KEY_BYTES_MAX = 180;
 
 /** A node's header, and the pointer to it. */
 const NODE_OVERHEAD_BYTES = 10;

@@ -10,7 +10,7 @@
  * Numbers in keys are big-endian, so that keys are sorted by revision. The prefix of the records is the greatest, so
  * that new revisions are appended at the end of the tree and fill its pages completely.
  *
- * Small tables: kind 0 precedes a key as it is. Kind 1 precedes the SHA-256 of a key that is too long for LMDB; the
+ * Small tables: kind 0 precedes a key as it is. Kind 1 precedes the SHA-256 of a key of more than 128 bytes; the
  * value then begins with the key's length (u32) and the key. Keys may be empty.
  *
  * Every value ends with a crc32c (u32, little-endian) of the rest. Its seed is the location of the value: the revision
@@ -41,7 +41,7 @@ export function tableOf(prefix: number): Table | undefined {
   return TABLES.find(table => TABLE_PREFIXES[table] === prefix);
 }
 
-const TABLES = Object.keys(TABLE_PREFIXES) as Table[];
+export const TABLES = Object.keys(TABLE_PREFIXES) as Table[];
 
 /**
  * The first key that belongs to no table of this format; undefined if all do. `firstKey` returns the first
@@ -77,8 +77,8 @@ const LITERAL = 0;
 const HASHED = 1;
 /** Prefix, kind, SHA-256. */
 const HASHED_KEY_BYTES = 34;
-/** Well below LMDB's limit of 1978 bytes. etcd only limits the size of a request. */
-const LITERAL_KEY_BYTES_MAX = 1024;
+/** Below SAFE_KEY_BYTES_MAX (page-split.ts). Format 1 had 1,024. */
+const LITERAL_KEY_BYTES_MAX = 128;
 /** The longest key in the tree: prefix, kind and a literal key. */
 export const KEY_BYTES_MAX = 2 + LITERAL_KEY_BYTES_MAX;
 const LITTLE_ENDIAN = true;

@@ -5,6 +5,7 @@
  * All of this happens within one turn, so nothing is written to the file while it is copied.
  */
 import { FORMAT_VERSION } from '../../base/format.js';
+import { copyLog } from '../log/copy-log.js';
 import { RaftLog } from '../log/raft-log.js';
 import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import { NO_MEMBER, type SnapshotMetadata } from '../raft/types.js';
@@ -13,8 +14,6 @@ import type { Disk } from '../store/disk.js';
 import { IndexSnapshotFile } from '../store/index-snapshot-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import { StateStore, type StateStoreOptions } from '../store/state-store.js';
-
-const COPY_BYTES_MAX = 1 << 20;
 
 export interface ForkOptions {
   /** The directory of the state, which must have no uncommitted changes. */
@@ -54,22 +53,15 @@ export function forkState({
         addIndexSnapshot({ disk, directory: to, stamp, mapSizeBytes }, indexSnapshot);
       source = to;
       log.installSnapshot(metadata, generation, { term: metadata.term, vote: NO_MEMBER, commit: metadata.index });
-      if (rebuilt !== undefined) copyLog(rebuilt.log, log, rebuilt.term);
+      if (rebuilt === undefined) continue;
+      // The source may have entered a later term since the caller chose one.
+      const term = Math.max(rebuilt.term, rebuilt.log.initialState().hardState.term);
+      // The member may have voted in that term, so it must not vote again.
+      copyLog(rebuilt.log, log, { term, vote: memberId });
     } finally {
       void log.close();
     }
   }
-}
-
-/** Copies the entries that `to` lacks. The member may have voted in `term`, so its vote there is used up. */
-function copyLog(from: RaftLog, to: RaftLog, term: number): void {
-  const source = from.initialState().hardState;
-  // The source may have entered a later term since the caller chose one.
-  const hardState = { term: Math.max(term, source.term), vote: to.stamp.memberId, commit: to.lastIndex() };
-  while (to.lastIndex() < from.lastIndex()) {
-    to.append(from.entries(to.lastIndex() + 1, from.lastIndex() + 1, COPY_BYTES_MAX), hardState, true);
-  }
-  to.append([], { ...hardState, commit: Math.max(hardState.commit, source.commit) }, true);
 }
 
 /** Adds the index snapshot, so that the new members start without reading every record. */

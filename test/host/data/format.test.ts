@@ -43,8 +43,7 @@ function rewriteStamp(member: string, change: Partial<Stamp>): void {
   writeFileSync(file, encodeStamp({ ...(decodeStamp(readFileSync(file), file) as Stamp), ...change }));
 }
 
-test('a data directory of the first release opens with all data, and keeps its layout and format', async () => {
-  const layout = readdirSync(directory, { recursive: true }).sort();
+test('a data directory of the first release opens with all data, and is migrated to format 2', async () => {
   for (let start = 1; start <= 2; start += 1) {
     await using cluster = await startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory }));
     const client = cluster.client();
@@ -65,17 +64,16 @@ test('a data directory of the first release opens with all data, and keeps its l
     assert.equal((await client.role.get('reader')).length, 1);
     assert.ok(await client.auth.authenticate('alice', 'wonderland'));
   }
-  const isLayout = (name: string | Buffer) => !/lock/.test(String(name));
-  assert.deepEqual(readdirSync(directory, { recursive: true }).filter(isLayout).sort(), layout);
-  assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 1);
+  for (const name of ['m1', 'm2', 'm3']) assert.deepEqual(readdirSync(join(directory, name)), ['format-2']);
+  assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 2);
 });
 
 test('a newer format in one member rejects the start before any member is written to', async () => {
-  rewriteStamp('m3', { formatVersion: 2 });
+  rewriteStamp('m3', { formatVersion: 3 });
   const before = readAllFiles();
   await assert.rejects(startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory })), {
     code: 'KVORUM_DATA_DIR_MISMATCH',
-    message: /m3 was written in format 2, newer than format 1 of this version: use the version that/,
+    message: /m3 was written in format 3, newer than format 2 of this version: use the version that/,
   });
   assert.deepEqual(readAllFiles(), before);
 });
@@ -90,11 +88,11 @@ test('the identity header of another member keeps only that member down', async 
 
 test('upgradeFormatVersion records the current format before older files are migrated', () => {
   const file = join(directory, 'cluster.json');
-  writeFileSync(file, readFileSync(file, 'utf8').replace('"formatVersion": 1', '"formatVersion": 0'));
+  writeFileSync(file, readFileSync(file, 'utf8').replace('"formatVersion": 2', '"formatVersion": 1'));
   const opened = DataDirectory.open(directory, { ephemeral: false });
   const description = opened.describe();
-  assert.equal(description?.formatVersion, 0);
+  assert.equal(description?.formatVersion, 1);
   opened.upgradeFormatVersion(description);
-  assert.deepEqual(opened.describe(), { ...description, formatVersion: 1 });
+  assert.deepEqual(opened.describe(), { ...description, formatVersion: 2 });
   opened.close();
 });

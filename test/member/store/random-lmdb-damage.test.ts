@@ -8,6 +8,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { dataFileIn, type View } from '../../../src/member/store/disk.js';
 import { checkLmdbFile } from '../../../src/member/store/lmdb-check.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
+import { SAFE_KEY_BYTES_MAX } from '../../../src/member/store/page-split.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { fewOrMany, seeds } from '../../support/seeds.js';
@@ -48,7 +49,7 @@ for (const seed of seeds(1, 8)) {
           const isAppend = prng.nextBelow(4) > 0;
           const key = isAppend
             ? `z${String(++appended).padStart(8, '0')}`
-            : 'k'.repeat(1 + prng.nextBelow(900)) + count;
+            : 'k'.repeat(1 + prng.nextBelow(SAFE_KEY_BYTES_MAX - 4)) + count;
           keys.push(Buffer.from(key));
           writer[isAppend ? 'append' : 'put'](keys.at(-1)!, randomValue());
         }
