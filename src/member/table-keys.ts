@@ -7,10 +7,11 @@
 import { compareBytes, utf8Decode } from '../base/bytes.js';
 import { ProtoError } from '../base/proto.js';
 import { idFromHex, idToHex } from '../wire/ids.js';
-import { decode, encode } from '../wire/schema.js';
+import { decodeLeaseRecord, leaseKey } from '../wire/lease-record.js';
+import { decode } from '../wire/schema.js';
+import { isAlarmKey, isKeyOfName } from '../wire/stored-keys.js';
 import { decodeRole, decodeUser, ENABLED_KEY, REVISION_KEY } from './auth/records.js';
 import { checkpointKey, HISTORY_KEY } from './lab/checkpoints.js';
-import { decodeLeaseRecord, leaseKey } from './lease/lease-record.js';
 import { decodeMemberRecord } from './membership/member-record.js';
 import { CLUSTER_VERSION_KEY, DOWNGRADE_KEY } from './membership/members.js';
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from './mvcc/storage.js';
@@ -24,10 +25,10 @@ const KEY_CHECKS: Record<Table, KeyCheck> = {
   membersRemoved: key => idFromHex(utf8Decode(key) ?? '') !== undefined,
   cluster: fixedKeys(CLUSTER_VERSION_KEY, DOWNGRADE_KEY),
   lease: (key, value) => isSame(key, leaseKey(decodeLeaseRecord(value).id)),
-  alarm: isAlarm,
+  alarm: isAlarmKey,
   auth: fixedKeys(ENABLED_KEY, REVISION_KEY),
-  authUsers: (key, value) => isSame(key, decodeUser(value).name),
-  authRoles: (key, value) => isSame(key, decodeRole(value).name),
+  authUsers: (key, value) => isKeyOfName(key, decodeUser(value).name),
+  authRoles: (key, value) => isKeyOfName(key, decodeRole(value).name),
   lab: (key, value) => isSame(key, HISTORY_KEY) || isCheckpoint(key, value),
 };
 
@@ -51,10 +52,6 @@ export function isValidTableKey(table: Table, key: Uint8Array, value: Uint8Array
 /** Accepts the given keys, and keys of another length, which a newer release may have added. */
 function fixedKeys(...known: Uint8Array[]): KeyCheck {
   return key => known.some(other => isSame(key, other)) || known.every(other => other.length !== key.length);
-}
-
-function isAlarm(key: Uint8Array): boolean {
-  return isSame(key, encode('etcdserverpb.AlarmMember', decode('etcdserverpb.AlarmMember', key)));
 }
 
 function isCheckpoint(key: Uint8Array, value: Uint8Array): boolean {

@@ -8,9 +8,11 @@
  *   members           id in hex -> JSON           members_removed: id in hex; cluster: clusterVersion, downgrade
  */
 import { readBigUint64BE, readUint64BE, utf8Decode, writeUint64BE } from '../base/bytes.js';
-import { ProtoError, ProtoReader } from '../base/proto.js';
+import { ProtoError } from '../base/proto.js';
 import { decodeKeyValue } from '../wire/kv.js';
+import { decodeLeaseRecord } from '../wire/lease-record.js';
 import { decode } from '../wire/schema.js';
+import { isAlarmKey, isKeyOfName } from '../wire/stored-keys.js';
 
 /** A snapshot file or its content is invalid. The message is one line. */
 export class SnapshotError extends Error {
@@ -71,6 +73,8 @@ const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
 /** Limits revisions to 52 bits. Numbers are exact up to 53 bits, which leaves headroom for future revisions. */
 const SECOND_BYTE_END = 0x10;
+/** A member's store numbers the changes of one revision with 32 bits. */
+const SUB_MAX = 2 ** 32 - 1;
 
 export interface RecordRevision {
   readonly main: number;
@@ -120,10 +124,7 @@ const RECORD_CHECKS: Record<BucketName, RecordCheck> = {
   key: checkKeyRecord,
   meta: checkMetaRecord,
   lease: checkLease,
-  alarm: key => {
-    decode('etcdserverpb.AlarmMember', key);
-    return undefined;
-  },
+  alarm: key => (isAlarmKey(key) ? undefined : 'its key is not an alarm'),
   auth: (key, value) => {
     const name = utf8Decode(key);
     if (name === 'authEnabled' && value.length !== 1) return 'its value is not one byte';
@@ -131,14 +132,8 @@ const RECORD_CHECKS: Record<BucketName, RecordCheck> = {
     if (value.length !== 8) return 'its value is not 8 bytes';
     return fitsIn52Bits(value, 0) ? undefined : 'its revision is too large';
   },
-  authUsers: (_key, value) => {
-    decode('authpb.User', value);
-    return undefined;
-  },
-  authRoles: (_key, value) => {
-    decode('authpb.Role', value);
-    return undefined;
-  },
+  authUsers: (key, value) => checkName(key, decode('authpb.User', value).name),
+  authRoles: (key, value) => checkName(key, decode('authpb.Role', value).name),
   members: (key, value) => {
     if (!isMemberId(key)) return 'its key is not a member id';
     return isJson(value) ? undefined : 'its value is not JSON';
@@ -147,10 +142,14 @@ const RECORD_CHECKS: Record<BucketName, RecordCheck> = {
   cluster: () => undefined,
 };
 
+function checkName(key: Uint8Array, name: Uint8Array): string | undefined {
+  return isKeyOfName(key, name) ? undefined : 'its value has a different name';
+}
+
 /** Accepts an empty value, which a restore with a bumped revision writes. */
 function checkKeyRecord(key: Uint8Array, value: Uint8Array): string | undefined {
   const revision = decodeRecordKey(key);
-  if (revision === undefined) return 'its key is not a revision';
+  if (revision === undefined || revision.sub > SUB_MAX) return 'its key is not a revision';
   if (value.length === 0) return undefined;
   const { modRevision, createRevision, version } = decodeKeyValue(value);
   if (revision.tombstone) return undefined;
@@ -162,7 +161,7 @@ function checkKeyRecord(key: Uint8Array, value: Uint8Array): string | undefined 
 function checkMetaRecord(key: Uint8Array, value: Uint8Array): string | undefined {
   const name = utf8Decode(key);
   const compact = name === MetaKey.ScheduledCompact || name === MetaKey.FinishedCompact;
-  if (compact && decodeRecordKey(value) === undefined) return 'its value is not a revision';
+  if (compact && decodeRecordKey(value)?.tombstone !== false) return 'its value is not a revision';
   const isNumber = name === MetaKey.ConsistentIndex || name === MetaKey.Term;
   if (isNumber && value.length !== 8) return 'its value is not 8 bytes';
   return name === MetaKey.ConfState && !isJson(value) ? 'its value is not JSON' : undefined;
@@ -170,17 +169,9 @@ function checkMetaRecord(key: Uint8Array, value: Uint8Array): string | undefined
 
 function checkLease(key: Uint8Array, value: Uint8Array): string | undefined {
   if (key.length !== 8) return 'its key is not 8 bytes';
-  const reader = new ProtoReader(value);
-  let id = 0n;
-  while (reader.more()) {
-    const tag = reader.tag();
-    if (tag === 0x08) id = reader.bigint64();
-    else reader.skipUnknown(tag, LEASE_FIELDS);
-  }
+  const { id } = decodeLeaseRecord(value);
   return BigInt.asUintN(64, id) === readBigUint64BE(key, 0) ? undefined : 'its value has a different lease id';
 }
-
-const LEASE_FIELDS = ['', 'ID'];
 
 function isMemberId(key: Uint8Array): boolean {
   return /^[0-9a-f]{1,16}$/.test(utf8Decode(key) ?? '');

@@ -56,7 +56,8 @@ export class EtcdExporter {
     assert(!this.#inRecords, 'snapshot: table entries must precede the first record');
     if (key.length === 0 || key.length > KEY_BYTES_MAX) {
       throw new SnapshotError(
-        `cannot export a key of ${key.length} bytes in ${table}: the limit is 1 to ${KEY_BYTES_MAX} bytes`,
+        `cannot export a key of ${key.length} bytes in ${table}: the limit is 1 to ${KEY_BYTES_MAX} bytes; ` +
+          'delete the user or role with that name',
       );
     }
     if (table !== 'cluster') this.#entries.get(BUCKET_BY_TABLE[table])!.push([key, value]);

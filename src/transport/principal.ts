@@ -32,7 +32,8 @@ const REVISION_BYTES = 8;
 const PRINCIPAL_BYTES_MAX = 0xffff;
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
+/** A leading U+FEFF is part of a name. Without it, the name would be that of another user. */
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Encodes the prefix for a token. */
 export function encodeTokenPrincipal(token: string): Uint8Array {

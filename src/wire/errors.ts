@@ -156,6 +156,9 @@ const ROWS = {
 
   // kvorum's own errors, where etcd would forward the operating system's message. The detail follows the text.
   DefragmentFailed: [90, GrpcCode.Unknown, 'kvorum: defragment failed: '],
+
+  // kvorum's own limits.
+  NameTooLong: [91, GrpcCode.InvalidArgument, 'kvorum: the name is too long for a snapshot; use at most 32768 bytes'],
 } as const satisfies Record<string, readonly [number, GrpcCode, string]>;
 
 type ErrorName = keyof typeof ROWS;

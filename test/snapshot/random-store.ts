@@ -2,6 +2,7 @@
 import { utf8Encode } from '../../src/base/bytes.js';
 import { Database } from '../../src/snapshot/bbolt/database.js';
 import type { StateTable } from '../../src/snapshot/buckets.js';
+import { encode } from '../../src/wire/schema.js';
 import { KvSubject } from '../support/kv-subject.js';
 import { MemoryStateStore } from '../support/memory-state-store.js';
 import { generateProgram } from '../support/programs.js';
@@ -43,7 +44,7 @@ export function randomStore(seed: number): MemoryStateStore {
   }
   put('auth', 'authEnabled', new Uint8Array([1]));
   put('auth', 'authRevision', new Uint8Array([0, 0, 0, 0, 0, 0, 0, 9]));
-  put('authUsers', 'u'.repeat(2000), new Uint8Array([0x0a, 1, 0x75]));
+  put('authUsers', 'u'.repeat(2000), encode('authpb.User', { name: bytesOf('u'.repeat(2000)) }));
   put('authRoles', 'root', new Uint8Array([0x0a, 4, 0x72, 0x6f, 0x6f, 0x74]));
   put('members', 'a1', '{"id":161,"peerURLs":["http://x"]}');
   put('membersRemoved', 'b2', 'removed');

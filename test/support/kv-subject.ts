@@ -8,7 +8,6 @@ import { Applier, type ApplierStorage } from '../../src/member/apply/applier.js'
 import { checkDeleteRange, checkPut, checkRange, checkTxn, isReadOnly } from '../../src/member/apply/check.js';
 import type { ReadChunk } from '../../src/member/apply/reader.js';
 import type { Reply } from '../../src/member/apply/reply.js';
-import { encodeLeaseRecord, leaseKey } from '../../src/member/lease/lease-record.js';
 import type { KvHash } from '../../src/member/mvcc/hash.js';
 import type { Entry } from '../../src/member/raft/types.js';
 import {
@@ -19,6 +18,7 @@ import {
   type RequestIdentity,
 } from '../../src/wire/internal.js';
 import { decodeDeleteRangeRequest, decodePutRequest, decodeRangeRequest } from '../../src/wire/kv.js';
+import { encodeLeaseRecord, leaseKey } from '../../src/wire/lease-record.js';
 import { decodeTxnRequest } from '../../src/wire/txn.js';
 import { decodeMessage } from './messages.js';
 

@@ -24,12 +24,12 @@ import {
   type PutRequest,
   type RangeRequest,
 } from '../../wire/kv.js';
+import type { LeaseRecord } from '../../wire/lease-record.js';
 import { decode, encode } from '../../wire/schema.js';
 import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
 import { type AuthStorage, AuthStore, type AuthTable } from '../auth/auth-store.js';
 import { KeyPermissions } from '../auth/key-permissions.js';
 import { Attachments } from '../lease/attachments.js';
-import type { LeaseRecord } from '../lease/lease-record.js';
 import { type LeaseStorage, Lessor } from '../lease/lessor.js';
 import { isAtLeast, shortVersion } from '../membership/downgrade.js';
 import { Background } from '../mvcc/background.js';

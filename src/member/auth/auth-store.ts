@@ -12,12 +12,13 @@
  * are sorted. The revision is at least 1 and never decreases. Every change is fully validated, in etcd's order, before
  * anything is written.
  */
-import { compareBytes, EMPTY_BYTES, utf8Encode } from '../../base/bytes.js';
+import { compareBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../../base/bytes.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { RequestIdentity } from '../../wire/internal.js';
 import { isGrantable, isSameRange, KeyRanges } from './key-ranges.js';
 import {
   compareNames,
+  decodeName,
   decodeRevision,
   decodeRole,
   decodeUser,
@@ -41,8 +42,6 @@ export interface AuthStorage {
   list(table: AuthTable): [key: Uint8Array, value: Uint8Array][];
 }
 export type AuthTable = 'auth' | 'authUsers' | 'authRoles';
-
-const decoder = new TextDecoder();
 
 /** The name of the user, and of the role, with all permissions. */
 export const ROOT = 'root';
@@ -72,8 +71,8 @@ type CheckResult = EtcdErrorCode | undefined;
 export class AuthStore {
   readonly tokens: SimpleTokens;
   readonly #storage: AuthStorage;
-  readonly #users = new Map<string, UserRecord>();
-  readonly #roles = new Map<string, RoleRecord>();
+  readonly #users: Map<string, UserRecord>;
+  readonly #roles: Map<string, RoleRecord>;
   /** Cache by user name. Filled at the first check and invalidated when users or roles change. */
   readonly #permissionCache = new Map<string, UserPermissions>();
   #enabled: boolean;
@@ -83,8 +82,8 @@ export class AuthStore {
   constructor(storage: AuthStorage, tokenTtlSeconds: number) {
     this.#storage = storage;
     this.tokens = new SimpleTokens(tokenTtlSeconds);
-    for (const [key, value] of storage.list('authUsers')) this.#users.set(decoder.decode(key), decodeUser(value));
-    for (const [key, value] of storage.list('authRoles')) this.#roles.set(decoder.decode(key), decodeRole(value));
+    this.#users = loadRecords(storage, 'authUsers', decodeUser, encodeUser);
+    this.#roles = loadRecords(storage, 'authRoles', decodeRole, encodeRole);
     this.#enabled = storage.get('auth', ENABLED_KEY)?.[0] === 1;
     this.#revision = decodeRevision(storage.get('auth', REVISION_KEY));
     if (this.#revision === 0) this.#incrementRevision();
@@ -345,14 +344,14 @@ export class AuthStore {
 
   #putUser(name: string, user: UserRecord): void {
     const value = encodeUser(user);
-    this.#storage.put('authUsers', utf8Encode(name), value);
+    this.#storage.put('authUsers', user.name, value);
     this.#users.set(name, decodeUser(value));
     this.#permissionCache.delete(name);
   }
 
   #putRole(name: string, role: RoleRecord): void {
     const value = encodeRole(role);
-    this.#storage.put('authRoles', utf8Encode(name), value);
+    this.#storage.put('authRoles', role.name, value);
     this.#roles.set(name, decodeRole(value));
     this.#permissionCache.clear();
   }
@@ -361,6 +360,30 @@ export class AuthStore {
     this.#revision += 1;
     this.#storage.put('auth', REVISION_KEY, encodeRevision(this.#revision));
   }
+}
+
+/**
+ * Reads the users or roles by name. A record whose name differs from its key (see isKeyOfName) gets the key as its name,
+ * because clients have changed it under that name. An empty name is invalid, so such a duplicate is deleted.
+ */
+function loadRecords<Stored extends UserRecord | RoleRecord>(
+  storage: AuthStorage,
+  table: AuthTable,
+  decodeRecord: (value: Uint8Array) => Stored,
+  encodeRecord: (record: Stored) => Uint8Array,
+): Map<string, Stored> {
+  const records = new Map<string, Stored>();
+  for (const [name, value] of storage.list(table)) {
+    if (name.length === 0) {
+      storage.delete(table, name);
+      continue;
+    }
+    const stored = decodeRecord(value);
+    const record = { ...stored, name };
+    if (!equalBytes(stored.name, name)) storage.put(table, name, encodeRecord(record));
+    records.set(decodeName(name), record);
+  }
+  return records;
 }
 
 function isValidPermissionType(permType: number): boolean {

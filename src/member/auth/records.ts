@@ -5,7 +5,7 @@
  *   authUsers  name -> authpb.User               roles ascending, password: the bcrypt hash
  *   authRoles  name -> authpb.Role               permissions ascending by key
  */
-import { compareBytes, readUint64BE, utf8Encode, writeUint64BE } from '../../base/bytes.js';
+import { compareBytes, readUint64BE, utf8Decode, utf8Encode, writeUint64BE } from '../../base/bytes.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 
 export type Permission = Message<'authpb.Permission'>;
@@ -45,6 +45,14 @@ export function encodeRevision(revision: number): Uint8Array {
 /** Decodes the auth revision. Returns 0 if none is stored. */
 export function decodeRevision(value: Uint8Array | undefined): number {
   return value?.length === REVISION_BYTES ? readUint64BE(value, 0) : 0;
+}
+
+/**
+ * Decodes a stored name so that different bytes give different strings. An older etcd accepts names that are not UTF-8.
+ * Their high bytes become lone surrogates, which no request can contain.
+ */
+export function decodeName(name: Uint8Array): string {
+  return utf8Decode(name) ?? Array.from(name, byte => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)).join('');
 }
 
 /** Compares names by their UTF-8 bytes, which is how Go orders strings. */

@@ -12,6 +12,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import { InternalField } from '../../wire/internal.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type MessageName } from '../../wire/schema.js';
+import { NAME_BYTES_MAX } from '../../wire/stored-keys.js';
 import type { Reply } from '../apply/reply.js';
 import type { AuthStore } from '../auth/auth-store.js';
 
@@ -66,7 +67,11 @@ export function createAuthProposal(
   const entry = AUTH_REQUESTS.get(method);
   if (entry === undefined) return EtcdErrorCode.UnknownMethod;
   const [field, message] = entry;
-  decode(message, payload);
+  const request = decode(message, payload);
+  // Other requests accept a longer name, so that a user or role from an earlier release can be deleted.
+  const addsName = method === Method.UserAdd || method === Method.RoleAdd;
+  if (addsName && Buffer.byteLength((request as { name: string }).name) > NAME_BYTES_MAX)
+    return EtcdErrorCode.NameTooLong;
   return { field, body: withoutPassword(method, payload) };
 }
 

@@ -18,9 +18,9 @@
  */
 import { assert } from '../../base/assert.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
+import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord, leaseKey } from '../../wire/lease-record.js';
 import { Attachments } from './attachments.js';
 import { type HeapItem, LeaseHeap } from './lease-heap.js';
-import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord, leaseKey } from './lease-record.js';
 
 /** The part of the state store that leases use. */
 export interface LeaseStorage {

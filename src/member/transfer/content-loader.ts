@@ -3,8 +3,8 @@
  * start does the same by reading the store, which would block a running member for seconds.
  */
 import { compareBytes } from '../../base/bytes.js';
+import { decodeLeaseRecord, type LeaseRecord } from '../../wire/lease-record.js';
 import { Attachments } from '../lease/attachments.js';
-import { decodeLeaseRecord, type LeaseRecord } from '../lease/lease-record.js';
 import { IndexLoader } from '../mvcc/index-loader.js';
 import {
   decodeSmall,

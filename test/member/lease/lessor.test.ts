@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
-import { decodeLeaseRecord } from '../../../src/member/lease/lease-record.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
+import { decodeLeaseRecord } from '../../../src/wire/lease-record.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
 const EXTEND_MS = 1_000;

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { encodeLeaseRecord, leaseKey } from '../../../src/member/lease/lease-record.js';
 import { MessageType } from '../../../src/member/raft/types.js';
 import type { Disk, Environment } from '../../../src/member/store/disk.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
@@ -16,6 +15,7 @@ import {
   writeRecordKey,
 } from '../../../src/member/store/tables.js';
 import { encodeKeyValue } from '../../../src/wire/kv.js';
+import { encodeLeaseRecord, leaseKey } from '../../../src/wire/lease-record.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import {
   appliedTuple,

@@ -11,7 +11,6 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync, writeSync } from 'node:fs';
 import { Prng } from '../../../src/base/prng.js';
 import { ENABLED_KEY } from '../../../src/member/auth/records.js';
-import { encodeLeaseRecord, leaseKey } from '../../../src/member/lease/lease-record.js';
 import { emptyMeta, LogEnvironment } from '../../../src/member/log/log-environment.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import { dataFileIn } from '../../../src/member/store/disk.js';
@@ -20,6 +19,7 @@ import { lmdbDiskUnsynced as disk } from '../../../src/member/store/lmdb-disk.js
 import { StateStore } from '../../../src/member/store/state-store.js';
 import { StorageError } from '../../../src/member/store/storage-error.js';
 import { checkTableKeys } from '../../../src/member/table-keys.js';
+import { encodeLeaseRecord, leaseKey } from '../../../src/wire/lease-record.js';
 import { entry, STAMP } from '../log/support.js';
 
 /** A store under test. Each step is one commit, and always makes the same changes. */

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { describe, test } from 'node:test';
-import { encodeLeaseRecord, leaseKey } from '../../../src/member/lease/lease-record.js';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { stateDirectory } from '../../../src/member/store/state-directory.js';
@@ -13,6 +12,7 @@ import { StateImporter } from '../../../src/member/transfer/importer.js';
 import { SnapshotReceiver } from '../../../src/member/transfer/snapshots.js';
 import { MetricCells } from '../../../src/transport/metric-cells.js';
 import { encodeKeyValue } from '../../../src/wire/kv.js';
+import { encodeLeaseRecord, leaseKey } from '../../../src/wire/lease-record.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { confStateOf, entries, hardState, openLog, STAMP } from '../log/support.js';
 

@@ -7,8 +7,8 @@
  * The keys of a lease are not stored here, because every key record contains its lease id. Nor is the expiry, which is
  * relative to the leader's clock.
  */
-import { writeBigUint64BE } from '../../base/bytes.js';
-import { ProtoReader, ProtoWriter } from '../../base/proto.js';
+import { writeBigUint64BE } from '../base/bytes.js';
+import { ProtoReader, ProtoWriter } from '../base/proto.js';
 
 export interface LeaseRecord {
   readonly id: bigint;
