@@ -1,5 +1,5 @@
 /**
- * The member's end of its rings to the host: calls come in, responses and notices go out. No response is ever dropped.
+ * The member's end of its rings to the host: calls come in, responses and notices go out. Every call gets its outcome.
  */
 import { EMPTY_BYTES } from '../base/bytes.js';
 import { ProtoWriter } from '../base/proto.js';
@@ -7,15 +7,20 @@ import type { MemberBoot } from '../transport/control.js';
 import { Doorbell } from '../transport/doorbell.js';
 import { ControlNotice, EnvelopeKind } from '../transport/envelope.js';
 import { FanOutTargets } from '../transport/fan-out.js';
+import { BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from '../transport/layout.js';
 import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
-import type { EtcdErrorCode } from '../wire/errors.js';
+import { EtcdErrorCode, formatSizeExcess } from '../wire/errors.js';
 import { BYTES_PER_TURN, RECORDS_PER_TURN } from './turn-limits.js';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /** Keeps one record of a fan-out far smaller than the ring. */
 const TARGETS_PER_RECORD = 4_096;
+
+/** While this much waits for the host, only responses up to SMALL_RESPONSE_BYTES_MAX are sent. */
+const BACKLOG_BYTES_MAX = 4 * MESSAGE_BYTES_MAX;
+const SMALL_RESPONSE_BYTES_MAX = 64 * 1024;
 
 const fieldWriter = new ProtoWriter(64);
 
@@ -62,9 +67,14 @@ export class HostLink {
     return this.#receiver.more;
   }
 
-  /** Completes a unary call with a response message and status OK. The bytes are copied. */
+  /**
+   * Completes a unary call with a response message and status OK. The bytes are copied. The call fails instead if the
+   * response does not fit into a message, or into the memory for responses that the host has not consumed.
+   */
   reply(requestId: number, message: Uint8Array): void {
-    this.#sender.send(EnvelopeKind.Reply, 0, requestId, message);
+    const bytesMax = this.backlogBytes < BACKLOG_BYTES_MAX ? BODY_BYTES_MAX : SMALL_RESPONSE_BYTES_MAX;
+    if (message.length <= bytesMax) this.#sender.send(EnvelopeKind.Reply, 0, requestId, message);
+    else this.end(requestId, EtcdErrorCode.ResponseTooLarge, formatSizeExcess(message.length, bytesMax));
   }
 
   /**

@@ -23,9 +23,11 @@ import type { MemberBoot, PeerConnection } from '../transport/control.js';
 import { Doorbell, Wakeup } from '../transport/doorbell.js';
 import { EnvelopeKind, FLAG_CAN_WAIT } from '../transport/envelope.js';
 import { LinkFaultCells } from '../transport/faults.js';
+import { REMOTE_MESSAGE_BYTES } from '../transport/layout.js';
 import { type MetricCells, PeerHistogram, PeerScalar } from '../transport/metric-cells.js';
 import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
+import { EtcdErrorCode } from '../wire/errors.js';
 import { decodeMessage, MessageEncoder } from './raft/codec.js';
 import { type MemberId, type Message, MessageType, NO_MEMBER, totalEntryBytes } from './raft/types.js';
 import { RECORDS_PER_TURN, SNAPSHOT_BYTE_WEIGHT, WEIGHT_PER_TURN } from './turn-limits.js';
@@ -310,7 +312,10 @@ export class PeerLinks {
 
   /** Responds to a peer's request with an error code or 0. The response is lost if the ring is full. */
   sendReply(to: MemberId, callId: number, errorCode: number, payload: Uint8Array): void {
-    this.#sendUrgent(to, EnvelopeKind.PeerReply, errorCode, callId, payload);
+    // The peer would close the connection, and ask again.
+    if (payload.length > REMOTE_MESSAGE_BYTES && this.isRemote(to))
+      this.sendReply(to, callId, EtcdErrorCode.ResponseTooLarge, EMPTY_BYTES);
+    else this.#sendUrgent(to, EnvelopeKind.PeerReply, errorCode, callId, payload);
   }
 
   #handleRemote(peer: Peer, kind: number, aux: number, id: number, payload: Uint8Array): void {

@@ -4,7 +4,7 @@
  *
  *     host's ring   -> at most RECORDS_PER_TURN, BYTES_PER_TURN        the rest stays in the ring
  *     a peer's ring -> at most RECORDS_PER_TURN, WEIGHT_PER_TURN       the rest stays in the ring
- *     committed     -> at most WEIGHT_PER_TURN                       the rest stays in the log
+ *     committed     -> at most WEIGHT_PER_TURN, OUTPUT_PER_TURN        the rest stays in the log
  *
  * If work remains, the next turn begins immediately, because no doorbell rings for records that have already arrived.
  *
@@ -23,6 +23,12 @@ export const BYTES_PER_TURN = 1024 * 1024;
 
 /** The weight (entryBytes) of entries taken from one peer, sent to one peer in a message, or applied. */
 export const WEIGHT_PER_TURN = 1024 * 1024;
+
+/**
+ * Maximum number of bytes that applied entries write to the store and to responses. A small entry can produce much, such
+ * as a put with ignore_value, or a deletion that returns the previous values.
+ */
+export const OUTPUT_PER_TURN = 4 * 1024 * 1024;
 
 /** The weight of a byte of a snapshot. A full chunk may hold thousands of keys to index, so it fills a turn. */
 export const SNAPSHOT_BYTE_WEIGHT = 4;

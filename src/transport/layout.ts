@@ -27,6 +27,8 @@
  * bytes between head and tail are completely written and do not change until head passes them. Bytes beyond tail are
  * never read, so a producer that dies while writing leaves no partial record.
  */
+
+import { getEnvironmentData } from 'node:worker_threads';
 import { assert } from '../base/assert.js';
 
 /** One direction between two threads. It can be sent to a worker by structured clone; both sides share the memory. */
@@ -48,8 +50,15 @@ export const HEADER_BYTES = 32;
 export const RING_BYTES_MIN = 1024;
 const RING_BYTES_MAX = 2 ** 30;
 
-/** Maximum message size, enough for the largest gRPC responses and snapshots. */
-export const MESSAGE_BYTES_MAX = 512 * 2 ** 20;
+/** Maximum message size. Tests lower it in all threads, and with it the limits that derive from it. */
+export const MESSAGE_BYTES_MAX =
+  (getEnvironmentData('kvorum: message bytes max') as number | undefined) ?? 512 * 2 ** 20;
+
+/** Maximum size of a request, response or stored value in one message. The rest is for principals and watch ids. */
+export const BODY_BYTES_MAX = MESSAGE_BYTES_MAX - 256 * 1024;
+
+/** A peer in another process accepts a message of this size, whatever its `--max-request-bytes`. */
+export const REMOTE_MESSAGE_BYTES = 64 * 2 ** 20;
 
 /** In word 1's flags, set by the sender: the record belongs to the lossless lane (see sender.ts). */
 export const FLAG_LOSSLESS = 0x80;

@@ -159,6 +159,7 @@ const ROWS = {
 
   // kvorum's own limits.
   NameTooLong: [91, GrpcCode.InvalidArgument, 'kvorum: the name is too long for a snapshot; use at most 32768 bytes'],
+  RecordTooLarge: [92, GrpcCode.ResourceExhausted, 'kvorum: the user or role is too large; revoke some of its grants'],
 } as const satisfies Record<string, readonly [number, GrpcCode, string]>;
 
 type ErrorName = keyof typeof ROWS;
@@ -186,6 +187,11 @@ for (const [name, [code, grpcCode, message]] of Object.entries(ROWS)) {
 export function etcdError(code: EtcdErrorCode, detail = ''): ErrorStatus {
   const status = statuses[code] as ErrorStatus;
   return detail === '' ? status : { grpcCode: status.grpcCode, message: status.message + detail };
+}
+
+/** Returns the detail of ResponseTooLarge, as grpc-go formats it. */
+export function formatSizeExcess(bytes: number, bytesMax: number): string {
+  return `(${bytes} vs. ${bytesMax})`;
 }
 
 /** Returns whether `code`, as read from a record, is in the table. */

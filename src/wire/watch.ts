@@ -55,6 +55,13 @@ export function eventSize(event: Uint8Array): number {
   return 1 + varintSize(event.length) + event.length;
 }
 
+/** Returns the size of the encoded events [from, to) in a response. */
+export function totalEventSize(encodedEvents: readonly Uint8Array[], from: number, to: number): number {
+  let bytes = 0;
+  for (let at = from; at < to; at += 1) bytes += eventSize(encodedEvents[at]!);
+  return bytes;
+}
+
 /** Returns the size of the watch_id field that is added to a body for one watcher. */
 export function watchIdSize(watchId: bigint): number {
   if (watchId === 0n) return 0;

@@ -279,15 +279,15 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'puts forget the previous value': {
     file: 'mvcc/txn',
-    from: 'prevKv: request.prevKv ? prevKv : undefined',
-    to: 'prevKv: undefined',
+    from: 'return { revision, prevKv };',
+    to: 'return { revision, prevKv: undefined };',
     by: ['responses', 'search'],
     seed: 1,
   },
   'members without a waiting client skip deletions': {
     file: 'mvcc/txn',
     from: 'const prevKvs = [];',
-    to: 'const prevKvs = []; if (!wanted) return { revision: mvcc.readRevision, deleted: 0, prevKvs };',
+    to: 'const prevKvs = []; if (!budget.collects) return { revision: mvcc.readRevision, deleted: 0, prevKvs };',
     by: [...ANY_LOSS, ...ANY_READ],
     seed: 1,
   },

@@ -30,7 +30,7 @@ import {
   openAux,
 } from '../../transport/envelope.js';
 import { readFanOut } from '../../transport/fan-out.js';
-import type { LinkBuffers } from '../../transport/layout.js';
+import { BODY_BYTES_MAX, type LinkBuffers } from '../../transport/layout.js';
 import { MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { Receiver } from '../../transport/receiver.js';
 import { Sender } from '../../transport/sender.js';
@@ -214,6 +214,10 @@ export class MemberPort {
     principal?: Uint8Array,
     isInternal = false,
   ): number {
+    if (request.length > BODY_BYTES_MAX) {
+      waiter.end(ErrorCode.RequestTooLarge, '');
+      return -1;
+    }
     const requestId = this.#addWaiter(waiter);
     if (requestId === -1) return -1;
     const flags = FLAG_END | openFlags(requireLeader, principal, isInternal);
@@ -246,9 +250,10 @@ export class MemberPort {
   send(streamId: number, message: Uint8Array): void {
     const waiter = this.#pending.get(streamId);
     if (waiter === undefined || this.#sender === undefined) return;
-    if (this.#sender.backlogBytes > BACKLOG_BYTES_MAX) {
+    const isTooLarge = message.length > BODY_BYTES_MAX;
+    if (isTooLarge || this.#sender.backlogBytes > BACKLOG_BYTES_MAX) {
       this.cancel(streamId);
-      endWaiter(waiter, ErrorCode.RequestTooManyRequests, '');
+      endWaiter(waiter, isTooLarge ? ErrorCode.RequestTooLarge : ErrorCode.RequestTooManyRequests, '');
       return;
     }
     this.#send(EnvelopeKind.Message, 0, streamId, message);

@@ -217,17 +217,26 @@ export class Applier {
    * NoSpace, and wantsNoSpaceAlarm may become true.
    */
   admitsPut(request: PutRequest): boolean {
-    return this.#admits(costOfPut(request));
+    return this.admits(costOfPut(request));
   }
 
   /** Like `admitsPut`, for a transaction. */
   admitsTxn(request: TxnRequest): boolean {
-    return this.#admits(this.#quota.costOfTxn(request));
+    return this.admits(this.#quota.costOfTxn(request));
   }
 
   /** Like `admitsPut`, for a lease grant. */
   admitsLeaseGrant(): boolean {
-    return this.#admits(COST_OF_LEASE_GRANT);
+    return this.admits(COST_OF_LEASE_GRANT);
+  }
+
+  /** Like `admitsPut`, for any request with this cost. */
+  admits(costBytes: number): boolean {
+    // A full disk raises no alarm, because the alarm would stay active after space is freed, until an operator disarms
+    // it.
+    if (this.#quota.allows(costBytes)) return costBytes === 0 || this.#options.storage.admits(costBytes);
+    if (!this.#alarms.isRaised(this.#options.memberId, AlarmType.NoSpace)) this.#wantsNoSpaceAlarm = true;
+    return false;
   }
 
   /** Applies an entry that does not affect the state: a leader's empty entry, or one that was handled elsewhere. */
@@ -448,13 +457,5 @@ export class Applier {
     if (this.#alarms.has(AlarmType.Corrupt)) return new CorruptLayer();
     const base = this.auth.enabled ? new AuthLayer(this.#base, this.auth, this.permissions) : this.#base;
     return this.#alarms.has(AlarmType.NoSpace) ? new CappedLayer(base, this.#quota) : base;
-  }
-
-  #admits(costBytes: number): boolean {
-    // A full disk raises no alarm, because the alarm would stay active after space is freed, until an operator disarms
-    // it.
-    if (this.#quota.allows(costBytes)) return costBytes === 0 || this.#options.storage.admits(costBytes);
-    if (!this.#alarms.isRaised(this.#options.memberId, AlarmType.NoSpace)) this.#wantsNoSpaceAlarm = true;
-    return false;
   }
 }

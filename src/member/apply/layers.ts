@@ -11,7 +11,9 @@
  *
  * A layer returns undefined if the request succeeded and no response is needed.
  */
-import { EtcdErrorCode } from '../../wire/errors.js';
+
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
+import { EtcdErrorCode, formatSizeExcess } from '../../wire/errors.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
 import {
   type CompactionRequest,
@@ -25,6 +27,7 @@ import {
 import { encodeTxnResponse, type TxnRequest } from '../../wire/txn.js';
 import type { Background } from '../mvcc/background.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
+import { ResponseBudget } from '../mvcc/response-budget.js';
 import { applyDeleteRange, applyPut, applyTxn, type LeaseLookup } from '../mvcc/txn.js';
 import type { LeaseGrantRequest, LeaseRevokeRequest, LeaseStore } from './leases.js';
 import { COST_OF_LEASE_GRANT, costOfPut, type Quota } from './quota.js';
@@ -76,19 +79,23 @@ export class StoreLayer implements Layer {
   }
 
   put(request: PutRequest, { raftTerm, wanted }: ApplyContext): Reply | undefined {
-    const outcome = applyPut(this.#mvcc, this.#leases, request, wanted);
+    const outcome = applyPut(this.#mvcc, this.#leases, request, new ResponseBudget(wanted));
     if (typeof outcome === 'number') return { error: outcome };
     return wanted ? { ok: encodePutResponse(this.#header, outcome.revision, raftTerm, outcome.prevKv) } : undefined;
   }
 
   deleteRange(request: DeleteRangeRequest, { raftTerm, wanted }: ApplyContext): Reply | undefined {
-    const { revision, deleted, prevKvs } = applyDeleteRange(this.#mvcc, request, wanted);
+    const budget = new ResponseBudget(wanted);
+    const { revision, deleted, prevKvs } = applyDeleteRange(this.#mvcc, request, budget);
+    if (budget.isExceeded) return rejectResponse(budget);
     if (!wanted) return undefined;
     return { ok: encodeDeleteRangeResponse(this.#header, revision, raftTerm, deleted, prevKvs) };
   }
 
   txn(request: TxnRequest, { raftTerm, wanted }: ApplyContext): Reply | undefined {
-    const outcome = applyTxn(this.#mvcc, this.#leases, request, wanted);
+    const budget = new ResponseBudget(wanted);
+    const outcome = applyTxn(this.#mvcc, this.#leases, request, budget);
+    if (budget.isExceeded) return rejectResponse(budget);
     if (typeof outcome === 'number') return { error: outcome };
     if (outcome.result === undefined) return undefined;
     return { ok: encodeTxnResponse(this.#header, outcome.revision, raftTerm, outcome.result) };
@@ -109,6 +116,10 @@ export class StoreLayer implements Layer {
   leaseRevoke(request: LeaseRevokeRequest, context: ApplyContext): Reply | undefined {
     return this.#leaseStore.revoke(request, context);
   }
+}
+
+function rejectResponse({ bytes }: ResponseBudget): Reply {
+  return { error: EtcdErrorCode.ResponseTooLarge, detail: formatSizeExcess(bytes, BODY_BYTES_MAX) };
 }
 
 /** Forwards every request to the next layer. Subclasses override the methods that they intercept. */

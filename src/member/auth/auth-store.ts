@@ -13,6 +13,7 @@
  * anything is written.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../../base/bytes.js';
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { RequestIdentity } from '../../wire/internal.js';
 import { isGrantable, isSameRange, KeyRanges } from './key-ranges.js';
@@ -50,6 +51,9 @@ const ROOT_PERMISSION: Permission = {
   key: EMPTY_BYTES,
   range_end: new Uint8Array(1),
 };
+
+/** Maximum size of a user or role, which each grant increases. A snapshot could not transfer a larger one. */
+const RECORD_BYTES_MAX = BODY_BYTES_MAX;
 
 /** A user who has logged in. */
 export interface Login {
@@ -248,7 +252,9 @@ export class AuthStore {
     if (user === undefined) return EtcdErrorCode.UserNotFound;
     if (roleName !== ROOT && !this.#roles.has(roleName)) return EtcdErrorCode.RoleNotFound;
     if (user.roles.includes(roleName)) return undefined;
-    this.#putUser(userName, { ...user, roles: [...user.roles, roleName].sort(compareNames) });
+    const changed = { ...user, roles: [...user.roles, roleName].sort(compareNames) };
+    if (encodeUser(changed).length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
+    this.#putUser(userName, changed);
     this.#incrementRevision();
     return undefined;
   }
@@ -293,7 +299,9 @@ export class AuthStore {
     if (!isGrantable(granted.key, granted.range_end)) return EtcdErrorCode.InvalidAuthMgmt;
     const role = this.#roles.get(roleName);
     if (role === undefined) return EtcdErrorCode.RoleNotFound;
-    this.#putRole(roleName, { ...role, keyPermission: withPermission(role.keyPermission, granted) });
+    const changed = { ...role, keyPermission: withPermission(role.keyPermission, granted) };
+    if (encodeRole(changed).length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
+    this.#putRole(roleName, changed);
     this.#incrementRevision();
     return undefined;
   }

@@ -8,8 +8,9 @@
  * it arrived.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
+import { MESSAGE_BYTES_MAX } from '../../transport/layout.js';
 import { Histogram } from '../../transport/metric-cells.js';
-import { EtcdErrorCode } from '../../wire/errors.js';
+import { EtcdErrorCode, formatSizeExcess } from '../../wire/errors.js';
 import { InternalField } from '../../wire/internal.js';
 import type { RangeRequest } from '../../wire/kv.js';
 import type { TxnRequest } from '../../wire/txn.js';
@@ -99,11 +100,11 @@ class KeyRead<Request> implements WaitingRead, CallHandler {
 
 /** Maximum size of the chunk that one read produces per turn. A larger read continues in later turns. */
 const CHUNK_BYTES_MAX = TURN_BYTES_MAX / 2;
-/** The largest message that grpc-go sends, and therefore etcd's largest response. */
-const RESPONSE_BYTES_MAX = 2 ** 31 - 1;
+/** The largest message that grpc-go sends, and therefore etcd's largest response: 2 GiB. */
+const RESPONSE_BYTES_MAX = 4 * MESSAGE_BYTES_MAX - 1;
 /**
  * A read restarts when a compaction removes revisions that it still needs. After this many attempts it reads everything
- * in one chunk, which a compaction cannot interrupt.
+ * in one turn, which a compaction cannot interrupt.
  */
 const ATTEMPTS_MAX = 3;
 
@@ -154,22 +155,28 @@ class ChunkedRead<Request> implements FairRead, CallHandler {
   }
 
   run(): number {
+    let cost = this.#readChunk();
+    while (this.#attempts > ATTEMPTS_MAX && !this.#call.closed) cost += this.#readChunk();
+    if (!this.#call.closed) this.#owner.requeue(this);
+    return cost;
+  }
+
+  /** Sends the next chunk, or completes the call. Returns the cost for the turn. */
+  #readChunk(): number {
     const { state } = this.#owner.open;
     const isLost = this.#rest.isLost || state !== this.#state;
     if (isLost) this.#attempts += 1;
-    const bytesMax = this.#attempts > ATTEMPTS_MAX ? Number.POSITIVE_INFINITY : CHUNK_BYTES_MAX;
     const next = isLost
-      ? this.#kind.begin(this.#call, this.#request, bytesMax)
-      : state.applier.readNext(this.#rest, bytesMax);
+      ? this.#kind.begin(this.#call, this.#request, CHUNK_BYTES_MAX)
+      : state.applier.readNext(this.#rest, CHUNK_BYTES_MAX);
     if (isLost) [this.#state, this.#sentBytes] = [state, 0];
     const bytes = 'chunk' in next ? next.chunk.length : 'ok' in next ? next.ok.length : 0;
     this.#sentBytes += bytes;
     if (this.#sentBytes > RESPONSE_BYTES_MAX) {
-      this.#call.end(EtcdErrorCode.ResponseTooLarge, `(${this.#sentBytes} vs. ${RESPONSE_BYTES_MAX})`);
+      this.#call.end(EtcdErrorCode.ResponseTooLarge, formatSizeExcess(this.#sentBytes, RESPONSE_BYTES_MAX));
     } else if ('chunk' in next) {
       this.#rest = next.rest;
       this.#call.part(next.chunk, isLost);
-      this.#owner.requeue(this);
     } else {
       if (isLost) this.#call.part(EMPTY_BYTES, true);
       completeRead(this.#kind, this.#call, next, this.#beganMs);

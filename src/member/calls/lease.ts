@@ -25,6 +25,7 @@
  */
 
 import { ProtoWriter } from '../../base/proto.js';
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
@@ -265,16 +266,22 @@ export class LeaseCalls {
 
   #sendTtlRequest(request: TimeToLiveRequest): void {
     const { calls, open } = this.#context;
+    const { isLeader } = open.raft;
     request.isInFlight = true;
     const onResponse = (response: Uint8Array): void => this.#onTtlResponse(request.call, response);
     const onLost = (): void => {
       request.isInFlight = false;
     };
-    if (open.raft.isLeader) {
-      this.#respondAsLeader(Method.LeaseTimeToLive, request.payload, onResponse, onLost);
+    const onError = (error: EtcdErrorCode): void => {
+      if (error === EtcdErrorCode.ResponseTooLarge) request.call.end(error, '(the keys of the lease)');
+      else if (isLeader) onLost();
+      else this.#onNotLeader(onLost);
+    };
+    if (isLeader) {
+      this.#respondAsLeader(Method.LeaseTimeToLive, request.payload, onResponse, onError);
       return;
     }
-    const caller = { onResponse, onError: () => this.#onNotLeader(onLost), onLost };
+    const caller = { onResponse, onError, onLost };
     calls.call(open.raft.leader, Method.LeaseTimeToLive, request.payload, caller, this.#nowMs);
   }
 
@@ -286,11 +293,16 @@ export class LeaseCalls {
     failed: (error: EtcdErrorCode) => void,
   ): void {
     const confirmed = (): void => {
-      if (!this.#context.open.state.applier.lessor.isPrimary) failed(EtcdErrorCode.NotLeader);
-      else
-        onResponse(method === Method.LeaseKeepAlive ? this.#renewAll(viewOf(payload)) : this.#timeToLiveBody(payload));
+      const response = this.#serveAsLeader(method, payload);
+      if (typeof response === 'number') failed(response);
+      else onResponse(response);
     };
     this.#context.reads.add({ closed: false, confirmed, failed });
+  }
+
+  #serveAsLeader(method: number, payload: Uint8Array): Uint8Array | EtcdErrorCode {
+    if (!this.#context.open.state.applier.lessor.isPrimary) return EtcdErrorCode.NotLeader;
+    return method === Method.LeaseKeepAlive ? this.#renewAll(viewOf(payload)) : this.#timeToLiveBody(payload);
   }
 
   /** Renews the leases of local clients. The caller has verified this member's leadership. */
@@ -382,7 +394,7 @@ export class LeaseCalls {
   }
 
   /** Encodes a LeaseTimeToLiveResponse without its header. */
-  #timeToLiveBody(payload: Uint8Array): Uint8Array {
+  #timeToLiveBody(payload: Uint8Array): Uint8Array | EtcdErrorCode {
     const { ID: leaseId, keys } = decode('etcdserverpb.LeaseTimeToLiveRequest', payload);
     const { lessor, mvcc } = this.#context.open.state.applier;
     const lease = lessor.timeToLive(leaseId);
@@ -390,7 +402,10 @@ export class LeaseCalls {
     writer.bigint64Field(2, leaseId);
     writer.int64Field(3, lease?.remainingSeconds ?? -1);
     writer.int64Field(4, lease?.grantedSeconds ?? 0);
-    if (keys) for (const slot of lease?.slots ?? []) writer.bytesField(5, mvcc.index.table.key(slot));
+    for (const slot of keys ? (lease?.slots ?? []) : []) {
+      writer.bytesField(5, mvcc.index.table.key(slot));
+      if (writer.length > BODY_BYTES_MAX) return EtcdErrorCode.ResponseTooLarge;
+    }
     return writer.finish();
   }
 

@@ -38,7 +38,7 @@ import type { HostLink } from '../host-link.js';
 import { memberMessage } from '../membership/members.js';
 import type { OpenMember } from '../open.js';
 import type { OpenCall } from '../pending/open-calls.js';
-import type { Proposals } from '../pending/proposals.js';
+import type { ProposalOptions, Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
 import { createAuthProposal, encodePasswordResponse, loginReply } from './auth.js';
 import { KeyReads, respond } from './key-reads.js';
@@ -47,6 +47,7 @@ import type { LeaseCalls } from './lease.js';
 import type { Maintenance } from './maintenance.js';
 import type { MembershipCalls } from './membership.js';
 import type { Principals } from './principals.js';
+import { findCopiedKeys, ValueCopies } from './value-copies.js';
 
 interface RequestContext {
   readonly host: HostLink;
@@ -90,8 +91,7 @@ export class UnaryCalls {
   }
 
   /** Completes a call whose entry was applied. `authRevision` is only for a login (pending/proposals.ts). */
-  applied(call: OpenCall, authRevision: number | undefined, reply: Reply | undefined): void {
-    if (reply === undefined) return;
+  applied(call: OpenCall, authRevision: number | undefined, reply: Reply): void {
     if ('afterCompaction' in reply) this.#compactions.push({ call, revision: reply.afterCompaction });
     else if (authRevision === undefined) respond(call, reply);
     else respond(call, loginReply(reply, authRevision, this.#context.open.state.applier.auth));
@@ -182,7 +182,8 @@ export class UnaryCalls {
     const error = checkPut(request);
     if (error !== undefined) return error;
     if (!this.#context.open.state.applier.admitsPut(request)) return EtcdErrorCode.NoSpace;
-    return this.#propose(InternalField.Put, call, payload, nowMs);
+    const options = request.ignoreValue ? { admission: new ValueCopies(this.#context.open, [request.key]) } : undefined;
+    return this.#propose(InternalField.Put, call, payload, nowMs, options);
   }
 
   #txn(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
@@ -191,9 +192,13 @@ export class UnaryCalls {
     const error = checkTxn(request, this.#context.settings.maxTxnOps);
     if (error !== undefined) return error;
     if (!this.#context.open.state.applier.admitsTxn(request)) return EtcdErrorCode.NoSpace;
-    if (!isReadOnly(request)) return this.#propose(InternalField.Txn, call, payload, nowMs);
-    this.keyReads.txn(call, request, payload.length, isSerializable(request));
-    return undefined;
+    if (isReadOnly(request)) {
+      this.keyReads.txn(call, request, payload.length, isSerializable(request));
+      return undefined;
+    }
+    const copied = findCopiedKeys(request);
+    const options = copied.length > 0 ? { admission: new ValueCopies(this.#context.open, copied) } : undefined;
+    return this.#propose(InternalField.Txn, call, payload, nowMs, options);
   }
 
   /**
@@ -248,7 +253,7 @@ export class UnaryCalls {
     const proposal = createAuthProposal(method, payload, call.principal);
     if (typeof proposal === 'number') return proposal;
     const { field, body, authRevision } = proposal;
-    return this.#propose(field, call, body, nowMs, authRevision);
+    return this.#propose(field, call, body, nowMs, { authRevision });
   }
 
   #labRequest(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
@@ -278,24 +283,23 @@ export class UnaryCalls {
     return this.#propose(InternalField.Lab, call, encode('kvorumpb.LabRequest', { ...request, lease_times }), nowMs);
   }
 
-  /** Proposes a request. `authRevision` is only for a login. */
   #propose(
     field: InternalField,
     call: OpenCall,
     payload: Uint8Array,
     nowMs: number,
-    authRevision?: number,
+    options?: ProposalOptions,
   ): EtcdErrorCode | undefined {
     const { principals, open, proposals, idMember, settings } = this.#context;
     if (open.log.isBackedUp) return EtcdErrorCode.NoSpace;
     // A login needs no identity: the host has already checked the password.
-    const identity = authRevision === undefined ? principals.identityOf(call.principal) : undefined;
+    const identity = options?.authRevision === undefined ? principals.identityOf(call.principal) : undefined;
     if (typeof identity === 'number') return identity;
     const counter = proposals.nextCounter();
     const data = encodeInternalRequest(field, payload, idMember, counter, identity);
     const isClientRequest = field !== InternalField.Lab;
     if (isClientRequest && data.length > settings.maxRequestBytes) return EtcdErrorCode.RequestTooLarge;
-    proposals.add(counter, data, nowMs, call, authRevision);
+    proposals.add(counter, data, nowMs, call, options);
     return undefined;
   }
 

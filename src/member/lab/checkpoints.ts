@@ -16,6 +16,7 @@
  * Invariants: all records of a checkpoint's revision still exist. Membership belongs to Raft and is never rolled back.
  */
 import { compareBytes, utf8Encode } from '../../base/bytes.js';
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import type { Login } from '../auth/auth-store.js';
 import type { Members } from '../membership/members.js';
@@ -65,6 +66,11 @@ const GONE: Outcome = {
   rejection: 'this checkpoint is gone: it was released, or an older one was restored',
   isGone: true,
 };
+const TOO_LARGE: Outcome = {
+  rejection: 'the users, roles and leases are too large for a checkpoint; delete some, or save a snapshot instead',
+};
+/** The tags and lengths of a row, and the id and remaining time of a lease. */
+const ROW_OVERHEAD_BYTES = 40;
 
 /** Log message for a compaction that frees nothing, or for a full store. */
 export const HELD_COMPACTION_ADVICE =
@@ -127,8 +133,10 @@ export class Checkpoints {
     }
     if (isRepeated) return checkpoint === undefined ? GONE : { checkpoint };
     if (request.keep !== undefined) {
+      const created = this.#create({ session, number, ...now }, request.lease_times);
+      if (created === undefined) return TOO_LARGE;
       this.#record({ session, number });
-      return { checkpoint: this.#create({ session, number, ...now }, request.lease_times) };
+      return { checkpoint: created };
     }
     if (checkpoint === undefined) return GONE;
     const timesLeft = this.#restore(checkpoint, members);
@@ -137,10 +145,14 @@ export class Checkpoints {
     return { checkpoint, restored: { ...checkpoint, timesLeft } };
   }
 
-  #create(checkpoint: Checkpoint, lease_times: Request['lease_times']): Checkpoint {
+  /** Stores a checkpoint. Returns undefined if a snapshot could not transfer its row. */
+  #create(checkpoint: Checkpoint, lease_times: Request['lease_times']): Checkpoint | undefined {
     const copies = [...RESTORED_TABLES, 'members' as const].map(name => {
       return { name, rows: this.#storage.list(name).map(([key, value]) => ({ key, value })) };
     });
+    const rows = copies.flatMap(table => table.rows);
+    const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length + ROW_OVERHEAD_BYTES, 0);
+    if (bytes > BODY_BYTES_MAX) return undefined;
     const { compactRevision: compact_revision, ...numbers } = checkpoint;
     const encoded = encode('kvorumpb.Checkpoint', { ...numbers, compact_revision, tables: copies, lease_times });
     this.#storage.put('lab', checkpointKey(checkpoint), encoded);

@@ -19,7 +19,7 @@ import { viewKeyValue } from '../../wire/kv.js';
 import { IndexLoader, type LeaseAttachments } from './index-loader.js';
 import { IndexSnapshot, StoredIndexSnapshot } from './index-snapshot.js';
 import type { KeyIndex, RangeEnd } from './key-index.js';
-import { checksummedValue, copyRecord, generationOf, recordKey, type Source, tombstoneRecord } from './record.js';
+import { checksummedValue, generationOf, recordKey, type Source, tombstoneRecord } from './record.js';
 import {
   FINISHED_COMPACT_KEY,
   type MvccStorage,
@@ -153,8 +153,8 @@ export class Mvcc {
     return main;
   }
 
-  /** Deletes the keys of the range that exist; returns how many. Their records are added to `previous`, if given. */
-  deleteRange(from: Uint8Array, to: RangeEnd, previous?: Uint8Array[]): number {
+  /** Deletes the keys of the range that exist; returns how many. `visit` gets the last revision of each. */
+  deleteRange(from: Uint8Array, to: RangeEnd, visit?: (main: number, sub: number) => void): number {
     assert(this.#writing, 'deletions happen inside a write');
     this.#operations += 1;
     this.#cells.add(Scalar.deletes);
@@ -162,7 +162,7 @@ export class Mvcc {
     const main = this.#currentRevision + 1;
     for (let at = 0; at < slots.length; at += 1) {
       const slot = slots[at]!;
-      previous?.push(copyRecord(this.record(mains[at]!, subs[at]!)));
+      visit?.(mains[at]!, subs[at]!);
       const sub = this.#changes;
       this.#changes = sub + 1;
       this.index.tombstone(slot, main, sub);

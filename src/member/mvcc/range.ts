@@ -49,6 +49,8 @@ export function executeRange(mvcc: Mvcc, request: RangeRequest): RangeResult {
   const more = request.limit > 0 && kvs.length > request.limit;
   if (more) kvs.length = request.limit;
   if (request.keysOnly) kvs = kvs.map(keyValueWithoutValue);
+  // A record shares its memory with the candidates next to it, which it would keep alive.
+  else if (kvs.length < selection.mains.length) kvs = kvs.map(copyRecord);
   return { kvs, more, count };
 }
 

@@ -5,7 +5,7 @@
  *         ─> preconditions of every operation in them, in order ─> the first that fails ends it without any effect (V6)
  *         ─> operations in order, each seeing the changes of those before it ─> one revision for all
  *
- * If `wanted` is false, no client of this member waits for the response, and results are not collected. This must not
+ * Results are collected only for a client of this member, and only within the budget of the response. This must not
  * change what is stored, nor whether the transaction fails, because the members would diverge (S9, etcd #18667).
  */
 import { assert } from '../../base/assert.js';
@@ -24,6 +24,7 @@ import {
 import type { Mvcc } from './mvcc.js';
 import { executeRange, rangeEndOf, revisionError } from './range.js';
 import { copyRecord } from './record.js';
+import type { ResponseBudget } from './response-budget.js';
 
 /** Looks up leases. A key is attached to the lease that its record names. */
 export interface LeaseLookup {
@@ -44,7 +45,7 @@ export interface DeleteOutcome {
 
 export interface TxnOutcome {
   readonly revision: number;
-  /** Undefined if no client waits for the response. */
+  /** Undefined if no client waits for the response, or if it is too large. */
   readonly result: TxnResult | undefined;
 }
 
@@ -53,21 +54,21 @@ export function applyPut(
   mvcc: Mvcc,
   leases: LeaseLookup,
   request: PutRequest,
-  wanted: boolean,
+  budget: ResponseBudget,
 ): PutOutcome | EtcdErrorCode {
   // As in etcd, the lease is checked first here, and the key first within a transaction.
   if (request.lease !== 0n && !leases.has(request.lease)) return EtcdErrorCode.LeaseNotFound;
   if (!hasPrevious(mvcc, request)) return EtcdErrorCode.KeyNotFound;
   mvcc.begin();
-  const outcome = put(mvcc, request, wanted);
+  const outcome = put(mvcc, request, budget);
   mvcc.end();
   return outcome;
 }
 
 /** Applies a deletion outside of a transaction. */
-export function applyDeleteRange(mvcc: Mvcc, request: DeleteRangeRequest, wanted: boolean): DeleteOutcome {
+export function applyDeleteRange(mvcc: Mvcc, request: DeleteRangeRequest, budget: ResponseBudget): DeleteOutcome {
   mvcc.begin();
-  const outcome = deleteRange(mvcc, request, wanted);
+  const outcome = deleteRange(mvcc, request, budget);
   mvcc.end();
   return outcome;
 }
@@ -77,13 +78,13 @@ export function applyTxn(
   mvcc: Mvcc,
   leases: LeaseLookup,
   request: TxnRequest,
-  wanted: boolean,
+  budget: ResponseBudget,
 ): TxnOutcome | EtcdErrorCode {
   const path = evaluatePath(mvcc, request);
   const error = checkPreconditions(mvcc, leases, request, new PathCursor(path));
   if (error !== undefined) return error;
   mvcc.begin();
-  const result = execute(mvcc, request, new PathCursor(path), wanted);
+  const result = execute(mvcc, request, new PathCursor(path), budget);
   return { revision: mvcc.end(), result };
 }
 
@@ -237,32 +238,34 @@ function hasPrevious(mvcc: Mvcc, request: PutRequest): boolean {
   return slot !== -1 && mvcc.index.table.live(slot);
 }
 
-function execute(mvcc: Mvcc, request: TxnRequest, path: PathCursor, wanted: boolean): TxnResult | undefined {
+function execute(mvcc: Mvcc, request: TxnRequest, path: PathCursor, budget: ResponseBudget): TxnResult | undefined {
   const succeeded = path.next();
   const responses: OpResult[] = [];
   for (const op of succeeded ? request.success : request.failure) {
     if (op.kind === 'put') {
-      const { revision, prevKv } = put(mvcc, op.request, wanted);
-      if (wanted) responses.push({ kind: 'put', revision, prevKv });
+      const { revision, prevKv } = put(mvcc, op.request, budget);
+      if (budget.collects) responses.push({ kind: 'put', revision, prevKv });
     } else if (op.kind === 'deleteRange') {
-      const { revision, deleted, prevKvs } = deleteRange(mvcc, op.request, wanted);
-      if (wanted) responses.push({ kind: 'deleteRange', revision, deleted, prevKvs });
+      const { revision, deleted, prevKvs } = deleteRange(mvcc, op.request, budget);
+      if (budget.collects) responses.push({ kind: 'deleteRange', revision, deleted, prevKvs });
     } else if (op.kind === 'txn') {
-      const result = execute(mvcc, op.request, path, wanted);
+      const result = execute(mvcc, op.request, path, budget);
       if (result !== undefined) responses.push({ kind: 'txn', result });
-    } else if (op.kind === 'range' && wanted) {
+    } else if (op.kind === 'range' && budget.collects) {
       const revision = mvcc.readRevision;
-      responses.push({ kind: 'range', revision, result: executeRange(mvcc, op.request) });
+      const result = executeRange(mvcc, op.request);
+      for (const record of result.kvs) budget.add(record);
+      responses.push({ kind: 'range', revision, result });
     }
   }
-  return wanted ? { succeeded, responses } : undefined;
+  return budget.collects ? { succeeded, responses } : undefined;
 }
 
 /** Executes a put within an open write. The previous record must exist if ignore_value or ignore_lease is set. */
-function put(mvcc: Mvcc, request: PutRequest, wanted: boolean): PutOutcome {
+function put(mvcc: Mvcc, request: PutRequest, budget: ResponseBudget): PutOutcome {
   let { value, lease } = request;
   let prevKv: Uint8Array | undefined;
-  if (request.ignoreValue || request.ignoreLease || (wanted && request.prevKv)) {
+  if (request.ignoreValue || request.ignoreLease || (budget.collects && request.prevKv)) {
     const previous = mvcc.get(request.key);
     if (previous !== undefined) {
       // `value` also uses the copy, because the record is a view that the next store call invalidates.
@@ -273,16 +276,20 @@ function put(mvcc: Mvcc, request: PutRequest, wanted: boolean): PutOutcome {
     }
   }
   const revision = mvcc.put(request.key, value, lease);
-  return { revision, prevKv: request.prevKv ? prevKv : undefined };
+  if (!request.prevKv || prevKv === undefined || !budget.collects) return { revision, prevKv: undefined };
+  budget.add(prevKv);
+  return { revision, prevKv };
 }
 
 /** Executes a deletion within an open write. */
-function deleteRange(mvcc: Mvcc, request: DeleteRangeRequest, wanted: boolean): DeleteOutcome {
+function deleteRange(mvcc: Mvcc, request: DeleteRangeRequest, budget: ResponseBudget): DeleteOutcome {
   const prevKvs: Uint8Array[] = [];
-  const deleted = mvcc.deleteRange(
-    request.key,
-    rangeEndOf(request.rangeEnd),
-    wanted && request.prevKv ? prevKvs : undefined,
-  );
+  const collect = (main: number, sub: number): void => {
+    if (!budget.collects) return;
+    const record = copyRecord(mvcc.record(main, sub));
+    budget.add(record);
+    prevKvs.push(record);
+  };
+  const deleted = mvcc.deleteRange(request.key, rangeEndOf(request.rangeEnd), request.prevKv ? collect : undefined);
   return { revision: mvcc.readRevision, deleted, prevKvs };
 }

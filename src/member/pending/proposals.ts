@@ -26,6 +26,21 @@ import type { CallHandler, OpenCall } from './open-calls.js';
 /** Entry size from which one shared checksum is cheaper than each member computing its own (raft/types.ts). */
 const CHECKSUM_BYTES_MIN = 16 * 1024;
 
+/** The check of a proposal that may store much more than its entry has. */
+export interface Admission {
+  /** The most that the proposal may store. */
+  readonly reservedBytes: number;
+  /** Decides whether Raft gets the proposal now. `inFlightBytes` are reserved by proposals that are not applied yet. */
+  decide(inFlightBytes: number): 'admit' | 'wait' | 'reject';
+}
+
+/** The properties that few proposals have. */
+export interface ProposalOptions {
+  /** Only for a login: the auth revision at which the password was compared. */
+  readonly authRevision?: number | undefined;
+  readonly admission?: Admission;
+}
+
 class Proposal implements CallHandler {
   readonly counter: number;
   readonly startedMs: number;
@@ -33,9 +48,12 @@ class Proposal implements CallHandler {
   readonly call: OpenCall | undefined;
   /** Only for a login: the auth revision at which the password was compared. */
   readonly authRevision: number | undefined;
+  readonly admission: Admission | undefined;
   readonly bytes: number;
   /** The encoded entry; undefined once Raft has accepted it or the proposal was withdrawn. */
   data: Uint8Array | undefined;
+  /** The term in which Raft has accepted the entry. */
+  term = 0;
   readonly checksum: number | undefined;
   readonly #proposals: Proposals;
 
@@ -45,7 +63,7 @@ class Proposal implements CallHandler {
     data: Uint8Array,
     startedMs: number,
     call: OpenCall | undefined,
-    authRevision: number | undefined,
+    options: ProposalOptions | undefined,
   ) {
     this.#proposals = proposals;
     this.counter = counter;
@@ -54,7 +72,8 @@ class Proposal implements CallHandler {
     this.checksum = data.length < CHECKSUM_BYTES_MIN ? undefined : crc32c(data);
     this.startedMs = startedMs;
     this.call = call;
-    this.authRevision = authRevision;
+    this.authRevision = options?.authRevision;
+    this.admission = options?.admission;
   }
 
   ended(): void {
@@ -74,6 +93,11 @@ export class Proposals {
   /** Total size of all unapplied proposals, and of those among them that Raft has accepted. */
   #bytes = 0;
   #sentBytes = 0;
+  /** The reserved bytes of the proposals that Raft has accepted in `#term`. Older ones may be lost with their leader. */
+  #reservedBytes = 0;
+  #term = 0;
+  /** Whether the last offer has left proposals that wait for earlier ones to be applied. */
+  waitsForApply = false;
   #counter: number;
   /** The number of proposals that timed out or whose call ended before they were applied. */
   failed = 0;
@@ -108,11 +132,11 @@ export class Proposals {
 
   /**
    * Queues an encoded InternalRaftRequest whose header carries `counter`. `call` is the client's call that waits for
-   * the outcome. `authRevision` is only for a login: the auth revision at which the password was compared.
+   * the outcome.
    */
-  add(counter: number, data: Uint8Array, startedMs: number, call?: OpenCall, authRevision?: number): void {
+  add(counter: number, data: Uint8Array, startedMs: number, call?: OpenCall, options?: ProposalOptions): void {
     assert(!this.#waiting.has(counter), 'request id must be unique', { counter });
-    const proposal = new Proposal(this, counter, data, startedMs, call, authRevision);
+    const proposal = new Proposal(this, counter, data, startedMs, call, options);
     this.#waiting.set(counter, proposal);
     this.#bytes += proposal.bytes;
     this.#unsent.push(proposal);
@@ -131,26 +155,34 @@ export class Proposals {
     let end = 0;
     let isFull = false;
     let sentBytes = this.#sentBytes;
+    if (raft.term !== this.#term) this.#reservedBytes = 0;
+    this.#term = raft.term;
+    let reservedBytes = this.#reservedBytes;
     for (let bytes = 0; end < this.#unsent.length && bytes < PROPOSED_WEIGHT_PER_TURN; end += 1) {
       const proposal = this.#unsent[end] as Proposal;
-      const { data, checksum } = proposal;
+      const { data, checksum, admission } = proposal;
       if (data === undefined) continue;
-      if (data.length > sentBytesMax) {
+      const decision = admission?.decide(reservedBytes);
+      if (data.length > sentBytesMax || decision === 'reject') {
         this.withdraw(proposal);
         proposal.call?.end(EtcdErrorCode.NoSpace);
         continue;
       }
-      isFull = sentBytes + data.length > sentBytesMax;
+      isFull = sentBytes + data.length > sentBytesMax || decision === 'wait';
       if (isFull) break;
+      proposal.term = this.#term;
       sentBytes += data.length;
+      reservedBytes += admission?.reservedBytes ?? 0;
       const entry =
         checksum === undefined ? { type: EntryType.Normal, data } : { type: EntryType.Normal, data, checksum };
       entries.push(entry);
       bytes += entryBytes(entry);
     }
+    this.waitsForApply = isFull;
     if (entries.length > 0 && raft.propose(entries) === 'dropped') return false;
     for (let at = 0; at < end; at += 1) (this.#unsent[at] as Proposal).data = undefined;
     this.#sentBytes = sentBytes;
+    this.#reservedBytes = reservedBytes;
     this.#unsent = end === this.#unsent.length ? [] : this.#unsent.slice(end);
     return this.#unsent.length > 0 && !isFull;
   }
@@ -172,7 +204,9 @@ export class Proposals {
   #remove(proposal: Proposal): boolean {
     if (!this.#waiting.delete(proposal.counter)) return false;
     this.#bytes -= proposal.bytes;
-    if (proposal.data === undefined) this.#sentBytes -= proposal.bytes;
+    if (proposal.data !== undefined) return true;
+    this.#sentBytes -= proposal.bytes;
+    if (proposal.term === this.#term) this.#reservedBytes -= proposal.admission?.reservedBytes ?? 0;
     return true;
   }
 

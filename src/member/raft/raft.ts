@@ -329,8 +329,9 @@ export class Raft {
 
   /**
    * Reports that the Ready was sent, persisted and applied. Only now do this member's own vote and log count (I6, I9).
+   * If only the first `applied` of its committed entries were applied, the next Ready has the others again.
    */
-  advance(ready: Ready): void {
+  advance(ready: Ready, applied = ready.committedEntries.length): void {
     assert(this.#outstanding === ready, 'advance() must be called with the outstanding Ready');
     this.#outstanding = undefined;
     const core = this.#core;
@@ -339,7 +340,8 @@ export class Raft {
     if (ready.snapshot !== undefined) log.snapshotInstalled(ready.snapshot.index);
     const last = ready.entries[ready.entries.length - 1];
     if (last !== undefined) log.stableTo(last.index, last.term);
-    this.#markApplied(ready.committedEntries);
+    const { committedEntries } = ready;
+    this.#markApplied(applied < committedEntries.length ? committedEntries.slice(0, applied) : committedEntries);
     if (core.role === Role.Leader) ackOwnLog(core);
     countOwnVote(core);
     this.#invariants.check();

@@ -11,6 +11,7 @@ import { confChangeFields, memberMessage } from '../membership/members.js';
 import { applyConfChange, holdCompactions, type OpenMember, rollBackState } from '../open.js';
 import type { Proposal } from '../pending/proposals.js';
 import { type Entry, EntryType } from '../raft/types.js';
+import { OUTPUT_PER_TURN } from '../turn-limits.js';
 import { leavesVoter } from '../untrusted/entries.js';
 import type { Leadership } from './leadership.js';
 import type { Services } from './services.js';
@@ -26,6 +27,7 @@ export class CommittedEntries {
   readonly #open: OpenMember;
   readonly #leadership: Leadership;
   readonly #request = newInternalRequest();
+  #outputBytes = 0;
 
   constructor(services: Services, leadership: Leadership) {
     this.#services = services;
@@ -33,9 +35,26 @@ export class CommittedEntries {
     this.#leadership = leadership;
   }
 
-  apply(entries: readonly Entry[]): void {
+  /** Whether the entries of this turn have produced as much as a turn may. */
+  get isTurnFull(): boolean {
+    return this.#outputBytes >= OUTPUT_PER_TURN;
+  }
+
+  beginTurn(): void {
+    this.#outputBytes = 0;
+  }
+
+  /** Applies entries until the turn is full. Returns how many it has applied. */
+  apply(entries: readonly Entry[]): number {
+    const { store } = this.#open.state;
     this.#services.metrics.applying();
-    for (let at = 0; at < entries.length; at += 1) this.#applyEntry(entries[at] as Entry);
+    let count = 0;
+    for (; count < entries.length && !this.isTurnFull; count += 1) {
+      const { writtenBytes } = store;
+      this.#applyEntry(entries[count] as Entry);
+      this.#outputBytes += store.writtenBytes - writtenBytes;
+    }
+    return count;
   }
 
   /** Calls `replace`, which replaces the whole state, and moves the services to the new one. */
@@ -76,7 +95,10 @@ export class CommittedEntries {
     const { field } = request;
     const isKv = field === InternalField.Put || field === InternalField.Txn || field === InternalField.DeleteRange;
     const reply = isKv ? this.#applyRequest(entry, request, proposal) : this.#applyOther(entry, request, proposal);
-    if (proposal?.call !== undefined) unaryCalls.applied(proposal.call, proposal.authRevision, reply);
+    if (proposal?.call === undefined || reply === undefined) return;
+    unaryCalls.applied(proposal.call, proposal.authRevision, reply);
+    if ('ok' in reply) this.#outputBytes += reply.ok.length;
+    else if ('error' in reply && reply.error === EtcdErrorCode.ResponseTooLarge) this.#outputBytes += OUTPUT_PER_TURN;
   }
 
   /** Applies a configuration change, or the empty entry of a new leader. */

@@ -101,7 +101,7 @@ export class Member implements LoopMember, PeerHandler {
   // The turn.
 
   turn(nowMs: number, ticked: boolean, ticksRaft = ticked): number {
-    const { scheduler, lab, host, openCalls } = this.#services;
+    const { scheduler, lab, host, openCalls, proposals } = this.#services;
     scheduler.beginTurn(nowMs, ticked);
     lab.advanceClocks(nowMs);
     const hasRequests = !host.isIdle;
@@ -111,6 +111,7 @@ export class Member implements LoopMember, PeerHandler {
     this.#background.beforeRaft(nowMs, ticked, ticksRaft && !this.#defersElections);
     more = this.#propose(nowMs) || more;
     const appliedWeight = this.#ready.run(nowMs);
+    more ||= appliedWeight > 0 && proposals.waitsForApply;
     more = this.#respond(nowMs, ticked, hasClients) || more;
     more = this.#background.afterRaft(nowMs, appliedWeight > 0) || more;
     if (hasRequests || more || appliedWeight > 0) this.#hasWorked = true;

@@ -42,23 +42,24 @@ export class ReadyProcessor {
     publishLog(this.#outline, this.#open.log);
   }
 
-  /** Processes as many Readys as one turn may. Returns the weight of the entries that it has applied. */
+  /** Processes as many Readys as one turn may. Returns the applied weight: WEIGHT_PER_TURN or more if the turn is full. */
   run(nowMs: number): number {
     const { scheduler, reads } = this.#services;
     const { raft } = this.#open;
     if (this.batcher.delaysReady(nowMs, scheduler.hasOnlyWrites)) return 0;
     let appliedWeight = 0;
+    this.#committed.beginTurn();
     while (appliedWeight < WEIGHT_PER_TURN && raft.hasReady()) {
       const ready = raft.ready();
-      this.#process(ready, nowMs);
-      raft.advance(ready);
-      appliedWeight += totalEntryBytes(ready.committedEntries);
+      raft.advance(ready, this.#process(ready, nowMs));
+      appliedWeight += this.#committed.isTurnFull ? WEIGHT_PER_TURN : totalEntryBytes(ready.committedEntries);
       if (reads.applied(this.#open.state.store.appliedIndex)) scheduler.scheduleBackground();
     }
     return appliedWeight;
   }
 
-  #process(ready: Ready, nowMs: number): void {
+  /** Returns the number of committed entries that it has applied. */
+  #process(ready: Ready, nowMs: number): number {
     const { host, peers, metrics, reads, scheduler } = this.#services;
     storeUncertainTerm(this.#open, host);
     if (ready.softState !== undefined) {
@@ -71,8 +72,9 @@ export class ReadyProcessor {
     // responses to clients go first.
     if (ready.entries.length > 0 && ready.sendNow.length > 0) peers.flush();
     const appliesFirst = this.#canApplyFirst(ready);
+    let applied = 0;
     if (appliesFirst) {
-      this.#committed.apply(ready.committedEntries);
+      applied = this.#committed.apply(ready.committedEntries);
       metrics.publish(this.#services);
       host.flush();
     }
@@ -83,7 +85,8 @@ export class ReadyProcessor {
       this.#acknowledge(ready);
     }
     for (const { context, index } of ready.readStates) reads.confirm(context, index);
-    if (!appliesFirst && ready.committedEntries.length > 0) this.#committed.apply(ready.committedEntries);
+    if (!appliesFirst && ready.committedEntries.length > 0) applied = this.#committed.apply(ready.committedEntries);
+    return applied;
   }
 
   /** Whether clients wait for committed entries that are already on disk, and so need not wait for the next fsync. */

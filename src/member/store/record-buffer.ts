@@ -1,27 +1,28 @@
 /**
- * The records put since the last commit, in the order of their revisions. Their sealed values are packed into one
- * block, without an object for each that the garbage collector would have to move.
+ * The records put since the last commit, in the order of their revisions. Their sealed values are packed into a few
+ * blocks, without an object for each that the garbage collector would have to move.
  *
  *   mains   [ 7 7 8 9 9 9 ]       ascending by (main, sub): a read is a binary search,
  *   subs    [ 0 1 0 0 1 2 ]       a first guess is right when every revision has one record
- *   starts  [ . . . . . . ]       where each value is in the block, checksum at the end
+ *   starts  [ . . . . . . ]       where each value is in its block, checksum at the end
  *   lengths [ . . . . . . ]       0: deleted again
  *
- * clear() reuses the block, so views taken before are invalid then.
+ * clear() reuses the last block, so views taken before are invalid then.
  */
 import { assert } from '../../base/assert.js';
 import { allocateAligned, EMPTY_BYTES } from '../../base/bytes.js';
 import type { ChecksummedPart } from '../../base/crc32c.js';
 import { CHECKSUM_BYTES, recordSeed, sealInto } from './tables.js';
 
-/** The block doubles until it holds a commit's records. A block above RETAINED_BYTES_MAX is freed after use. */
+/** The size of blocks doubles within these limits. A larger block has one record, and is not reused. */
 const BLOCK_BYTES_MIN = 16 << 10;
-const RETAINED_BYTES_MAX = 16 << 20;
+const BLOCK_BYTES_MAX = 16 << 20;
 
 export class RecordBuffer {
   readonly mains: number[] = [];
   readonly subs: number[] = [];
   readonly tombstones: boolean[] = [];
+  readonly #memories: ArrayBufferLike[] = [];
   readonly #starts: number[] = [];
   readonly #lengths: number[] = [];
   #block = EMPTY_BYTES;
@@ -48,11 +49,13 @@ export class RecordBuffer {
       { main, sub },
     );
     const length = value.length + CHECKSUM_BYTES;
-    if (this.#used + length > this.#block.length) this.#moveTo(2 * this.#used + length);
+    if (this.#used + length > this.#block.length)
+      this.#addBlock(Math.max(length, Math.min(2 * this.#block.length, BLOCK_BYTES_MAX)));
     sealInto(this.#block, this.#used, value, recordSeed(main, sub), checksummed);
     this.mains.push(main);
     this.subs.push(sub);
     this.tombstones.push(tombstone);
+    this.#memories.push(this.#memory);
     this.#starts.push(this.#used);
     this.#lengths.push(length);
     this.#used += length;
@@ -62,7 +65,7 @@ export class RecordBuffer {
   /** A view of the sealed value at a position; undefined if it was dropped. */
   sealedAt(at: number): Uint8Array | undefined {
     const length = this.#lengths[at]!;
-    return length === 0 ? undefined : new Uint8Array(this.#memory, this.#starts[at]!, length);
+    return length === 0 ? undefined : new Uint8Array(this.#memories[at]!, this.#starts[at]!, length);
   }
 
   /** The position of the first record at or after (main, sub); `length` if there is none. */
@@ -105,17 +108,18 @@ export class RecordBuffer {
     this.#keep(0);
     this.#used = 0;
     this.#bytes = 0;
-    if (this.#block.length > RETAINED_BYTES_MAX) this.#moveTo(BLOCK_BYTES_MIN);
+    if (this.#block.length > BLOCK_BYTES_MAX) this.#addBlock(BLOCK_BYTES_MIN);
   }
 
   #keep(records: number): void {
-    for (const column of [this.mains, this.subs, this.tombstones, this.#starts, this.#lengths]) column.length = records;
+    for (const column of [this.mains, this.subs, this.tombstones, this.#memories, this.#starts, this.#lengths])
+      column.length = records;
   }
 
   /** Continues in a new block of at least `bytes`. */
-  #moveTo(bytes: number): void {
+  #addBlock(bytes: number): void {
     const block = allocateAligned(0, Math.max(BLOCK_BYTES_MIN, bytes));
-    block.set(this.#block.subarray(0, this.#used));
+    this.#used = 0;
     this.#block = block;
     this.#memory = block.buffer;
   }

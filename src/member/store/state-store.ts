@@ -121,6 +121,8 @@ const WAITING_BYTES_MAX = 256 << 20;
 const PUT_OVERHEAD_BYTES = 40;
 
 export class StateStore {
+  /** The total size of the values that were put since the store was opened. */
+  writtenBytes = 0;
   readonly #files: Files;
   #environment: Environment;
   readonly #records = new RecordBuffer();
@@ -210,6 +212,7 @@ export class StateStore {
       lastMain: this.#lastMain,
     });
     this.#records.push(main, sub, tombstone, value, checksummed);
+    this.writtenBytes += value.length;
     this.#lastMain = main;
     this.#lastSub = sub;
   }
@@ -291,6 +294,7 @@ export class StateStore {
   put(table: Table, key: Uint8Array, value: Uint8Array): void {
     const treeKey = smallKey(table, key);
     this.#changeSmall(treeKey, encodeSmallValue(treeKey, key, value));
+    this.writtenBytes += value.length;
   }
 
   delete(table: Table, key: Uint8Array): void {

@@ -9,12 +9,16 @@
  *
  * Streams with credit take turns, and so do the watchers of a stream. Watchers at the same revision thus stay together
  * and share windows. A watcher that has reached the current revision is synced immediately, so that it neither misses
- * an event nor gets one twice. A watcher that needs compacted revisions is canceled.
+ * an event nor gets one twice. A watcher that needs compacted revisions is canceled, and so is one whose
+ * events of one revision do not fit into a message.
  *
- * Invariants: every visit increases a watcher's `next`. A response never contains a partial revision. Between steps,
- * `next` is the only state retained for a watcher.
+ * Invariants: every visit increases a watcher's `next`, cancels the watcher or blocks its stream. A response never
+ * contains a partial revision. Between steps, `next` is the only state retained for a watcher.
  */
 import { assert } from '../../base/assert.js';
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
+import { formatSizeExcess } from '../../wire/errors.js';
+import { totalEventSize } from '../../wire/watch.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { copyRecord } from '../mvcc/record.js';
 import { Changes, encodeEvent } from './changes.js';
@@ -31,9 +35,12 @@ const HIT_WORK = 0.25;
 /** Cost of sending one byte, which is copied several times. */
 const BYTE_WORK = 1 / 1024;
 
+type CancelWatcher = (watcher: Watcher, reason: string) => void;
+
 export class CatchUp {
   readonly #watchers: Watchers;
   readonly #writer: WatchResponseWriter;
+  readonly #cancel: CancelWatcher;
   readonly #window = new Changes();
   #windowFrom = 0;
   #windowTo = 0;
@@ -44,8 +51,10 @@ export class CatchUp {
   readonly #found: number[] = [];
   #collectedFor: WatcherGroup | undefined;
   #collectedFrom = 0;
+  #collectedTo = 0;
 
-  constructor(watchers: Watchers, writer: WatchResponseWriter) {
+  constructor(watchers: Watchers, writer: WatchResponseWriter, cancel: CancelWatcher) {
+    this.#cancel = cancel;
     this.#watchers = watchers;
     this.#writer = writer;
   }
@@ -63,7 +72,8 @@ export class CatchUp {
    * ready.
    */
   step(mvcc: Mvcc, recordsMax: number): boolean {
-    const { ready } = this.#watchers;
+    const { ready, blocked } = this.#watchers;
+    if (!this.#writer.isFull) this.#watchers.unblock();
     const workMax = recordsMax * WORK_PER_RECORD;
     let work = 0;
     let scanned = false;
@@ -97,8 +107,9 @@ export class CatchUp {
       if (watcher.queue !== undefined) watcher.queue.rotate(watcher);
       if (stream.queue !== undefined) stream.queue.rotate(stream);
     }
-    if (ready.size === 0) this.restart();
-    return ready.size > 0;
+    const more = ready.size > 0 || (blocked.size > 0 && !this.#writer.isFull);
+    if (!more) this.restart();
+    return more;
   }
 
   #inWindow({ next }: Watcher): boolean {
@@ -132,17 +143,32 @@ export class CatchUp {
       this.#clearCollected();
       const window = this.#window;
       window.select(group.key, to, window.positionOf(next), this.#found);
-      for (const at of this.#found) {
-        if (!group.accepts(window.tombstones[at]!)) continue;
-        this.#events.push(window.event(at, group.prevKv, mvcc));
-        this.#mains.push(window.mains[at]!);
-      }
+      this.#collectedTo = this.#collectFound(mvcc, watcher);
       this.#collectedFor = group;
       this.#collectedFrom = next;
       found = this.#found.length;
     }
-    this.#send(mvcc, watcher, this.#windowTo);
+    this.#send(mvcc, watcher, this.#collectedTo);
     return found;
+  }
+
+  /**
+   * Collects the events of about one response, because previous values can make them far larger than the window. Returns
+   * the first revision that it has not covered.
+   */
+  #collectFound(mvcc: Mvcc, { group }: Watcher): number {
+    const window = this.#window;
+    let bytes = 0;
+    for (const at of this.#found) {
+      if (!group.accepts(window.tombstones[at]!)) continue;
+      const main = window.mains[at]!;
+      if (bytes >= this.#writer.targetBytes && main !== this.#mains.at(-1)) return main;
+      const event = window.event(at, group.prevKv, mvcc);
+      bytes += event.length;
+      this.#events.push(event);
+      this.#mains.push(main);
+    }
+    return this.#windowTo;
   }
 
   /** Serves a watcher of one key from the index. Returns the number of revisions that were examined. */
@@ -195,6 +221,7 @@ export class CatchUp {
         return;
       }
       const to = this.#writer.responseEnd(this.#mains, this.#events, from);
+      if (!this.#admit(watcher, from, to)) return;
       this.#writer.sendEvents(watcher, mvcc.currentRevision, this.#events, from, to);
       watcher.active = true;
       from = to;
@@ -202,6 +229,24 @@ export class CatchUp {
     advance(watcher, end);
     if (end > mvcc.currentRevision) this.#watchers.markSynced(watcher);
     this.#watchers.updateReady(stream);
+  }
+
+  /** Returns whether the events [from, to) can be sent now. Otherwise cancels the watcher or blocks its stream. */
+  #admit(watcher: Watcher, from: number, to: number): boolean {
+    const main = this.#mains[from]!;
+    const bytes = totalEventSize(this.#events, from, to);
+    const isTooLarge =
+      bytes > BODY_BYTES_MAX &&
+      (!watcher.fragment || this.#events.slice(from, to).some(({ length }) => length > BODY_BYTES_MAX));
+    if (isTooLarge) {
+      const cause = `the events of revision ${main} are too large ${formatSizeExcess(bytes, BODY_BYTES_MAX)}`;
+      this.#cancel(watcher, `kvorum: ${cause}; watch fewer keys, or without previous values`);
+      return false;
+    }
+    if (!this.#writer.mustWait(bytes)) return true;
+    advance(watcher, main);
+    this.#watchers.block(watcher.stream);
+    return false;
   }
 
   #clearCollected(): void {

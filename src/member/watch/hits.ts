@@ -13,6 +13,11 @@ export class Hits {
   readonly #change: number[] = [];
   readonly #next: number[] = [];
 
+  /** The number of hits of all groups. */
+  get size(): number {
+    return this.#change.length;
+  }
+
   /** Adds the change at position `at` to the group's list. */
   add(group: WatcherGroup, at: number): void {
     const hit = this.#change.push(at) - 1;
@@ -26,16 +31,15 @@ export class Hits {
     group.lastHit = hit;
   }
 
-  /** Moves the group's changes to `changes`, ascending. */
-  take(group: WatcherGroup, changes: number[]): void {
+  /** Copies the group's changes to `changes`, ascending. */
+  read(group: WatcherGroup, changes: number[]): void {
     changes.length = 0;
     for (let hit = group.firstHit; hit !== NONE; hit = this.#next[hit]!) changes.push(this.#change[hit]!);
-    group.firstHit = NONE;
-    group.lastHit = NONE;
   }
 
-  /** Resets the lists. Call after `take` was called for every touched group. */
+  /** Resets the lists. */
   clear(): void {
+    for (const group of this.touched) group.firstHit = NONE;
     this.touched.length = 0;
     this.#change.length = 0;
     this.#next.length = 0;

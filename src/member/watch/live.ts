@@ -8,9 +8,13 @@
  * served one by one, and so are those that start within the batch or later. A watcher whose stream has no credit
  * becomes unsynced at the first revision that it could not be sent.
  *
- * Invariant: after deliver(), every synced watcher has been sent all matching events up to `delivered`.
+ * Many watchers and previous values multiply the work. Above a limit, the rest is left to the bounded steps of CatchUp.
+ *
+ * Invariant: after a complete deliver(), every synced watcher has been sent all matching events up to `delivered`.
  */
 import { ProtoWriter } from '../../base/proto.js';
+import { BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../transport/layout.js';
+import { eventSize, totalEventSize } from '../../wire/watch.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { Changes } from './changes.js';
 import { Hits } from './hits.js';
@@ -20,6 +24,9 @@ import { advance, type Watchers } from './watchers.js';
 
 /** Allocates small copies from a shared buffer, which is much cheaper than one array per copy. */
 const copies = new ProtoWriter();
+
+/** Maximum number of pairs of a change and a watcher group in one delivery: two million. */
+const HITS_MAX = MESSAGE_BYTES_MAX / 256;
 
 export class Live {
   readonly #watchers: Watchers;
@@ -33,6 +40,8 @@ export class Live {
   readonly #found: WatcherGroup[] = [];
   readonly #lagging: Watcher[] = [];
   #delivered = 0;
+  /** The bytes of events that the current delivery may still encode. */
+  #bytesLeft = 0;
 
   constructor(watchers: Watchers, writer: WatchResponseWriter) {
     this.#watchers = watchers;
@@ -57,15 +66,19 @@ export class Live {
     this.#delivered = delivered;
   }
 
-  deliver(mvcc: Mvcc): void {
+  /** Returns false if it has stopped at a limit. The caller must then make all synced watchers catch up. */
+  deliver(mvcc: Mvcc): boolean {
     this.#delivered = mvcc.currentRevision;
-    if (this.#changes.length === 0) return;
-    for (let at = 0; at < this.#changes.length; at += 1) this.#match(at);
-    for (const group of this.#hits.touched) this.#deliverToGroup(group, mvcc);
+    if (this.#changes.length === 0) return true;
+    this.#bytesLeft = BODY_BYTES_MAX;
+    for (let at = 0; at < this.#changes.length && this.#hits.size <= HITS_MAX; at += 1) this.#match(at);
+    let isComplete = this.#hits.size <= HITS_MAX;
+    for (const group of this.#hits.touched) isComplete &&= this.#deliverToGroup(group, mvcc);
     this.#hits.clear();
     this.#changes.clear();
     this.#events = [];
     this.#mains = [];
+    return isComplete;
   }
 
   /** Adds the change to every matching watcher group that has synced watchers. */
@@ -80,12 +93,16 @@ export class Live {
     }
   }
 
-  #deliverToGroup(group: WatcherGroup, mvcc: Mvcc): void {
-    this.#hits.take(group, this.#matched);
+  /** Returns false if it has stopped at the limit. */
+  #deliverToGroup(group: WatcherGroup, mvcc: Mvcc): boolean {
+    this.#hits.read(group, this.#matched);
     this.#events.length = 0;
     this.#mains.length = 0;
     for (const at of this.#matched) {
-      this.#events.push(this.#changes.event(at, group.prevKv, mvcc));
+      const event = this.#changes.event(at, group.prevKv, mvcc);
+      this.#bytesLeft -= eventSize(event);
+      if (this.#bytesLeft < 0) return false;
+      this.#events.push(event);
       this.#mains.push(this.#changes.mains[at]!);
     }
     let from = 0;
@@ -94,6 +111,7 @@ export class Live {
       this.#respond(group, from, to);
       from = to;
     }
+    return true;
   }
 
   /** Sends events [from, to) to all watchers of the group. */
@@ -103,7 +121,7 @@ export class Live {
     let body: Uint8Array | undefined;
     for (const watcher of group.watchers) {
       if (watcher.next > lastMain) continue;
-      if (watcher.stream.credit <= 0) {
+      if (watcher.stream.credit <= 0 || this.#bytesLeft < 0) {
         this.#lagging.push(watcher);
       } else if (watcher.fragment || watcher.next > firstMain) {
         this.#sendToWatcher(watcher, from, to);
@@ -126,6 +144,7 @@ export class Live {
     while (this.#mains[first]! < watcher.next) first += 1;
     const lastMain = this.#mains[to - 1]!;
     this.#writer.sendEvents(watcher, lastMain, this.#events, first, to);
+    this.#bytesLeft -= totalEventSize(this.#events, first, to);
     advance(watcher, lastMain + 1);
     watcher.active = true;
   }

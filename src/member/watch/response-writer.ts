@@ -7,11 +7,14 @@
  * Responses to requests are always sent, because the client waits for each of them.
  *
  * Bytes sent beyond a credit stay in memory until the client reads them. Events are combined into large responses, as
- * in etcd, as long as all streams together have not overdrawn much.
+ * in etcd, as long as all streams together have not overdrawn much. One revision can be far larger than such a
+ * batch. The unread bytes of those oversized responses are limited for all streams together.
  */
+
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { MESSAGE_OVERHEAD_BYTES, STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import type { ResponseHeaderTemplate } from '../../wire/header.js';
-import { encodeWatchResponse, eventSize, type WatchNotice, watchIdSize } from '../../wire/watch.js';
+import { encodeWatchResponse, eventSize, totalEventSize, type WatchNotice, watchIdSize } from '../../wire/watch.js';
 import type { Stream, Watcher } from './watcher.js';
 
 /** Receives the responses. */
@@ -47,9 +50,11 @@ export interface WatchResponseWriterOptions {
 }
 
 /** Large enough for ten 1 MiB values, and small enough to handle in one turn. */
-const BATCH_BYTES_MAX_DEFAULT = 12 * 1024 * 1024;
+const BATCH_BYTES_MAX_DEFAULT = Math.min(12 * 1024 * 1024, BODY_BYTES_MAX / 4);
 /** Total overdraft of all streams at which responses are limited to half of `responseBytesMax`. */
 const OVERDRAWN_BYTES_MAX = 64 * 1024 * 1024;
+/** Total size of the unread oversized responses at which further ones wait. */
+const OVERSIZED_BYTES_MAX = 2 * BODY_BYTES_MAX;
 
 /** Maximum number of revisions in one response, as in etcd. */
 export const REVISIONS_MAX = 1000;
@@ -63,16 +68,28 @@ export class WatchResponseWriter {
   eventsSent = 0;
   /** The bytes sent beyond the credit of their streams. */
   #overdrawnBytes = 0;
+  /** The sum of `oversizedBytes` of all streams. */
+  #oversizedBytes = 0;
 
   constructor(options: WatchResponseWriterOptions) {
-    this.#options = options;
+    this.#options = { ...options, responseBytesMax: Math.min(options.responseBytesMax, BODY_BYTES_MAX) };
   }
 
-  /** Target size of a response: it ends at the first revision boundary after this many bytes. */
+  /** Target size of a response: only one with a single revision is larger. */
   get targetBytes(): number {
     const { responseBytesMax, batchBytesMax = BATCH_BYTES_MAX_DEFAULT } = this.#options;
     const small = responseBytesMax / 2;
     return this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(small, batchBytesMax) : small;
+  }
+
+  /** Whether oversized responses have to wait until clients have read earlier ones. */
+  get isFull(): boolean {
+    return this.#oversizedBytes >= OVERSIZED_BYTES_MAX;
+  }
+
+  /** Returns whether a response with events of this size has to wait until `isFull` is false. */
+  mustWait(bytes: number): boolean {
+    return bytes > BATCH_BYTES_MAX_DEFAULT && this.isFull;
   }
 
   /** Returns credit for `bytes` that the client has read. The credit never exceeds its initial value. */
@@ -121,11 +138,18 @@ export class WatchResponseWriter {
   sendEvents(watcher: Watcher, revision: number, events: readonly Uint8Array[], from: number, to: number): void {
     const { stream, id: watchId, fragment } = watcher;
     this.eventsSent += to - from;
-    const whole = this.#encode(revision, { watchId }, events, from, to);
-    if (!fragment || whole.length < this.#options.responseBytesMax || to - from < 2) {
-      this.#send(stream, whole, 'events', to - from);
-      return;
-    }
+    const bytes = totalEventSize(events, from, to);
+    const canSplit = fragment && to - from >= 2;
+    if (!canSplit || this.#encode(revision, { watchId }).length + bytes < this.#options.responseBytesMax) {
+      this.#send(stream, this.#encode(revision, { watchId }, events, from, to), 'events', to - from);
+    } else this.#sendFragments(watcher, revision, events, from, to);
+    if (bytes <= BATCH_BYTES_MAX_DEFAULT) return;
+    stream.oversizedBytes += bytes;
+    this.#oversizedBytes += bytes;
+  }
+
+  #sendFragments(watcher: Watcher, revision: number, events: readonly Uint8Array[], from: number, to: number): void {
+    const { stream, id: watchId, fragment } = watcher;
     const headerBytes = this.#encode(revision, { watchId, fragment }).length;
     let first = from;
     while (first < to) {
@@ -156,16 +180,12 @@ export class WatchResponseWriter {
    */
   responseEnd(mains: readonly number[], events: readonly Uint8Array[], from: number): number {
     let bytes = 0;
-    let revisions = 0;
     let end = from;
-    while (end < events.length) {
-      if (end === from || mains[end] !== mains[end - 1]) {
-        if (revisions === REVISIONS_MAX || bytes >= this.targetBytes) break;
-        if (end > from && bytes + eventSize(events[end]!) > this.targetBytes) break;
-        revisions += 1;
-      }
-      bytes += eventSize(events[end]!);
-      end += 1;
+    for (let revisions = 0; revisions < REVISIONS_MAX && end < events.length; revisions += 1) {
+      let next = end;
+      for (; next < events.length && mains[next] === mains[end]; next += 1) bytes += eventSize(events[next]!);
+      if (revisions > 0 && bytes > this.targetBytes) break;
+      end = next;
     }
     return end;
   }
@@ -181,6 +201,9 @@ export class WatchResponseWriter {
   #setCredit(stream: Stream, credit: number): void {
     this.#overdrawnBytes += Math.max(0, -credit) - Math.max(0, -stream.credit);
     stream.credit = credit;
+    if (credit < 0) return;
+    this.#oversizedBytes -= stream.oversizedBytes;
+    stream.oversizedBytes = 0;
   }
 
   #encode(

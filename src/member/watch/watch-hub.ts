@@ -68,7 +68,9 @@ export class WatchHub {
     this.#permissions = options.permissions;
     this.#writer = new WatchResponseWriter(options);
     this.#live = new Live(this.#watchers, this.#writer);
-    this.#catchUp = new CatchUp(this.#watchers, this.#writer);
+    this.#catchUp = new CatchUp(this.#watchers, this.#writer, (watcher, reason) =>
+      this.#cancelWatcher(watcher.stream, watcher, reason),
+    );
     this.#timers = new ProgressTimers(options.progressNotifyIntervalMs, options.prng);
     this.#mvcc = mvcc;
     this.#restores = restores;
@@ -167,13 +169,7 @@ export class WatchHub {
   replaceStore(mvcc: Mvcc, restores = 0): void {
     if (restores !== this.#restores) this.#cancelAll(mvcc.currentRevision);
     this.#restores = restores;
-    const next = this.#live.next;
-    for (const stream of this.#streams.values()) {
-      for (const watcher of stream.watchers.values()) {
-        if (watcher.state !== WatcherState.Synced) continue;
-        this.#watchers.fallBehind(watcher, Math.max(watcher.next, next));
-      }
-    }
+    this.#unsyncAll(this.#live.next);
     this.#mvcc.listener = undefined;
     this.#mvcc = mvcc;
     this.#live.restart(mvcc.currentRevision);
@@ -183,7 +179,8 @@ export class WatchHub {
 
   /** Sends the events of the entries that were just applied. */
   deliver(): void {
-    this.#live.deliver(this.#mvcc);
+    const { next } = this.#live;
+    if (!this.#live.deliver(this.#mvcc)) this.#unsyncAll(next);
   }
 
   /**
@@ -199,6 +196,16 @@ export class WatchHub {
   /** Whether `step` may have to send a periodic progress notification by `atMs`. */
   isProgressDueBy(atMs: number): boolean {
     return this.#timers.isDueBy(atMs);
+  }
+
+  /** Makes all synced watchers read the events that they lack, from revision `next` on, from the store. */
+  #unsyncAll(next: number): void {
+    for (const stream of this.#streams.values()) {
+      for (const watcher of stream.watchers.values()) {
+        if (watcher.state !== WatcherState.Synced) continue;
+        this.#watchers.fallBehind(watcher, Math.max(watcher.next, next));
+      }
+    }
   }
 
   #listen(): void {

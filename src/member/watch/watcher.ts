@@ -93,6 +93,8 @@ export class Stream implements Linked<Stream> {
   notifyIntervalMs = 0;
   /** The slot of the timer wheel in which the next notification is due; -1 without a timer. */
   timerSlot = -1;
+  /** The size of the oversized response that its client has not read yet (response-writer.ts). */
+  oversizedBytes = 0;
 
   constructor(
     readonly id: number,

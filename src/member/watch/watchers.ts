@@ -21,6 +21,8 @@ import { WatcherGroups } from './watcher-groups.js';
 export class Watchers {
   readonly groups = new WatcherGroups();
   readonly ready = new LinkedQueue<Stream>();
+  /** The streams that would be ready, but wait for memory for an oversized response. */
+  readonly blocked = new LinkedQueue<Stream>();
   #total = 0;
   #synced = 0;
   #unsynced = 0;
@@ -112,7 +114,21 @@ export class Watchers {
     const isReady = stream.credit > 0 && stream.unsynced.size > 0;
     if (isReady === (stream.queue !== undefined)) return;
     if (isReady) this.ready.push(stream);
-    else this.ready.remove(stream);
+    else stream.queue?.remove(stream);
+  }
+
+  /** Makes a ready stream wait for `unblock`. */
+  block(stream: Stream): void {
+    this.ready.remove(stream);
+    this.blocked.push(stream);
+  }
+
+  /** Makes the stream that has waited longest ready again, if there is one. */
+  unblock(): void {
+    const stream = this.blocked.first;
+    if (stream === undefined) return;
+    this.blocked.remove(stream);
+    this.ready.push(stream);
   }
 
   #leaveQueue(watcher: Watcher): void {

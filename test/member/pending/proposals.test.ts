@@ -74,7 +74,7 @@ test('Proposals.applied returns a proposal only once', () => {
   const proposals = new Proposals(0);
   const call = new RecordingCalls().make(7);
   const counter = proposals.nextCounter();
-  proposals.add(counter, data(1), 0, call, 5);
+  proposals.add(counter, data(1), 0, call, { authRevision: 5 });
   const proposal = proposals.applied(counter);
   assert.deepEqual([proposal?.call, proposal?.authRevision], [call, 5]);
   assert.equal(proposals.applied(counter), undefined);

@@ -8,7 +8,7 @@
  */
 import { crc32c } from '../../../base/crc32c.js';
 import { EnvelopeKind } from '../../../transport/envelope.js';
-import { MESSAGE_BYTES_MAX } from '../../../transport/layout.js';
+import { MESSAGE_BYTES_MAX, REMOTE_MESSAGE_BYTES } from '../../../transport/layout.js';
 
 const HEADER_BYTES = 20;
 /** The kind of a frame that only shows that its sender runs. No message of a ring has it. */
@@ -29,7 +29,7 @@ const BUFFER_BYTES_MIN = 64 * 1024;
 /** A larger buffer is released after use. */
 const RETAINED_BYTES_MAX = 4 * 1024 * 1024;
 /** Covers the other entries of a message, and entries that were written under a larger limit than today's. */
-const PAYLOAD_MARGIN_BYTES = 64 * 1024 * 1024;
+const PAYLOAD_MARGIN_BYTES = REMOTE_MESSAGE_BYTES;
 const NO_BUFFER = Buffer.alloc(0);
 
 /** Returns the maximum size of a frame's payload for a member with this `--max-request-bytes`. */
