@@ -14,7 +14,7 @@ import { draftMessage } from '../../src/member/raft/outbox.js';
 import { type Entry, EntryType, entryBytes, MessageType } from '../../src/member/raft/types.js';
 import { Member } from '../../src/member/server/member.js';
 import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
-import { BYTES_PER_TURN, RECORDS_PER_TURN, WEIGHT_PER_TURN } from '../../src/member/turn-limits.js';
+import { BYTES_PER_TURN, OUTPUT_PER_TURN, RECORDS_PER_TURN, WEIGHT_PER_TURN } from '../../src/member/turn-limits.js';
 import { alarmBit, Cell, StatusCells } from '../../src/transport/control.js';
 import { EnvelopeKind, FLAG_END } from '../../src/transport/envelope.js';
 import { MetricCells, Scalar } from '../../src/transport/metric-cells.js';
@@ -149,6 +149,20 @@ test('entries from the leader are written in bounded batches without sleeping in
     entries.length,
     'the member sleeps only after the last entry',
   );
+});
+
+test('small entries that store large values are applied and committed in bounded batches', async context => {
+  const fixture = await createFixture(context);
+  fixture.turn();
+  const copy = encodeInternalRequest(InternalField.Put, encodePut('key-0', '', { ignoreValue: true }), 7, 1);
+  const entries = puts(40, OUTPUT_PER_TURN / 8).map((entry, at) => (at === 0 ? entry : { ...entry, data: copy }));
+  fixture.append(entries, 0);
+  runUntilIdle(fixture, 'appended');
+  fixture.commit(entries.length + INITIAL_MEMBERS.length);
+  for (let applied = 8; applied <= entries.length; applied += 8) {
+    assert.equal(fixture.turn().sleepMs, 0);
+    assert.equal(fixture.member.state.store.durableAppliedIndex, INITIAL_MEMBERS.length + applied);
+  }
 });
 
 test('committed entries are applied in bounded batches, and clients are served in between', async context => {

@@ -149,3 +149,22 @@ test('request ids of a later start begin above those of an earlier one', () => {
   assert.equal(new Proposals(0).nextCounter(), 1);
   assert.ok(Number.isSafeInteger(new Proposals(2 ** 40 - 1).nextCounter()));
 });
+
+test('reserved bytes delay later proposals until their entry is applied or the term changes', () => {
+  const proposals = new Proposals(0);
+  const { raft, accepted } = fakeRaft(() => 'accepted');
+  const admission = {
+    reservedBytes: 10,
+    decide: (inFlightBytes: number) => (inFlightBytes > 0 ? 'wait' : 'admit'),
+  } as const;
+  for (const counter of [1, 2, 3, 4]) proposals.add(counter, data(counter), 0, undefined, { admission });
+  const offerInTerm = (term: number): number => {
+    proposals.offer(Object.assign(raft, { term }));
+    return accepted.length;
+  };
+  assert.deepEqual([offerInTerm(1), offerInTerm(1)], [1, 1]);
+  proposals.applied(1);
+  assert.deepEqual([offerInTerm(1), offerInTerm(2)], [2, 3]);
+  proposals.applied(2);
+  assert.equal(offerInTerm(2), 3, 'an entry of the earlier term releases nothing');
+});
