@@ -49,6 +49,8 @@ export const JSON_EXPANSION_MAX = 2;
 /** Larger messages are encoded and sent in chunks. */
 const LARGE_BYTES = 256 * 1024;
 
+const TOO_LONG_TEXT = 'kvorum: the response is too large for JSON; request fewer keys, or use gRPC';
+
 const CallState = { Running: 0, Canceled: 1, Ended: 2 } as const;
 type CallState = (typeof CallState)[keyof typeof CallState];
 
@@ -68,6 +70,17 @@ export function respondError(
 
 function isFieldValue(text: string): boolean {
   return /^[\x20-\x7e]*$/.test(text);
+}
+
+/** Returns the result of `encode`, or undefined if it needs a longer string than V8 allows. */
+function unlessTooLong<Result>(encode: () => Result): Result | undefined {
+  try {
+    return encode();
+  } catch (error) {
+    const { name, code } = error as NodeJS.ErrnoException;
+    if (name === 'RangeError' || code === 'ERR_STRING_TOO_LONG') return undefined;
+    throw error;
+  }
 }
 
 export class GatewayCall implements Call, BodyListener, ObjectSink {
@@ -92,6 +105,8 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   #onlyMessage: Uint8Array | undefined = undefined;
   /** The rest of a large response; undefined if there is none or the client has disconnected. */
   #chunks: Generator<string> | undefined = undefined;
+  /** The next chunk waits until the client has read the earlier ones. */
+  #waitsForDrain = false;
   #deadline: Timer | undefined = undefined;
   #bodyTimer: Timer | undefined = undefined;
 
@@ -149,8 +164,13 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
       this.#cancel('slow-reader');
       return false;
     }
+    const line = unlessTooLong(() => `{"result":${messageToJson(this.#info.response, whole)}}\n`);
+    if (line === undefined) {
+      this.#fail(GrpcCode.ResourceExhausted, TOO_LONG_TEXT, 'protocol');
+      return false;
+    }
     this.#beginStream();
-    return this.#exchange.write(`{"result":${messageToJson(this.#info.response, whole)}}\n`);
+    return this.#exchange.write(line);
   }
 
   end(code: number, text: string): void {
@@ -191,6 +211,8 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
 
   onDrain(): void {
     if (this.#state === CallState.Running) this.#listener?.drain?.();
+    if (this.#waitsForDrain) realClock.setImmediate(() => this.#writeChunk());
+    this.#waitsForDrain = false;
   }
 
   get heldBytes(): number {
@@ -266,7 +288,8 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
         return respondError(this.#exchange, GrpcCode.Internal, 'no response message');
       if (this.#onlyMessage.length >= LARGE_BYTES && this.#exchange.supportsChunks)
         return this.#respondInChunks(extraHeaders);
-      const json = messageToJson(this.#info.response, this.#onlyMessage);
+      const json = unlessTooLong(() => messageToJson(this.#info.response, this.#onlyMessage!));
+      if (json === undefined) return respondError(this.#exchange, GrpcCode.ResourceExhausted, TOO_LONG_TEXT);
       this.#exchange.respond(200, [JSON_TYPE, ...extraHeaders], json);
     } else if (code === GrpcCode.Ok) {
       this.#beginStream();
@@ -292,14 +315,16 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
 
   #writeChunk(): void {
     if (this.#chunks === undefined) return;
-    const { value, done } = this.#chunks.next();
-    if (done !== true) {
-      this.#exchange.write(value);
-      realClock.setImmediate(() => this.#writeChunk());
+    const next = unlessTooLong(() => this.#chunks?.next());
+    if (next?.done === false) {
+      this.#waitsForDrain = !this.#exchange.write(next.value);
+      if (!this.#waitsForDrain) realClock.setImmediate(() => this.#writeChunk());
       return;
     }
     this.#chunks = undefined;
-    this.#exchange.end();
+    // The status has been sent, so only an incomplete response can report the failure.
+    if (next === undefined) this.#exchange.abort();
+    else this.#exchange.end();
     this.#exchange.release();
   }
 

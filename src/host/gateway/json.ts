@@ -34,7 +34,7 @@ export function messageToJson(name: string, bytes: Uint8Array): string {
 
 /**
  * Lazily yields the text of `messageToJson` in chunks of about `CHUNK_CHARS`, because encoding a million keys takes
- * seconds. Only a top-level list of messages is split (a range's keys). `bytes` must not change meanwhile.
+ * seconds. Lists of messages are split, also within a transaction. `bytes` must not change meanwhile.
  */
 export function* messageToJsonChunks(name: string, bytes: Uint8Array): Generator<string> {
   const table = messageTable(name);
@@ -47,23 +47,27 @@ export function* messageToJsonChunks(name: string, bytes: Uint8Array): Generator
   const rest = decode(name as MessageName, concatBytes(bytes.subarray(0, start), bytes.subarray(end))) as Fields;
   const before = membersText({ fields: table.fields.filter(({ number }) => number < field.number) }, rest);
   const after = membersText({ fields: table.fields.filter(({ number }) => number > field.number) }, rest);
-  let chunk = `{${before}${before === '' ? '' : ','}"${field.name}":[`;
+  const isList = field.label === 'repeated';
+  let chunk = `{${before}${before === '' ? '' : ','}"${field.name}":${isList ? '[' : ''}`;
   const reader = new ProtoReader(bytes, start, end);
   for (let first = true; reader.more(); first = false) {
     reader.tag();
-    const element = decode(field.typeName as MessageName, reader.bytes()) as Fields;
-    chunk += `${first ? '' : ','}${objectText(messageTable(field.typeName), element)}`;
-    if (chunk.length < CHUNK_CHARS) continue;
+    const element = reader.bytes();
+    if (!first) chunk += ',';
+    const isLarge = element.length >= CHUNK_CHARS;
+    if (!isLarge) chunk += messageToJson(field.typeName, element);
+    if (!isLarge && chunk.length < CHUNK_CHARS) continue;
     yield chunk;
+    if (isLarge) yield* messageToJsonChunks(field.typeName, element);
     chunk = '';
   }
-  yield `${chunk}]${after === '' ? '' : ','}${after}}`;
+  yield `${chunk}${isList ? ']' : ''}${after === '' ? '' : ','}${after}}`;
 }
 
 /** Chunk size, which takes at most a few milliseconds to encode. */
 const CHUNK_CHARS = 64 * 1024;
 
-/** The position of the message's list of messages, if it has one without gaps. */
+/** The position of the message's list of messages, if it has one without gaps. A oneof is a list of one. */
 function listIn(table: MessageTable, bytes: Uint8Array) {
   const reader = new ProtoReader(bytes);
   let found: { field: FieldTable; start: number; end: number } | undefined;
@@ -72,7 +76,7 @@ function listIn(table: MessageTable, bytes: Uint8Array) {
     const tag = reader.tag();
     reader.skip(tag);
     const field = table.byNumber.get(tag >>> 3);
-    if (field?.label !== 'repeated' || field.kind !== 'message') continue;
+    if (field?.kind !== 'message' || (field.label !== 'repeated' && field.label !== 'oneof')) continue;
     if ((tag & 7) !== WireType.Bytes) return undefined;
     if (found === undefined) found = { field, start, end: reader.offset };
     else if (found.field === field && found.end === start) found.end = reader.offset;

@@ -7,7 +7,7 @@ import { serveGateway } from '../../../src/host/gateway/gateway.js';
 import { messageToJson, messageToJsonChunks } from '../../../src/host/gateway/json.js';
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
 import { METHODS } from '../../../src/wire/methods.js';
-import { encode, isMessageName } from '../../../src/wire/schema.js';
+import { decode, encode, isMessageName } from '../../../src/wire/schema.js';
 import { eventually } from '../../support/wait.js';
 import { randomMessage } from '../../wire/random-message.js';
 import { FakeExchange } from './fake-exchange.js';
@@ -40,15 +40,15 @@ it('a non-contiguous list is encoded in one chunk', () => {
   assert.deepEqual([...messageToJsonChunks(RANGE, bytes)], [messageToJson(RANGE, bytes)]);
 });
 
-/** Sends a Range request whose response is `message`. */
-function send(message: Uint8Array): FakeExchange {
+/** Sends a request whose response is `message`. */
+function send(message: Uint8Array, path = '/v3/kv/range'): FakeExchange {
   const service = (call: Call): CallListener => ({
     message() {},
     halfClose: () => call.reply(message),
     cancel() {},
   });
   const exchange = new FakeExchange();
-  serveGateway({ service, receiveBytesMax: 1_000 }, exchange, '/v3/kv/range');
+  serveGateway({ service, receiveBytesMax: 1_000 }, exchange, path);
   exchange.send('{"key":"AA=="}');
   exchange.body.end();
   return exchange;
@@ -79,4 +79,34 @@ it('a disconnect stops the encoding of a large response', async () => {
   exchange.body.gone('client');
   for (let round = 0; round < 10; round += 1) await nextRound();
   assert.deepEqual(exchange.actions.slice(length), ['release']);
+});
+
+it('a range in a nested transaction is encoded in chunks', () => {
+  const name = 'etcdserverpb.TxnResponse';
+  const range = { response_range: decode(RANGE, rangeOf(5_000, 100)) };
+  const bytes = encode(name, { succeeded: true, responses: [range, { response_txn: { responses: [range, {}] } }] });
+  const chunks = [...messageToJsonChunks(name, bytes)];
+  assert.ok(chunks.every(({ length }) => length < 2 ** 17));
+  assert.equal(chunks.join(''), messageToJson(name, bytes));
+});
+
+it('the encoding of a large response waits for a client that does not read', async t => {
+  const write = t.mock.method(FakeExchange.prototype, 'write', () => false);
+  const exchange = send(rangeOf(10_000, 100));
+  for (let round = 0; round < 10; round += 1) await nextRound();
+  assert.equal(write.mock.callCount(), 1);
+  write.mock.restore();
+  exchange.body.drain();
+  await eventually(() => exchange.actions.includes('end'));
+});
+
+it('a response that exceeds the longest string fails only its call', t => {
+  const { toString: convert } = Buffer.prototype;
+  t.mock.method(Buffer.prototype, 'toString', function (this: Buffer, encoding?: BufferEncoding) {
+    return encoding === 'base64' ? 'x'.repeat(2 ** 30) : convert.call(this, encoding);
+  });
+  const event = encode('etcdserverpb.WatchResponse', { events: [{ kv: { key: Buffer.from('k') } }] });
+  assert.deepEqual(send(event, '/v3/watch').actions, ['respond 429', 'release']);
+  assert.deepEqual(send(rangeOf(1, 1)).actions, ['respond 429', 'release']);
+  assert.deepEqual(send(rangeOf(10_000, 100)).actions.slice(0, 3), ['begin 200', 'abort', 'release']);
 });
