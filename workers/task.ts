@@ -7,8 +7,11 @@ import { StoreGate } from '../src/transport/store-gate.js';
 import type {
   CertificateTask,
   ComparePasswordTask,
+  DamagedMember,
   EncodedSnapshot,
   EncodeTask,
+  ExportedMember,
+  ExportTask,
   HashPasswordTask,
   InspectedMember,
   IssuedCertificates,
@@ -38,6 +41,16 @@ export async function inspectMember(task: StoredMember): Promise<TaskOutcome<Ins
 export async function rebuildMembers(task: RebuildTask): Promise<TaskOutcome<undefined>> {
   const { rebuildMembers: rebuild } = await import('../src/tasks/rebuild-members.js');
   return await StoreGate.ofThisThread().inside(() => rebuild(task));
+}
+
+export async function verifyMember(task: StoredMember): Promise<TaskOutcome<string | undefined>> {
+  const { verifyMember: verify } = await import('../src/tasks/replay-log.js');
+  return await StoreGate.ofThisThread().inside(() => verify(task));
+}
+
+export async function exportMember(task: ExportTask): Promise<TaskOutcome<ExportedMember | DamagedMember>> {
+  const { exportMember: save } = await import('../src/tasks/export-member.js');
+  return await StoreGate.ofThisThread().inside(() => save(task));
 }
 
 export async function issueCertificates(task: CertificateTask): Promise<TaskOutcome<IssuedCertificates>> {

@@ -13,8 +13,11 @@ import { StartError } from '../base/start-error.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
 import type {
   CertificateTask,
+  DamagedMember,
   EncodedSnapshot,
   EncodeTask,
+  ExportedMember,
+  ExportTask,
   InspectedMember,
   IssuedCertificates,
   RebuildTask,
@@ -37,6 +40,8 @@ interface Tasks {
   readonly issueCertificates: readonly [CertificateTask, IssuedCertificates];
   readonly inspectMember: readonly [StoredMember, InspectedMember];
   readonly rebuildMembers: readonly [RebuildTask, undefined];
+  readonly verifyMember: readonly [StoredMember, string | undefined];
+  readonly exportMember: readonly [ExportTask, ExportedMember | DamagedMember];
 }
 
 const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
@@ -45,10 +50,18 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
   issueCertificates: 'KVORUM_INVALID_CERTIFICATE',
   inspectMember: 'KVORUM_FILE_ACCESS',
   rebuildMembers: 'KVORUM_FILE_ACCESS',
+  verifyMember: 'KVORUM_NO_SPACE',
+  exportMember: 'KVORUM_SNAPSHOT_FAILED',
 };
 
 /** The jobs that open a store. */
-const STORE_JOBS: readonly (keyof Tasks)[] = ['restoreSnapshot', 'inspectMember', 'rebuildMembers'];
+const STORE_JOBS: readonly (keyof Tasks)[] = [
+  'restoreSnapshot',
+  'inspectMember',
+  'rebuildMembers',
+  'verifyMember',
+  'exportMember',
+];
 
 let pool: Promise<Piscina> | undefined;
 

@@ -8,6 +8,7 @@ import { closeSync, fdatasyncSync, openSync } from 'node:fs';
 import type { MessagePort } from 'node:worker_threads';
 import { visitTuple } from '../member/transfer/content.js';
 import { TupleStream } from '../member/transfer/tuples.js';
+import { SnapshotError } from '../snapshot/buckets.js';
 import { checkSnapshot } from '../snapshot/check.js';
 import { AtomicFile, DIGEST_BYTES, SnapshotFile, SnapshotFileWriter } from '../snapshot/file.js';
 import { EtcdExporter } from '../snapshot/to-etcd.js';
@@ -29,13 +30,8 @@ export async function encodeSnapshot({ target, port }: EncodeTask): Promise<Task
     else spool = openSync(target.spoolPath, 'r+');
     const encoded = await encode(file?.descriptor ?? (spool as number), port);
     if (encoded === undefined) return { problem: 'given up' };
-    if (file !== undefined) {
-      fdatasyncSync(file.descriptor);
-      const problem = findProblem(file.partPath);
-      if (problem !== undefined) return { problem: `the file that was written is not whole: ${problem}` };
-      file.commit();
-      file = undefined;
-    }
+    if (file !== undefined) commitSnapshot(file);
+    file = undefined;
     return { value: encoded };
   } catch (error) {
     const problem = formatProblem(error);
@@ -64,6 +60,14 @@ async function encode(descriptor: number, port: MessagePort): Promise<EncodedSna
   port.postMessage(encoded satisfies EncodedSnapshot);
   file.appendDigest();
   return encoded;
+}
+
+/** Syncs and verifies a complete file, and gives it its name. Throws SnapshotError or the system error. */
+export function commitSnapshot(file: AtomicFile): void {
+  fdatasyncSync(file.descriptor);
+  const problem = findProblem(file.partPath);
+  if (problem !== undefined) throw new SnapshotError(`the file that was written is not whole: ${problem}`);
+  file.commit();
 }
 
 /** Verifies the file on disk. Returns its first problem, or undefined. */

@@ -9,6 +9,9 @@
 import type { MessagePort } from 'node:worker_threads';
 import { utf8Decode, utf8Encode } from '../base/bytes.js';
 
+/** The storage version in snapshot files. etcd 3.6 rejects files of 3.7, although the format is the same. */
+export const STORAGE_VERSION = '3.6.0';
+
 /** The last entry that a state includes, and the other metadata of its snapshot file. */
 export interface StateHead {
   readonly appliedIndex: number;
@@ -108,6 +111,8 @@ export interface LogEnd {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly commitIndex: number;
+  /** The log may have lost acknowledged entries of terms up to this one; 0 for none. */
+  readonly uncertainTerm: number;
 }
 
 /** A member in a member table. Its name is empty until it has started. */
@@ -120,8 +125,6 @@ interface ListedMember {
 /** The log of a member whose files can be opened. */
 export interface IntactMember extends LogEnd {
   readonly appliedIndex: number;
-  /** The log may have lost acknowledged entries of terms up to this one; 0 for none. */
-  readonly uncertainTerm: number;
   readonly voterIds: readonly bigint[];
   /** The members at the end of the log. */
   readonly members: readonly (ListedMember & { readonly isLearner: boolean })[];
@@ -153,6 +156,22 @@ export interface RebuildTask {
   readonly changes: readonly MembershipChange[];
   /** The term in which the copies start. */
   readonly term: number;
+}
+
+/** Saves a member's state and whole log as a snapshot file. All members are disposable copies. */
+export interface ExportTask {
+  readonly member: StoredMember;
+  /** Members with a more recent log and a damaged state, the most recent first. The first log that fits is used. */
+  readonly newerLogs: readonly StoredMember[];
+  readonly path: string;
+}
+
+/** The log from which a snapshot file was written, and the state in that file. */
+export interface ExportedMember extends LogEnd {
+  readonly revision: number;
+  readonly voterIds: readonly bigint[];
+  /** Describes the entry that cannot be applied, if there is one. The file has the entries before it. */
+  readonly failure: string | undefined;
 }
 
 /** A certificate and its key, in PEM. */

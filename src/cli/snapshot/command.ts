@@ -1,7 +1,7 @@
 /**
  * `kvorum snapshot save|status|check|restore FILE`: works with snapshot files of kvorum or etcd.
  *
- *   save     downloads the snapshot of a running server (save.ts)
+ *   save     downloads the snapshot of a running server, or reads a stopped cluster's files (save.ts)
  *   restore  creates the data directory of a new cluster (restore.ts)
  *   check    verifies every page, every record and the digest; prints each problem and exits with code 1 if any
  *   status   prints hash, revision, keys and size as etcdctl does; -w simple, json, fields, table
@@ -15,13 +15,12 @@ import { ETCDCTL_GLOBAL_FLAGS, moveSubcommandFirst } from '../args/etcdctl-flags
 import type { FlagTable } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments } from '../args/parse.js';
-import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import type { Printer } from '../terminal/printer.js';
 import { checkFile } from './check.js';
 import { requireOneFile } from './file-argument.js';
 import { restoreCommand, restoreFlags } from './restore.js';
-import { saveCommand } from './save.js';
+import { saveCommand, saveFlags } from './save.js';
 
 const flags = {
   'write-out': {
@@ -43,7 +42,7 @@ const help = {
     'kvorum snapshot status backup.db -w table',
     'kvorum snapshot restore backup.db --data-dir restored',
   ],
-  groups: { 'Flags of save': targetFlags, 'Flags of restore': restoreFlags, 'Flags of status': flags },
+  groups: { 'Flags of save': saveFlags, 'Flags of restore': restoreFlags, 'Flags of status': flags },
   rest: { 'TLS and authentication, for save': accessFlags },
 };
 

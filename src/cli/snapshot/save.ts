@@ -1,25 +1,43 @@
 /**
- * `kvorum snapshot save FILE`: atomically saves the snapshot of a running kvorum or etcd server.
+ * `kvorum snapshot save FILE`: atomically saves the snapshot of a running kvorum or etcd server, or of a stopped
+ * cluster.
  */
 
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
+import { peekDescription } from '../../host/data/description.js';
+import { DirectoryLock } from '../../host/data/lock.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
+import type { FlagTable } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';
 import { prepareServer } from '../connect/prepare-server.js';
-import { connectionFlags, findTarget } from '../connect/running-cluster.js';
+import { findRunningCluster, findTarget, hasEndpoints, targetFlags } from '../connect/running-cluster.js';
+import { accessFlags } from '../connect/server.js';
 import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
 import { requireOneFile } from './file-argument.js';
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
+export const saveFlags = {
+  ...targetFlags,
+  'data-dir': {
+    kind: 'text',
+    isRepeatable: true,
+    placeholder: 'DIR',
+    help: 'use the running or stopped cluster in DIR; repeat it for stopped kvorum-etcd processes',
+  },
+} as const satisfies FlagTable;
+
 /** Runs `snapshot save` and returns its exit code. */
 export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values, words } = parseArguments(args, connectionFlags);
+  const { values: given, words } = parseArguments(args, { ...saveFlags, ...accessFlags });
   const path = requireOneFile('save', words);
+  const dataDirs = given['data-dir'];
+  const values = { ...given, 'data-dir': dataDirs.at(-1) };
+  if (!hasEndpoints(values, process.env) && (await saveIfStopped(dataDirs, path, print))) return 0;
   const server = await prepareServer(await findTarget(values, process.env, { defaultEndpoints: DEFAULT_ENDPOINT }));
   // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
@@ -32,6 +50,32 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   const version = await saveSnapshot(path, server, print);
   print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
   return 0;
+}
+
+/** Saves the snapshot from the members' files. Returns false if there are none, or if their cluster runs or starts. */
+async function saveIfStopped(dataDirs: readonly string[], path: string, print: Printer): Promise<boolean> {
+  if (dataDirs.includes('') || !dataDirs.some(dataDir => peekDescription(dataDir))) return false;
+  for (const dataDir of dataDirs) if (await isServing(dataDir)) return false;
+  await checkSnapshotPath(path);
+  const { saveOfflineSnapshot } = await import('../../host/data/offline-snapshot.js');
+  const saved = await saveOfflineSnapshot(dataDirs, path).catch((error: StartError) => {
+    if (error.code !== 'KVORUM_DATA_DIR_IN_USE') throw error;
+  });
+  if (saved === undefined) return false;
+  for (const warning of saved.warnings) print.error(`warning: ${warning}\n`);
+  if (saved.omission !== undefined) {
+    const message = `saved ${path} only up to revision ${saved.revision}, because ${saved.omission}`;
+    const remedy = 'the file can be restored, but keep the data directory, which has the rest';
+    throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', `${message}; ${remedy}`);
+  }
+  print.out(`Snapshot saved at ${path}\n`);
+  return true;
+}
+
+/** Whether a process uses the directory, unless all its members are down. */
+async function isServing(dataDir: string): Promise<boolean> {
+  if (!DirectoryLock.isHeld(dataDir)) return false;
+  return (await findRunningCluster(dataDir))?.members.some(({ isListening }) => isListening) ?? true;
 }
 
 /**

@@ -101,6 +101,17 @@ export class DirectoryLock {
     return isAlive(owner) ? describeOwner(owner) : undefined;
   }
 
+  /** Whether a process holds the lock, also one in another container. Writes nothing. */
+  static isHeld(directory: string): boolean {
+    if (DirectoryLock.findOwner(directory) !== undefined) return true;
+    try {
+      return isLockedElsewhere(join(directory, LOCK_FILE));
+    } catch {
+      // There is no file, or it is not readable.
+      return false;
+    }
+  }
+
   /** Marks the directory as no longer temporary. */
   keepDirectory(): void {
     writeOwner(this.#descriptor, this.fallbackReason === undefined, false);

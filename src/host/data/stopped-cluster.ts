@@ -225,11 +225,17 @@ function classify(found: readonly Inspection[]): { survivors: Survivor[]; damage
 }
 
 /** Returns a positive number if `left` is more up to date, as in an election. */
-function compareLogs(left: LogEnd, right: LogEnd): number {
+export function compareLogs(left: LogEnd, right: LogEnd): number {
   return left.lastTerm - right.lastTerm || left.lastIndex - right.lastIndex;
 }
 
-function isCertain({ uncertainTerm }: Survivor, best: Survivor): boolean {
+/** Returns whether `log` has entries that `other` lacks, and that may have been acknowledged. */
+export function hasEntriesBeyond(log: LogEnd, other: LogEnd): boolean {
+  return compareLogs(log, other) > 0 || log.commitIndex > other.lastIndex;
+}
+
+/** Returns whether `best` has every committed entry that a log may have lost. */
+export function isCertain({ uncertainTerm }: LogEnd, best: LogEnd): boolean {
   return best.lastTerm > uncertainTerm;
 }
 
@@ -252,7 +258,7 @@ function describeLoss(discarded: Inspection, survivors: readonly Survivor[]): st
   if (log === undefined) {
     return haveQuorum(survivors) ? undefined : `the log of ${name} is unreadable and may have been newer; any ${loss}`;
   }
-  if (compareLogs(log, source) <= 0 && log.commitIndex <= source.lastIndex) return undefined;
+  if (!hasEntriesBeyond(log, source)) return undefined;
   const formatEnd = ({ lastIndex, lastTerm }: LogEnd) => `index ${lastIndex} of term ${lastTerm}`;
   const ends = `it ends at ${formatEnd(log)}, and that of ${source.member.name} at ${formatEnd(source)}`;
   const remedy =
