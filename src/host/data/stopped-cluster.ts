@@ -1,6 +1,7 @@
 /** Rebuilds members in the data directories of a stopped cluster: `kvorum member replace` and `kvorum member recover`. */
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { formatList } from '../../base/prose.js';
 import { StartError } from '../../base/start-error.js';
 import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
@@ -10,6 +11,7 @@ import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import type { DataDirectory } from './directory.js';
 import { shellQuote } from './files.js';
 import { describeLostChange, findLostChanges } from './lost-membership.js';
+import { copyMemberFiles } from './member-copy.js';
 import { clearStaging, installStaging } from './member-directory.js';
 
 /** A member and the path of its files. */
@@ -36,7 +38,10 @@ export interface RebuildResult {
 }
 
 type Survivor = IntactMember & { readonly member: LocatedMember };
-type Inspection = Survivor | (DamagedMember & { readonly member: LocatedMember });
+type Damaged = DamagedMember & { readonly member: LocatedMember };
+/** A member whose files open, but which would die after its start. */
+type Failing = Damaged & { readonly opens: true; readonly log: LogEnd };
+type Inspection = Survivor | Damaged | Failing;
 
 export class StoppedCluster {
   readonly members: readonly LocatedMember[];
@@ -73,18 +78,14 @@ export class StoppedCluster {
 
   /** Rebuilds one member. Rejects with StartError unless the others are a majority, so that no write can be lost. */
   async replace(member: LocatedMember): Promise<RebuildResult> {
-    const { survivors, damages } = classify(await this.#inspect(this.members.filter(other => other !== member)));
+    const others = await this.#verify(this.members.filter(other => other !== member));
+    const { survivors, damages } = classify(others);
     if (haveQuorum(survivors)) return { rebuilt: await this.#rebuild([member], survivors), warnings: [] };
     const [best] = survivors;
     const uncertain = survivors.filter(each => !isCertain(each, best as Survivor));
     const causes = [...damages, ...uncertain.map(each => `member ${each.member.name} may have lost its last entries`)];
-    const command = recoverCommand(
-      survivors.map(each => each.member.name),
-      this.#directories.map(({ path }) => path),
-    );
-    const remedy = best === undefined ? RESTORE_REMEDY : `to keep only their data, run: ${command}`;
     const problem = `cannot replace member ${member.name}: the other members have no quorum without it`;
-    throw new StartError('KVORUM_NO_LEADER', [problem, ...causes, remedy].join('; '));
+    throw new StartError('KVORUM_NO_LEADER', [problem, ...causes, ...this.#listRemedies(others)].join('; '));
   }
 
   /**
@@ -92,8 +93,16 @@ export class StoppedCluster {
    * members had are lost, but the cluster keeps its members. Rejects with StartError.
    */
   async recover(retained: readonly LocatedMember[]): Promise<RebuildResult> {
-    const candidates = await this.#inspect(retained.length > 0 ? retained : this.members);
+    const candidates = await this.#verify(retained.length > 0 ? retained : this.members);
     const { survivors, damages } = classify(candidates);
+    // Unless the operator has chosen the members, writes that a snapshot may still save are not discarded.
+    const hasUnsavedWrites = candidates.some(
+      each => isFailing(each) && survivors.every(other => hasEntriesBeyond(each.log, other)),
+    );
+    if (hasUnsavedWrites) {
+      const causes = ['no member was rebuilt', ...damages, ...this.#listRemedies(candidates)];
+      throw new StartError('KVORUM_DATA_DIR_CORRUPT', causes.join('; '));
+    }
     if (survivors.length < Math.max(1, retained.length)) {
       const remedy = retained.length > 0 ? 'name only intact members, or none' : RESTORE_REMEDY;
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...damages, remedy].join('; '));
@@ -125,6 +134,41 @@ export class StoppedCluster {
     for (const member of members)
       found.push({ ...(await runTask('inspectMember', this.#toStoredMember(member))), member });
     return found;
+  }
+
+  /** Like `#inspect`, but a member that would die after its start counts as damaged. Its copies would die too. */
+  async #verify(members: readonly LocatedMember[]): Promise<Inspection[]> {
+    const found: Inspection[] = [];
+    for (const each of await this.#inspect(members)) found.push('damage' in each ? each : await this.#replayCopy(each));
+    return found;
+  }
+
+  async #replayCopy(survivor: Survivor): Promise<Inspection> {
+    const { member } = survivor;
+    const stored = this.#toStoredMember(member);
+    const directory = clearStaging(stored.directory);
+    try {
+      copyMemberFiles(stored.directory, directory);
+      const failure = await runTask('verifyMember', { ...stored, directory });
+      if (failure === undefined) return survivor;
+      return { member, damage: failure.split(directory).join(stored.directory), log: survivor, opens: true };
+    } catch (cause) {
+      const message = `cannot verify a copy of member ${member.name}: ${(cause as Error).message}`;
+      throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
+    } finally {
+      clearStaging(stored.directory);
+    }
+  }
+
+  /** Returns the ways to continue if a rebuild from the intact members would lose writes. */
+  #listRemedies(found: readonly Inspection[]): string[] {
+    const dataDirs = this.#directories.map(({ path }) => path);
+    const intact = classify(found).survivors.map(({ member }) => member.name);
+    const remedies = found.some(isFailing) ? [saveRemedy(dataDirs)] : [];
+    if (intact.length > 0) {
+      remedies.push(`to keep only the data of ${formatList(intact)}, run: ${recoverCommand(intact, dataDirs)}`);
+    }
+    return remedies.length > 0 ? remedies : [RESTORE_REMEDY];
   }
 
   /** Inspects members that the operator has chosen to rebuild. No error in their files prevents that. */
@@ -214,6 +258,16 @@ export function remoteReplacementError(description: Parameters<typeof currentMem
 export function recoverCommand(retained: readonly string[], dataDirs: readonly string[]): string {
   const words = [...retained, ...dataDirs.flatMap(path => ['--data-dir', path])];
   return `kvorum member recover ${words.map(shellQuote).join(' ')}`;
+}
+
+/** Returns the remedy for members that keep dying although their files open. */
+export function saveRemedy(dataDirs: readonly string[]): string {
+  const flags = dataDirs.map(path => `--data-dir ${shellQuote(path)}`).join(' ');
+  return `to save the data for a restore, stop kvorum and run: kvorum snapshot save rescue.db ${flags}`;
+}
+
+function isFailing(found: Inspection): found is Failing {
+  return 'opens' in found;
 }
 
 /** Separates intact members, with the most recent log first, from the damage of the others. */

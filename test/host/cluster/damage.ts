@@ -3,6 +3,11 @@ import assert from 'node:assert/strict';
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
+import { readDescription } from '../../../src/host/data/description.js';
+import { EntryType } from '../../../src/member/raft/types.js';
+import { withLog } from '../../../src/tasks/stored-member.js';
+import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
+import { encode } from '../../../src/wire/schema.js';
 import { waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { ONE_THREAD } from '../threads.js';
@@ -26,6 +31,39 @@ export async function stoppedCluster(options: ClusterOptions = {}): Promise<stri
 /** Empties a WAL file of each of the members. */
 export function damage(dataDir: string, ...names: string[]): void {
   for (const name of names) truncateSync(join(dataDir, name, 'wal-0'), 0);
+}
+
+/** A request of a type that no release knows. A member that applies it dies. */
+export const UNKNOWN_REQUEST = encodeInternalRequest(99 as InternalField, Uint8Array.of(), 0, 0);
+
+export function putRequest(key: string, value: string): Uint8Array {
+  const body = encode('etcdserverpb.PutRequest', { key: Buffer.from(key), value: Buffer.from(value) });
+  return encodeInternalRequest(InternalField.Put, body, 0, 0);
+}
+
+/** Appends requests to the logs of stopped members, `termsLater` after their current term. */
+export async function appendRequests(
+  dataDir: string,
+  names: readonly string[],
+  requests: readonly Uint8Array[],
+  { isCommitted = false, termsLater = 0 } = {},
+): Promise<void> {
+  const { clusterId, members } = readDescription(dataDir) ?? assert.fail('no cluster');
+  for (const { id, name } of members.filter(member => names.includes(member.name))) {
+    const member = { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), name, directory: join(dataDir, name) };
+    await withLog(member, log => {
+      const { hardState } = log.initialState();
+      const term = hardState.term + termsLater;
+      const entries = requests.map((data, at) => ({
+        type: EntryType.Normal,
+        term,
+        index: log.lastIndex() + 1 + at,
+        data,
+      }));
+      const commit = isCommitted ? log.lastIndex() + entries.length : hardState.commit;
+      log.append(entries, { ...hardState, term, commit }, true);
+    });
+  }
 }
 
 /** Returns the paths of the files that were set aside for `name`. */

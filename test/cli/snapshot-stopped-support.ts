@@ -1,0 +1,28 @@
+/** Saves the snapshot of a stopped cluster in a test. */
+import assert from 'node:assert/strict';
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { snapshotCommand } from '../../src/cli/snapshot/command.js';
+import { startTestCluster } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { runSubcommand } from '../support/subcommand.js';
+
+/** Runs `snapshot save`, and asserts that nothing in `dataDirs` has changed. `code` is that of its error. */
+export async function saveStopped(t: TestContext, ...dataDirs: string[]) {
+  const path = join(temporaryDirectory(t), 'rescue.db');
+  const before = dataDirs.map(listChangeTimes);
+  const result = await runSubcommand(snapshotCommand, 'save', path, ...dataDirs.map(each => `--data-dir=${each}`)).then(
+    ({ error }) => ({ code: undefined, text: error }),
+    ({ code, message }: NodeJS.ErrnoException) => ({ code: code ?? assert.fail(message), text: message }),
+  );
+  assert.deepEqual(dataDirs.map(listChangeTimes), before);
+  const restore = async () => (await startTestCluster(t, { members: 1, fromSnapshot: path })).client();
+  const read = async (key: string) => (await (await restore()).get(key))?.value;
+  return { ...result, path, restore, read };
+}
+
+function listChangeTimes(directory: string): [string, bigint][] {
+  const names = ['', ...readdirSync(directory, { recursive: true, encoding: 'utf8' })];
+  return names.map(name => [name, statSync(join(directory, name), { bigint: true }).ctimeNs]);
+}
