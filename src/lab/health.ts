@@ -7,7 +7,7 @@
 
 import { formatList, plural } from '../base/prose.js';
 import { describeClientFaults } from './client-faults.js';
-import type { MemberRole, ProxyState, RuleState } from './responses.js';
+import type { MemberRole, MemberState, ProxyState, RuleState } from './responses.js';
 import { describeReclaim, measureQuotaUsage, type SpaceFacts } from './space.js';
 
 /** The facts about one member on which the assessment depends. */
@@ -25,8 +25,9 @@ export interface HealthMember {
   readonly disk?: { readonly full?: boolean; readonly delayMs?: number; readonly failNextSync?: boolean };
   /** Whether the loop of a running member is blocked. The member then counts as `unreachable`. */
   readonly isBlocked?: boolean;
-  /** Whether damaged files keep the member down. */
+  /** Whether damaged files or a `failure` keep the member down. */
   readonly isDamaged?: boolean;
+  readonly failure?: MemberState['failure'];
   /** Size of the store's file, if it is known. */
   readonly sizeBytes?: number | null;
 }
@@ -61,7 +62,7 @@ export interface Health {
   readonly title: string;
   /** The faults that the title does not name, as clauses: `m3 is paused`. */
   readonly problems: readonly string[];
-  /** How to free space, as a clause, if the store is nearly full or NOSPACE is active. */
+  /** What to do, as a clause, if a member keeps dying, the store is nearly full or NOSPACE is active. */
   readonly remedy: string | null;
   /** The title, the problems and the remedy as one sentence. */
   readonly sentence: string;
@@ -92,7 +93,9 @@ export function assessHealth(input: HealthInput): Health {
   const alarmProblems = alarms.toSorted().map(alarm => `the ${alarm} alarm is active`);
   const fullDisks = describeFullDisks(members);
   const usage = measureQuotaUsage(input);
-  const remedy = usage?.isNearlyFull === true || alarms.includes('NOSPACE') ? describeReclaim(input) : null;
+  const remedies = new Set(members.flatMap(({ failure }) => failure?.remedy ?? []));
+  if (usage?.isNearlyFull === true || alarms.includes('NOSPACE')) remedies.add(describeReclaim(input));
+  const remedy = [...remedies].join('; ') || null;
   const faults = [
     ...describeStates(members),
     ...(leader === undefined ? [] : describeStragglers(leader, members, following, links)),
@@ -182,9 +185,16 @@ function describeNoQuorum(
 
 function describeStates(members: readonly HealthMember[]): string[] {
   const intact = members.filter(({ isDamaged }) => isDamaged !== true);
+  const causes = new Set(members.flatMap(({ failure }) => failure?.cause ?? []));
   return [
+    ...[...causes].flatMap(cause =>
+      describeGroup(
+        members.filter(({ failure }) => failure?.cause === cause),
+        `down after dying repeatedly (${cause})`,
+      ),
+    ),
     ...describeGroup(
-      members.filter(member => !intact.includes(member)),
+      members.filter(member => !intact.includes(member) && member.failure === undefined),
       'down with damaged files',
     ),
     ...Object.entries(STATE_PHRASES).flatMap(([state, phrase]) =>

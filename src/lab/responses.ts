@@ -51,8 +51,10 @@ const MEMBER_STATE = object({
   isLearner: BOOLEAN,
   /** Whether the member is running, but its loop has not advanced for two election timeouts. */
   isBlocked: BOOLEAN,
-  /** Whether damaged files keep the member down. */
+  /** Whether damaged files or a `failure` keep the member down. */
   isDamaged: BOOLEAN,
+  /** Present if the member stays down because it has died repeatedly: the error, and the commands to run. */
+  failure: optional(object({ cause: TEXT, remedy: TEXT })),
   /** The injected disk faults. `full` is also true if the real disk is full. */
   disk: object({ delayMs: INTEGER, failNextSync: BOOLEAN, full: BOOLEAN }),
   /** Size of the store's file, which counts against the quota, as of the member's last tick. Null if it is down. */

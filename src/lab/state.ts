@@ -156,6 +156,7 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
     isLearner: member.isLearner,
     isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
     isDamaged: member.damage !== undefined,
+    ...(member.failure && { failure: member.failure }),
     disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },
     sizeBytes: readSizeBytes(member, Scalar.dbSizeBytes),
     sizeInUseBytes: readSizeBytes(member, Scalar.dbSizeInUseBytes),

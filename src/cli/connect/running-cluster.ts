@@ -142,10 +142,12 @@ export async function findTarget(
 export function listEndpoints({ members, dataDir }: RunningCluster): string[] {
   const endpoints = members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls.slice(0, 1) : []));
   if (endpoints.length > 0) return endpoints;
-  throw new StartError(
-    'KVORUM_MEMBER_NOT_RUNNING',
-    `all members of the cluster in ${dataDir} are down; start them with kvorum lab start MEMBER, or restart the cluster`,
-  );
+  const failure = members.find(member => member.failure !== undefined)?.failure;
+  const advice =
+    failure === undefined
+      ? 'start them with kvorum lab start MEMBER, or restart the cluster'
+      : `a member keeps dying: ${failure.cause}; ${failure.remedy}`;
+  throw new StartError('KVORUM_MEMBER_NOT_RUNNING', `all members of the cluster in ${dataDir} are down; ${advice}`);
 }
 
 function readRecord(dataDir: string): RunningRecord | undefined {

@@ -81,14 +81,15 @@ export class ChangeReporter {
     this.#members = members;
     const removed = previous.filter(({ name }) => !members.some(member => member.name === name));
     const lines = removed.map(({ name }) => this.#paint(undefined, `${name} was removed`));
-    for (const { name, state, isDamaged } of members) {
+    for (const { name, state, isDamaged, failure } of members) {
       const before = previous.find(member => member.name === name);
       if (before === undefined) lines.push(this.#paint(undefined, `${name} was added`));
       else if (before.state === state) continue;
       else if (state === 'running') lines.push(this.#paint('green', `${name} is running`));
       else {
         const subject = before.role === 'leader' && before.state === 'running' ? `${name}, the leader,` : name;
-        lines.push(this.#paint('red', `${subject} is ${state}${isDamaged === true ? ' with damaged files' : ''}`));
+        const reason = failure === undefined ? ' with damaged files' : ' after dying repeatedly';
+        lines.push(this.#paint('red', `${subject} is ${state}${isDamaged === true ? reason : ''}`));
       }
     }
     return lines;

@@ -37,10 +37,10 @@ async function collectLocal(cluster: RunningCluster, server: Server, timeoutMs: 
   const probes = await probeAll(urls, server, timeoutMs, true);
   checkAccess(probes);
   const listed = findMemberList(probes) ?? [];
-  const recorded = cluster.members.map(({ name, id, clientUrls: [endpoint], isListening }): ProbedMember => {
+  const recorded = cluster.members.map(({ name, id, clientUrls: [endpoint], isListening, failure }): ProbedMember => {
     const probe = isListening ? probes.find(each => each.endpoint === endpoint) : undefined;
     const isLearner = listed.some(member => member.id.toString(16) === id && member.isLearner);
-    return { name, id, endpoint, isLearner, isDown: !isListening, probe };
+    return { name, id, endpoint, isLearner, isDown: !isListening, failure, probe };
   });
   // The record lacks members that have never started, and those in other processes.
   const others = listed.filter(({ id }) => !recorded.some(each => each.id === id.toString(16)));

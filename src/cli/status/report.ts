@@ -8,7 +8,7 @@ import type { Probe } from '../connect/probe.js';
 import { listFaults } from '../terminal/members.js';
 
 /** A member in the output of `--json`. A value that the member did not report is null. */
-export interface MemberReport extends Pick<HealthMember, 'name' | 'state' | 'role'> {
+export interface MemberReport extends Pick<HealthMember, 'name' | 'state' | 'role' | 'failure'> {
   readonly id: string;
   readonly endpoint: string | null;
   readonly isDamaged: boolean;
@@ -41,6 +41,7 @@ export interface ProbedMember {
   readonly isLearner: boolean;
   /** The record says that the member is down, or it has never started. */
   readonly isDown: boolean;
+  readonly failure?: HealthMember['failure'];
   readonly probe: Probe | undefined;
 }
 
@@ -127,16 +128,20 @@ function describeMember(
     state: facts.state,
     role: facts.role,
     isDamaged: facts.isDamaged === true,
+    ...(facts.failure && { failure: facts.failure }),
     faults: listFaults(facts, links),
     alarms: alarms.filter(alarm => alarm.id === id).map(alarm => alarm.name),
   };
 }
 
-function toHealthMember({ name, isLearner, isDown, probe }: ProbedMember, all: readonly ProbedMember[]): HealthMember {
+function toHealthMember(
+  { name, isLearner, isDown, failure, probe }: ProbedMember,
+  all: readonly ProbedMember[],
+): HealthMember {
   const status = probe?.status;
   if (status === undefined) {
     const state = isDown ? 'down' : probe?.hasResponded === true ? 'running' : 'unreachable';
-    return { name, state, role: null, term: 0, leader: null, isLearner };
+    return { name, state, role: null, term: 0, leader: null, isLearner, isDamaged: failure !== undefined, failure };
   }
   const votingRole = status.leader === status.memberId ? 'leader' : 'follower';
   return {

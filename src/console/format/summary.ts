@@ -20,7 +20,7 @@ export function summarize(state: ClusterState, settledIndex: number): Summary {
   const { level, title, problems, remedy } = health;
   const faults = [...problems, ...(remedy === null ? [] : [remedy])].map(
     clause =>
-      `${clause.replace(/^(the|proxy|rule|run|release) /, word => word.charAt(0).toUpperCase() + word.slice(1))}.`,
+      `${clause.replace(/^(the|proxy|rule|run|release|to|if) /, word => word.charAt(0).toUpperCase() + word.slice(1))}.`,
   );
   if (level === 'unavailable') return { level, title, details: [...faults, ...describeRecovery(state, health)] };
   const lagging = findLagging(state, settledIndex);
@@ -106,8 +106,9 @@ function describeRecovery({ members, links, alarms, quorum }: ClusterState, { ha
     const hasCuts = links.some(({ cut, dropRate }) => cut || dropRate >= 1);
     return [`Writes block until a majority elects a leader${hasCuts ? ' or the links are healed' : ''}.`];
   }
-  const remedies = absent.map(
-    ({ name, state, isDamaged }) => `${isDamaged ? 'replace' : state === 'down' ? 'start' : 'resume'} ${name}`,
-  );
-  return [`Writes block. To recover, ${remedies.join(' or ')}.`];
+  // A member that keeps dying has its own remedy.
+  const remedies = absent
+    .filter(({ failure }) => failure === undefined)
+    .map(({ name, state, isDamaged }) => `${isDamaged ? 'replace' : state === 'down' ? 'start' : 'resume'} ${name}`);
+  return [remedies.length === 0 ? 'Writes block.' : `Writes block. To recover, ${remedies.join(' or ')}.`];
 }

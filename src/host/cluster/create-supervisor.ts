@@ -71,6 +71,7 @@ export function createSupervisor(
     members: (appliedIndex, list, removedIds) => membership.onMemberTable(identity.id, appliedIndex, list, removedIds),
     interceptor: context.interceptor,
     describeDamage: () => context.damage.errorFor(member).message,
+    describeFailureRemedy: () => context.damage.failureRemedy(member),
     replaceMember: (name: string) => {
       context.damage.checkReplaceable(name);
       const target = findMember(membership.members, name);

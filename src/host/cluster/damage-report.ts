@@ -1,10 +1,16 @@
-/** Describes members that are down because their files are damaged, with the command that recovers them. */
+/** Describes members that are down because their files are damaged or they keep dying, with the command to run. */
 import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
-import { RESTORE_REMEDY, recoverCommand, rejoinRemedy, remoteReplacementError } from '../data/stopped-cluster.js';
+import {
+  RESTORE_REMEDY,
+  recoverCommand,
+  rejoinRemedy,
+  remoteReplacementError,
+  saveRemedy,
+} from '../data/stopped-cluster.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 
@@ -40,23 +46,45 @@ export class DamageReport {
 
   /** Returns the error for a damaged member: one line with its name, the file and the remedy. */
   errorFor(member: MemberSupervisor): StartError {
+    if (member.failure !== undefined) {
+      return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; ${member.failure.remedy}`);
+    }
     if (hasRemoteMembers(this.#membership.description)) {
       const message = `member ${member.name} is damaged: ${member.damage}; ${rejoinRemedy(member.id)}`;
       return new StartError('KVORUM_MEMBER_DAMAGED', message);
     }
     if (this.isQuorumLost) return this.noQuorumError();
-    const command = `kvorum member replace ${shellQuote(member.name)} --data-dir ${shellQuote(this.#dataDir)}`;
+    const command = this.#replaceCommand(member);
     return new StartError(
       'KVORUM_MEMBER_DAMAGED',
       `member ${member.name} is damaged and stays down: ${member.damage}; to rebuild it from the others, run: ${command}`,
     );
   }
 
+  /** Returns the remedy for a member that keeps dying. The others may be about to die of the same entry. */
+  failureRemedy(member: MemberSupervisor): string {
+    const save = saveRemedy([this.#dataDir]);
+    if (this.isQuorumLost || hasRemoteMembers(this.#membership.description)) return save;
+    return `if the other members stay up, run: ${this.#replaceCommand(member)}; otherwise, ${save}`;
+  }
+
+  /** Describes the members that have died during a start that has timed out; undefined if none has. */
+  describeDeaths(): string | undefined {
+    const deaths = this.#membership.members.flatMap(({ name, lastDeath }) =>
+      lastDeath === undefined ? [] : `member ${name} has died: ${lastDeath}`,
+    );
+    return deaths.length === 0 ? undefined : [...deaths, saveRemedy([this.#dataDir])].join('; ');
+  }
+
   /** Returns the error for a cluster that has no quorum because of its damaged members. */
   noQuorumError(): StartError {
     const { members } = this.#membership;
     const damaged = members.filter(({ damage }) => damage !== undefined);
-    const causes = damaged.map(({ name, damage }) => `member ${name} is damaged: ${damage}`).join('; ');
+    const causes = damaged.map(describeCause).join('; ');
+    if (damaged.some(({ failure }) => failure !== undefined)) {
+      const message = `the cluster has no quorum: ${causes}; ${saveRemedy([this.#dataDir])}`;
+      return new StartError('KVORUM_DATA_DIR_CORRUPT', message);
+    }
     const stuck = this.isQuorumLost ? '' : '; the others elect no leader, because one may have lost its last entries';
     // A member that was never started may have the most recent data, so the command must find that out itself.
     const isKnown = members.every(({ handle }) => handle.starts > 0);
@@ -68,4 +96,12 @@ export class DamageReport {
         : `put the files back, or to keep only the data of the other members, stop kvorum and run: ${command}`;
     return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}${stuck}; ${remedy}`);
   }
+
+  #replaceCommand({ name }: MemberSupervisor): string {
+    return `kvorum member replace ${shellQuote(name)} --data-dir ${shellQuote(this.#dataDir)}`;
+  }
+}
+
+function describeCause({ name, damage, failure }: MemberSupervisor): string {
+  return `member ${name} ${failure === undefined ? 'is damaged' : 'keeps dying and stays down'}: ${damage}`;
 }

@@ -97,13 +97,15 @@ export class Recorder {
   }
 }
 
-function describeMember({ name, id, listenUrls, endpoint, metricsUrl, isListening }: MemberSupervisor): RecordedMember {
+function describeMember(member: MemberSupervisor): RecordedMember {
+  const { name, id, listenUrls, endpoint, metricsUrl, isListening, failure } = member;
   return {
     name,
     id,
     clientUrls: listenUrls.map(toLocalUrl),
     metricsUrl: toLocalUrl(metricsUrl ?? endpoint),
     isListening,
+    failure,
   };
 }
 

@@ -82,7 +82,7 @@ async function waitUntilReady(
       if (hasAbsent) return;
       throw damage.noQuorumError();
     }
-    if (elapsedMs >= READY_TIMEOUT_MS) throw noLeaderError();
+    if (elapsedMs >= READY_TIMEOUT_MS) throw noLeaderError(damage);
     const poll = new AbortController();
     // A member that was removed just before the last stop learns of it now, and is not waited for.
     const ready = pending.map(member =>
@@ -93,7 +93,8 @@ async function waitUntilReady(
   }
 }
 
-function noLeaderError(): StartError {
-  const message = `no leader after ${READY_TIMEOUT_MS / 1000} s; run with ${nameOf('logLevel')} debug to see why`;
+function noLeaderError(damage: DamageReport): StartError {
+  const advice = damage.describeDeaths() ?? `run with ${nameOf('logLevel')} debug to see why`;
+  const message = `no leader after ${READY_TIMEOUT_MS / 1000} s; ${advice}`;
   return new StartError('KVORUM_NO_LEADER', message);
 }

@@ -4,7 +4,7 @@
  *
  *     boot / start ──> up ──stop, kill, close──> down
  *                       \ ──thread dies──> endpoint closed, exponential backoff, up again
- *                       \ ──files are damaged──> endpoint closed, down until the next start
+ *                       \ ──files are damaged, or the same death repeats──> endpoint closed, down until the next start
  *
  * Starts and stops may be requested at any moment, also during a restart. They run one at a time, in their order, and
  * the last request decides whether the member stays up.
@@ -25,12 +25,14 @@ import type { DiskFaults } from '../../transport/disk-faults.js';
 import type { ReplaceMember } from '../api/replace-member.js';
 import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
+import type { MemberFailure } from '../data/running-record.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { GrpcCounts } from '../grpc/counts.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
+import { CrashLoopDetector } from './crash-loop.js';
 import { SerialQueue } from './serial-queue.js';
 import type { TestMember } from './test-cluster.js';
 import { type HostedMember, ROLE_NAMES } from './topology.js';
@@ -61,7 +63,10 @@ export interface ClusterMember extends TestMember {
   readonly endpoint: string;
   /** The URL of the additional listener for metrics; undefined without `listenMetricsUrls`. */
   readonly metricsUrl: string | undefined;
-  /** The damage to the member's files that keeps it down, with the file's path; undefined if none was found. */
+  /**
+   * What keeps the member down: the damage to its files, with the file's path, or the error with which it has died
+   * repeatedly. Undefined if there is neither.
+   */
   readonly damage: string | undefined;
   /**
    * Stops the member gracefully: its store is committed and its endpoint closed. It stays down until `start`.
@@ -103,6 +108,8 @@ const DISK_FAULT_RULES = nullableRules<DiskFaults>({ delayMs: NUMBER, failNextSy
 export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members'> {
   /** Returns one line that describes the member's damage and the remedy. */
   readonly describeDamage: () => string;
+  /** Returns the remedy if the member keeps dying. */
+  readonly describeFailureRemedy: () => string;
   /** Serves a client's request to replace a member. */
   readonly replaceMember: ReplaceMember;
   readonly interceptor: Interceptor;
@@ -119,6 +126,10 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   isLearner = false;
   damage: string | undefined;
   readonly #describeDamage: () => string;
+  readonly #describeFailureRemedy: () => string;
+  readonly #crashLoop = new CrashLoopDetector();
+  /** Whether `damage` is the error of repeated deaths. */
+  #keepsDying = false;
   readonly #endpoint: Endpoint;
   readonly #logger: Logger;
   /** Whether the last request was for the member to be up. */
@@ -136,13 +147,14 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     identity: MemberIdentity,
     endpoint: Endpoint,
     logger: Logger,
-    { describeDamage, replaceMember, interceptor, ...callbacks }: SupervisorCallbacks,
+    { describeDamage, describeFailureRemedy, replaceMember, interceptor, ...callbacks }: SupervisorCallbacks,
     createHandle: (callbacks: HandleCallbacks) => MemberHandle,
   ) {
     this.name = identity.name;
     this.id = identity.id.toString(16);
     this.#endpoint = endpoint;
     this.#describeDamage = describeDamage;
+    this.#describeFailureRemedy = describeFailureRemedy;
     this.#logger = logger.child({ member: identity.name, 'local-member-id': identity.id.toString(16) });
     this.handle = createHandle({
       ...callbacks,
@@ -191,6 +203,17 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
 
   get term(): number {
     return this.handle.cells.get(Cell.term);
+  }
+
+  /** Undefined unless the member stays down because it has died repeatedly. */
+  get failure(): MemberFailure | undefined {
+    if (this.damage === undefined || !this.#keepsDying) return undefined;
+    return { cause: this.damage, remedy: this.#describeFailureRemedy() };
+  }
+
+  /** The error with which the member has last died, unless the system was out of a resource. */
+  get lastDeath(): string | undefined {
+    return this.#crashLoop.lastCause;
   }
 
   #rejectIfDamaged(): void {
@@ -304,6 +327,8 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     if (!Number.isInteger(delayMs) || delayMs < 0 || delayMs > DISK_DELAY_MS_MAX) {
       throw invalidOption(`delayMs must be an integer from 0 to ${DISK_DELAY_MS_MAX}, not ${delayMs}`);
     }
+    // An injected failure looks like a real one, but does not repeat by itself.
+    if (failNextSync) this.#crashLoop.reset();
     this.handle.diskFaults.set({ delayMs, failNextSync, full });
     if (this.running) this.handle.requestTicks();
     this.#logger.info({ delayMs, failNextSync, full }, 'set disk faults');
@@ -350,6 +375,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     try {
       const report = await this.handle.start();
       void this.handle.ready.then(() => {
+        this.#crashLoop.recordReady(realClock.nowMs());
         if (this.handle.cells.get(Cell.authEnabled) === 1) warmUpPasswordThread();
       });
       this.damage = undefined;
@@ -363,15 +389,18 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     }
   }
 
-  /** Keeps the member down after it has detected damage while running. A restart would detect it again. */
+  /** Keeps the member down after an error that a restart would run into again. */
   async #stayDown(error: Error): Promise<void> {
     this.#setDamage(error);
     await this.#transitions.run(() => this.#endpoint.suspend(0));
+    // The record of the cluster must get the cause, also if the endpoint was already closed.
+    this.#endpoint.onListeningChange();
   }
 
-  #setDamage({ message }: Error): void {
-    const isNew = this.damage !== message;
-    this.damage = message;
+  #setDamage(error: Error): void {
+    const isNew = this.damage !== error.message;
+    this.damage = error.message;
+    this.#keepsDying = !isDamagedFilesError(error);
     if (isNew && this.#logsDamage) this.#logDamage();
   }
 
@@ -396,16 +425,19 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     if (this.#isClosed) await this.#endpoint.close(0);
   }
 
-  /** Restarts a member whose thread has died, with exponential backoff. */
+  /** Restarts a member whose thread has died, with exponential backoff, unless it keeps dying for the same reason. */
   async #restart(error: Error): Promise<void> {
     if (realClock.nowMs() - this.#upSinceMs > BACKOFF_RESET_MS) this.#deaths = 0;
     for (;;) {
+      // If the thread runs, only its port could not be bound.
+      const isLooping = !this.running && this.#crashLoop.recordDeath(error.message, realClock.nowMs());
+      if (isLooping) return await this.#stayDown(error);
       const backoffMs = Math.min(RESTART_BACKOFF_MS.first * 2 ** this.#deaths, RESTART_BACKOFF_MS.last);
       this.#deaths += 1;
       this.#logger.error({ err: error, deaths: this.#deaths, pause: `${backoffMs}ms` }, 'member died; restarting it');
       await this.#transitions.run(() => this.#endpoint.suspend(0));
       await sleep(realClock, backoffMs, { ref: false });
-      if (this.removed) return;
+      if (this.removed || this.damage !== undefined) return;
       try {
         return await this.#transitions.run(() => this.#ensureRunning());
       } catch (failure) {

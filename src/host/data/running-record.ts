@@ -18,6 +18,12 @@ export const RECORD_FILE = 'kvorum-running.json';
 /** The port and token of the lab, which are kept for the next start. */
 export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
 
+/** The error with which a member has died repeatedly, and a clause with the commands to run. */
+export interface MemberFailure {
+  readonly cause: string;
+  readonly remedy: string;
+}
+
 export interface RecordedMember {
   readonly name: string;
   /** In hexadecimal. */
@@ -28,6 +34,7 @@ export interface RecordedMember {
   readonly metricsUrl: string;
   /** False while the member is down. Another program may then have its port, so send nothing there. */
   readonly isListening: boolean;
+  readonly failure?: MemberFailure | undefined;
 }
 
 /** Absolute paths of the PEM files that a client needs. */
@@ -106,7 +113,8 @@ function isRecord(value: unknown): value is RunningRecord {
 }
 
 function isMember(value: unknown): boolean {
-  const { name, id, clientUrls, metricsUrl, isListening } = Object(value);
+  const { name, id, clientUrls, metricsUrl, isListening, failure } = Object(value);
+  if (failure !== undefined && ![failure?.cause, failure?.remedy].every(isString)) return false;
   const hasUrls = Array.isArray(clientUrls) && clientUrls.length > 0 && clientUrls.every(isString);
   return hasUrls && [name, id, metricsUrl].every(isString) && typeof isListening === 'boolean';
 }
