@@ -10,6 +10,9 @@
  *
  * The state in memory does not change; only its file is replaced. Requests that arrive during a run are served by the
  * next one. If the copy cannot be written, the run fails and the member keeps its file.
+ *
+ * If all calls are canceled before the copy begins, the search is dropped, so that compactions resume. A copy that has
+ * begun is completed, as in etcd: a large store may take longer than the client's timeout.
  */
 
 import { EMPTY_BYTES } from '../../base/bytes.js';
@@ -65,7 +68,10 @@ export class Defragmentation {
   turn(nowMs: number): boolean {
     if (this.#run === undefined) {
       this.#waiting = this.#waiting.filter(({ closed }) => !closed);
-      if (this.#waiting.length === 0) return false;
+      if (this.#waiting.length === 0) {
+        this.#retained = undefined;
+        return false;
+      }
       if (!this.#searchRetained()) return true;
       if (!this.#commit()) return false;
     }

@@ -196,6 +196,22 @@ test('defragmentation after a compaction skips the compacted records and complet
   }
 });
 
+test('a defragmentation that is canceled during its search no longer pauses compactions', async t => {
+  const { member, defragmentation, calls } = new Fixture(open(temporaryDirectory(t), 0));
+  const { mvcc } = member.state.applier;
+  mvcc.begin();
+  for (let key = 0; key < 20_000; key += 1) mvcc.put(Buffer.from(`${key}`), Buffer.alloc(0), 0n);
+  mvcc.end();
+  compact(member, mvcc.currentRevision);
+  defragmentation.request(calls.open(1, undefined, 0, 0));
+  defragmentation.turn(0);
+  assert.equal(defragmentation.isRunning, true);
+  calls.cancel(1);
+  assert.equal(defragmentation.turn(1), false);
+  assert.equal(defragmentation.isRunning, false);
+  await closed(member);
+});
+
 for (const seed of [1, 2, 3, 4, 5, 6]) {
   test(`a defragmentation at any moment of writes and compactions has no visible effect (${seed})`, async t => {
     const fixture = new Fixture(open(temporaryDirectory(t), 0));
