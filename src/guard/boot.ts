@@ -12,7 +12,12 @@ export interface GuardedOptions {
   readonly transferList?: MessagePort[];
 }
 
-export interface GuardedBoot extends GuardedOptions {
+export interface GuardBoot extends GuardedOptions {
+  /** The memory of the loading lock that the thread's parent grants. */
+  readonly loadingMemory: SharedArrayBuffer;
+}
+
+export interface GuardedBoot extends GuardBoot {
   /** The memory of the termination lock; undefined if this machine has none. */
   readonly lockMemory: SharedArrayBuffer | undefined;
 }

@@ -5,13 +5,13 @@
 import { join } from 'node:path';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
+import loadLmdbAddon from '../loader/lmdb-addon.js';
+import { LoadingLock } from '../transport/loading-lock.js';
 import { TerminationLock } from '../transport/termination-lock.js';
-import type { GuardedBoot, GuardedOptions } from './boot.js';
+import type { GuardBoot, GuardedBoot } from './boot.js';
 
 /** A longer grant saves wakeups, but delays the forwarded messages. */
 const GRANT_MS = 2;
-/** The first grant covers the loading of the addons, after which the guarded thread ends it. */
-const FIRST_GRANT_MS = 2_000;
 
 function startGuardedThread(boot: GuardedBoot): void {
   const { name, transferList } = boot;
@@ -29,11 +29,19 @@ function startGuardedThread(boot: GuardedBoot): void {
   });
 }
 
-async function runGuard(options: GuardedOptions): Promise<void> {
+function loadAddons(): TerminationLock | undefined {
   const lock = TerminationLock.create();
-  startGuardedThread({ ...options, lockMemory: lock?.memory });
+  // The addon must stay loaded until the last finalizer of the guarded thread has run.
+  loadLmdbAddon();
+  return lock;
+}
+
+async function runGuard(boot: GuardBoot): Promise<void> {
+  const lock = new LoadingLock(boot.loadingMemory).holdWhileLoading(loadAddons);
+  const loading = new LoadingLock();
+  startGuardedThread({ ...boot, loadingMemory: loading.memory, lockMemory: lock?.memory });
+  await loading.grantOnRequest();
   if (lock === undefined) return;
-  lock.grant(FIRST_GRANT_MS);
   for (;;) {
     await nextRound();
     await lock.waitForRequest();

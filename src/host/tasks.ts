@@ -28,7 +28,6 @@ import type {
 } from '../transport/tasks.js';
 import { bundledPath } from './bundled.js';
 import { GuardedWorker, NEEDS_GUARDS } from './guarded-worker.js';
-import { prepareStoreThreads } from './process.js';
 
 const THREADS_MAX = 2;
 const IDLE_TIMEOUT_MS = 5_000;
@@ -84,7 +83,6 @@ async function runPooled(name: string, task: unknown, transferList: MessagePort[
 
 /** Runs a job in a thread of its own, because Piscina cannot guard its threads. */
 async function runGuarded(name: string, task: unknown, transferList: MessagePort[]): Promise<unknown> {
-  prepareStoreThreads();
   const entry = bundledPath('workers/task.js');
   const worker = new GuardedWorker({ name: 'kvorum-task', entry, job: { name, task }, transferList });
   const [outcome] = await once(worker, 'message');

@@ -12,8 +12,9 @@
  * Invariant: while the guarded thread holds the mutex, the guard is in a native call. The guarded thread never blocks on
  * the mutex, because a terminated guard does not release it again.
  */
+import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
-import { loadMutexCalls, type MutexCalls } from '../runtime/system-calls.js';
+import { loadMacosCalls, loadMutexCalls, type MutexCalls } from '../runtime/system-calls.js';
 
 /** More than uv_mutex_t and uv_cond_t need on any platform. */
 const SLOT_BYTES = 128;
@@ -45,7 +46,14 @@ export class TerminationLock {
     }
   }
 
-  constructor(memory: SharedArrayBuffer) {
+  /** Opens the lock in the guarded thread. Like `create`, it loads koffi, so it needs the lock of loading-lock.ts. */
+  static open(memory: SharedArrayBuffer): TerminationLock {
+    // Declaring a function is as unsafe as the load, so the storage must not do it later.
+    if (platform.hasFullSync || platform.locksWithSemaphores) loadMacosCalls();
+    return new TerminationLock(memory);
+  }
+
+  private constructor(memory: SharedArrayBuffer) {
     this.memory = memory;
     this.#mutex = new Uint8Array(memory, 0, SLOT_BYTES);
     this.#condition = new Uint8Array(memory, SLOT_BYTES, SLOT_BYTES);
@@ -88,11 +96,6 @@ export class TerminationLock {
     } finally {
       this.release();
     }
-  }
-
-  /** Ends the guard's current `grant` early. */
-  endGrant(): void {
-    this.#calls.signal(this.#condition);
   }
 
   #waitForGuard(): void {

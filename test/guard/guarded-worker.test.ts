@@ -4,12 +4,10 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { GuardedWorker } from '../../src/host/guarded-worker.js';
-import { prepareStoreThreads } from '../../src/host/process.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { withDeadline } from '../support/wait.js';
 
 function startJob(t: TestContext, name: keyof typeof import('./store-jobs.js')): GuardedWorker {
-  prepareStoreThreads();
   const job = { name, task: join(temporaryDirectory(t), 'store') };
   return new GuardedWorker({ name, entry: join(import.meta.dirname, 'store-jobs.js'), job });
 }
