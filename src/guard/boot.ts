@@ -18,6 +18,6 @@ export interface GuardBoot extends GuardedOptions {
 }
 
 export interface GuardedBoot extends GuardBoot {
-  /** The memory of the termination lock; undefined if this machine has none. */
-  readonly lockMemory: SharedArrayBuffer | undefined;
+  /** The memory of the termination lock. */
+  readonly lockMemory: SharedArrayBuffer;
 }

@@ -29,17 +29,16 @@ function startGuardedThread(boot: GuardedBoot): void {
   });
 }
 
-function loadAddons(): TerminationLock | undefined {
-  const lock = TerminationLock.create();
-  // The addon must stay loaded until the last finalizer of the guarded thread has run.
-  loadLmdbAddon();
-  return lock;
-}
-
 async function runGuard(boot: GuardBoot): Promise<void> {
-  const lock = new LoadingLock(boot.loadingMemory).holdWhileLoading(loadAddons);
   const loading = new LoadingLock();
-  startGuardedThread({ ...boot, loadingMemory: loading.memory, lockMemory: lock?.memory });
+  const lockMemory = TerminationLock.allocate();
+  startGuardedThread({ ...boot, loadingMemory: loading.memory, lockMemory });
+  const lock = new LoadingLock(boot.loadingMemory).holdWhileLoading(() => {
+    const created = TerminationLock.create(lockMemory);
+    // The addon must stay loaded until the last finalizer of the guarded thread has run.
+    loadLmdbAddon();
+    return created;
+  });
   await loading.grantOnRequest();
   if (lock === undefined) return;
   for (;;) {

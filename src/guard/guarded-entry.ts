@@ -8,7 +8,7 @@ import { type LmdbAddon, lockAddon } from './locked-addon.js';
 
 async function runGuarded({ entry, job, loadingMemory, lockMemory }: GuardedBoot): Promise<void> {
   new LoadingLock(loadingMemory).holdWhileLoading(() => {
-    const lock = lockMemory && TerminationLock.open(lockMemory);
+    const lock = TerminationLock.open(lockMemory);
     const addon = loadLmdbAddon() as LmdbAddon;
     if (lock !== undefined) lockAddon(addon, lock);
   });

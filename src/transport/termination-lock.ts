@@ -24,40 +24,54 @@ const RETRY_MS = 0.2;
 const YIELD_INTERVAL_MS = 10;
 
 export class TerminationLock {
-  readonly memory: SharedArrayBuffer;
   readonly #calls: MutexCalls = loadMutexCalls();
   readonly #mutex: Uint8Array;
   readonly #condition: Uint8Array;
   /** 1 while the guarded thread waits for the mutex. */
   readonly #request: Int32Array<SharedArrayBuffer>;
+  readonly #isCreated: Int32Array;
   #depth = 0;
   #waitedMs = 0;
 
-  /** Creates a lock whose guard is the calling thread. Returns undefined if koffi has no addon for this machine. */
-  static create(): TerminationLock | undefined {
+  static allocate(): SharedArrayBuffer {
+    return new SharedArrayBuffer(3 * SLOT_BYTES);
+  }
+
+  /**
+   * Creates a lock whose guard is the calling thread. Returns undefined if koffi has no addon for this machine. Loads
+   * koffi, so it needs the lock of loading-lock.ts.
+   */
+  static create(memory: SharedArrayBuffer): TerminationLock | undefined {
+    const lock = TerminationLock.#load(memory);
+    if (lock === undefined) return undefined;
+    lock.#calls.initMutex(lock.#mutex);
+    lock.#calls.initCondition(lock.#condition);
+    lock.#calls.tryLock(lock.#mutex);
+    Atomics.store(lock.#isCreated, 0, 1);
+    return lock;
+  }
+
+  /** Like `create`, for the guarded thread. The guard must have called `create` before it lets this thread load koffi. */
+  static open(memory: SharedArrayBuffer): TerminationLock | undefined {
+    const lock = TerminationLock.#load(memory);
+    // Declaring a function is as unsafe as the load, so the storage must not do it later.
+    if (platform.hasFullSync || platform.locksWithSemaphores) loadMacosCalls();
+    return lock !== undefined && Atomics.load(lock.#isCreated, 0) === 1 ? lock : undefined;
+  }
+
+  static #load(memory: SharedArrayBuffer): TerminationLock | undefined {
     try {
-      const lock = new TerminationLock(new SharedArrayBuffer(3 * SLOT_BYTES));
-      lock.#calls.initMutex(lock.#mutex);
-      lock.#calls.initCondition(lock.#condition);
-      lock.#calls.tryLock(lock.#mutex);
-      return lock;
+      return new TerminationLock(memory);
     } catch {
       return undefined;
     }
   }
 
-  /** Opens the lock in the guarded thread. Like `create`, it loads koffi, so it needs the lock of loading-lock.ts. */
-  static open(memory: SharedArrayBuffer): TerminationLock {
-    // Declaring a function is as unsafe as the load, so the storage must not do it later.
-    if (platform.hasFullSync || platform.locksWithSemaphores) loadMacosCalls();
-    return new TerminationLock(memory);
-  }
-
   private constructor(memory: SharedArrayBuffer) {
-    this.memory = memory;
     this.#mutex = new Uint8Array(memory, 0, SLOT_BYTES);
     this.#condition = new Uint8Array(memory, SLOT_BYTES, SLOT_BYTES);
     this.#request = new Int32Array(memory, 2 * SLOT_BYTES, 1);
+    this.#isCreated = new Int32Array(memory, 2 * SLOT_BYTES + 4, 1);
   }
 
   // The guard
