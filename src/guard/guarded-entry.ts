@@ -4,13 +4,15 @@ import loadLmdbAddon from '../loader/lmdb-addon.js';
 import { LoadingLock } from '../transport/loading-lock.js';
 import { TerminationLock } from '../transport/termination-lock.js';
 import type { GuardedBoot } from './boot.js';
-import { type LmdbAddon, lockAddon } from './locked-addon.js';
+import { type LmdbAddon, lockAddon, lockDeclarations } from './locked-addon.js';
 
 async function runGuarded({ entry, job, loadingMemory, lockMemory }: GuardedBoot): Promise<void> {
   new LoadingLock(loadingMemory).holdWhileLoading(() => {
     const lock = TerminationLock.open(lockMemory);
     const addon = loadLmdbAddon() as LmdbAddon;
-    if (lock !== undefined) lockAddon(addon, lock);
+    if (lock === undefined) return;
+    lockAddon(addon, lock);
+    lockDeclarations(require('koffi'), lock);
   });
   const jobs = require(entry);
   if (job !== undefined) parentPort?.postMessage(await jobs[job.name](job.task));

@@ -46,6 +46,15 @@ export function lockAddon(addon: LmdbAddon, lock: TerminationLock): void {
   };
 }
 
+/** Locks koffi's `load` and `func`, which the storage uses on macOS. The declared functions need no lock. */
+export function lockDeclarations(koffi: { load: NativeFunction }, lock: TerminationLock): void {
+  const load = lockFunction(koffi.load, lock);
+  koffi.load = (...args) => {
+    const library = load(...args) as { func: NativeFunction };
+    return Object.defineProperty(library, 'func', { value: lockFunction(library.func, lock) });
+  };
+}
+
 function lockFunction(native: NativeFunction, lock: TerminationLock): NativeFunction {
   return function (...args) {
     return lock.hold(() => native.apply(this, args));

@@ -12,9 +12,8 @@
  * Invariant: while the guarded thread holds the mutex, the guard is in a native call. The guarded thread never blocks on
  * the mutex, because a terminated guard does not release it again.
  */
-import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
-import { loadMacosCalls, loadMutexCalls, type MutexCalls } from '../runtime/system-calls.js';
+import { loadMutexCalls, type MutexCalls } from '../runtime/system-calls.js';
 
 /** More than uv_mutex_t and uv_cond_t need on any platform. */
 const SLOT_BYTES = 128;
@@ -54,8 +53,6 @@ export class TerminationLock {
   /** Like `create`, for the guarded thread. The guard must have called `create` before it lets this thread load koffi. */
   static open(memory: SharedArrayBuffer): TerminationLock | undefined {
     const lock = TerminationLock.#load(memory);
-    // Declaring a function is as unsafe as the load, so the storage must not do it later.
-    if (platform.hasFullSync || platform.locksWithSemaphores) loadMacosCalls();
     return lock !== undefined && Atomics.load(lock.#isCreated, 0) === 1 ? lock : undefined;
   }
 

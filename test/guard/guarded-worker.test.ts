@@ -15,6 +15,7 @@ function startJob(t: TestContext, name: keyof typeof import('./store-jobs.js')):
 for (const [job, activity] of [
   ['write', 'a write transaction'],
   ['readStatistics', 'a native call'],
+  ['declareFunctions', 'the declaration of a system call'],
 ] as const) {
   test(`a guarded worker can be terminated during ${activity}`, async t => {
     const worker = startJob(t, job);

@@ -1,6 +1,7 @@
-/** Jobs for a guarded thread. Each posts a message once it is inside lmdb, and then stays there most of the time. */
+/** Jobs for a guarded thread. Each posts a message once it is inside an addon, and then stays there most of the time. */
 import { parentPort } from 'node:worker_threads';
 import { open } from 'lmdb';
+import { loadMutexCalls } from '../../src/runtime/system-calls.js';
 
 export function write(path: string): never {
   const store = open({ path, noSync: true });
@@ -16,6 +17,12 @@ export function readStatistics(path: string): never {
   const store = open({ path, noSync: true });
   parentPort?.postMessage('inside');
   for (;;) store.getStats();
+}
+
+export function declareFunctions(): never {
+  loadMutexCalls();
+  parentPort?.postMessage('inside');
+  for (;;) loadMutexCalls();
 }
 
 export function failInTransaction(path: string): void {
