@@ -32,7 +32,7 @@ import { KeyPermissions } from '../auth/key-permissions.js';
 import { Attachments } from '../lease/attachments.js';
 import { type LeaseStorage, Lessor } from '../lease/lessor.js';
 import { isAtLeast, shortVersion } from '../membership/downgrade.js';
-import { Background } from '../mvcc/background.js';
+import { Background, type HashCaller } from '../mvcc/background.js';
 import type { KvHash } from '../mvcc/hash.js';
 import { Mvcc } from '../mvcc/mvcc.js';
 import type { MvccStorage } from '../mvcc/storage.js';
@@ -293,10 +293,11 @@ export class Applier {
     raftTerm: () => number,
     done: (response: Uint8Array) => void,
     fresh = false,
+    caller?: HashCaller,
   ): EtcdErrorCode | undefined {
     const respond = (hash: KvHash, currentRevision: number): void =>
       done(this.#reader.hashKv(hash, currentRevision, raftTerm()));
-    return this.#background.hashKv(revision, respond, fresh);
+    return this.#background.hashKv(revision, respond, fresh, caller);
   }
 
   /** The hashes that the last compactions computed, oldest first. */
@@ -370,8 +371,12 @@ export class Applier {
   }
 
   /** Computes HashResponse.hash of the current state; `done` gets it during a later `background`. */
-  hashBackend(confState: Uint8Array, done: (hash: number) => void): void {
-    this.#background.hash(new BackendHashJob(this.#options.storage, confState, this.mvcc.currentRevision), done);
+  hashBackend(confState: Uint8Array, done: (hash: number) => void, caller?: HashCaller): void {
+    this.#background.hash(
+      new BackendHashJob(this.#options.storage, confState, this.mvcc.currentRevision),
+      done,
+      caller,
+    );
   }
 
   #dispatch(data: Uint8Array, request: InternalRequest, context: ApplyContext): Reply | undefined {

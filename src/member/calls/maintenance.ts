@@ -78,11 +78,11 @@ export class Maintenance {
         return this.#hash({
           call,
           histogram: Histogram.hash,
-          begin: (applier, done) => this.#hashBackend(applier, done),
+          begin: (applier, done) => this.#hashBackend(applier, call, done),
         });
       case Method.HashKv: {
         const { revision } = decode('etcdserverpb.HashKVRequest', payload);
-        const begin: BeginHash = (applier, done) => this.#hashKv(applier, revision, done);
+        const begin: BeginHash = (applier, done) => this.#hashKv(applier, call, revision, done);
         return this.#hash({ call, histogram: Histogram.hashRevision, begin });
       }
       case Method.Downgrade:
@@ -110,7 +110,7 @@ export class Maintenance {
 
   /** Restarts the hashes in progress after a snapshot has replaced the state. */
   stateReplaced(): void {
-    const hashes = [...this.#hashes].filter(({ call }) => !call.closed);
+    const hashes = [...this.#hashes];
     this.#hashes.clear();
     for (const request of hashes) {
       const error = this.#hash({ ...request });
@@ -136,28 +136,34 @@ export class Maintenance {
     const { cells, state } = this.#context.open;
     const beganMs = performance.now();
     this.#hashes.add(request);
-    const error = request.begin(state.applier, response => {
+    request.call.handler = { ended: () => this.#hashes.delete(request) };
+    return request.begin(state.applier, response => {
       // If the state was replaced in the meantime, this hash is obsolete and another one was started.
-      if (!this.#hashes.delete(request) || request.call.closed) return;
+      if (!this.#hashes.has(request)) return;
       cells.observe(request.histogram, (performance.now() - beganMs) / 1_000);
       request.call.reply(response);
     });
-    if (error !== undefined) this.#hashes.delete(request);
-    return error;
   }
 
-  #hashBackend(applier: Applier, done: (response: Uint8Array) => void): undefined {
+  #hashBackend(applier: Applier, call: OpenCall, done: (response: Uint8Array) => void): undefined {
     const { raft } = this.#context.open;
-    applier.hashBackend(encodeConfState(raft.confState), hash => done(applier.hashReply(hash, raft.term)));
+    applier.hashBackend(encodeConfState(raft.confState), hash => done(applier.hashReply(hash, raft.term)), call);
   }
 
-  #hashKv(applier: Applier, revision: bigint, done: (response: Uint8Array) => void): EtcdErrorCode | undefined {
+  #hashKv(
+    applier: Applier,
+    call: OpenCall,
+    revision: bigint,
+    done: (response: Uint8Array) => void,
+  ): EtcdErrorCode | undefined {
     const { raft } = this.#context.open;
     const isTooLow = revision < -BigInt(Number.MAX_SAFE_INTEGER);
     return applier.hashKv(
       Number(revision),
       () => raft.term,
       response => done(isTooLow ? withHashRevision(response, revision) : response),
+      false,
+      call,
     );
   }
 

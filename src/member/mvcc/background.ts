@@ -28,14 +28,22 @@ export interface SlicedHash<Result> {
   step(recordsMax: number): Result | undefined;
 }
 
-/** Runs a slice of a hash. Returns true after the last one, when the result is delivered. */
-type HashStep = (recordsMax: number) => boolean;
+/** The call that waits for a hash. Once it is closed, the hash is dropped, because it would delay compactions. */
+export interface HashCaller {
+  readonly closed: boolean;
+}
+
+interface QueuedHash {
+  readonly caller: HashCaller | undefined;
+  /** Runs a slice. Returns true after the last one, when the result is delivered. */
+  step(recordsMax: number): boolean;
+}
 
 export class Background {
   readonly #mvcc: Mvcc;
   #compactions: ScheduledCompaction[] = [];
   #sweep: IndexSweep | undefined;
-  readonly #hashes: HashStep[] = [];
+  readonly #hashes: QueuedHash[] = [];
   readonly #cache = new HashCache();
   /** Compactions above this revision remove nothing yet, because a checkpoint needs their records. */
   heldAbove = Number.POSITIVE_INFINITY;
@@ -95,6 +103,7 @@ export class Background {
     revision: number,
     done: (hash: KvHash, currentRevision: number) => void,
     fresh = false,
+    caller?: HashCaller,
   ): EtcdErrorCode | undefined {
     const mvcc = this.#mvcc;
     const { currentRevision } = mvcc;
@@ -105,7 +114,8 @@ export class Background {
     }
     if (revision > 0 && revision < mvcc.compactRevision) return EtcdErrorCode.Compacted;
     if (revision > currentRevision) return EtcdErrorCode.FutureRev;
-    this.hash(new HashJob(mvcc, revision === 0 ? currentRevision : revision), hash => done(hash, currentRevision));
+    const job = new HashJob(mvcc, revision === 0 ? currentRevision : revision);
+    this.hash(job, hash => done(hash, currentRevision), caller);
     return undefined;
   }
 
@@ -115,13 +125,14 @@ export class Background {
   }
 
   /** Queues a hash job. `done` is called in a later step. */
-  hash<Result>(job: SlicedHash<Result>, done: (result: Result) => void): void {
-    this.#hashes.push(recordsMax => {
+  hash<Result>(job: SlicedHash<Result>, done: (result: Result) => void, caller?: HashCaller): void {
+    const step = (recordsMax: number): boolean => {
       const result = job.step(recordsMax);
       if (result === undefined) return false;
       done(result);
       return true;
-    });
+    };
+    this.#hashes.push({ caller, step });
   }
 
   /**
@@ -129,9 +140,10 @@ export class Background {
    * work remains.
    */
   step(recordsMax: number, compacts = true): boolean {
-    const hashStep = this.#hashes[0];
-    if (hashStep !== undefined) {
-      if (hashStep(recordsMax)) this.#hashes.shift();
+    while (this.#hashes[0]?.caller?.closed) this.#hashes.shift();
+    const queued = this.#hashes[0];
+    if (queued !== undefined) {
+      if (queued.step(recordsMax)) this.#hashes.shift();
       return this.busy;
     }
     if (!compacts) return false;

@@ -156,3 +156,17 @@ for (const [name, open] of Object.entries(CALLS)) {
     }
   });
 }
+
+test('canceled hashes are dropped in one turn, and do not affect other hashes', t => {
+  const fixture = new Fixture(t);
+  const openHashes = () => [Method.Hash, Method.HashKv, Method.Hash, Method.HashKv].map(each => fixture.open(each));
+  const canceled = openHashes();
+  fixture.turn();
+  for (const id of canceled) fixture.cancel(id);
+  fixture.turn();
+  assert.equal(fixture.member.state.applier.isHashing, false);
+  const ids = openHashes();
+  fixture.turn();
+  for (const id of ids.slice(0, 2)) fixture.cancel(id);
+  for (const id of ids.slice(2)) fixture.complete(id);
+});
