@@ -63,7 +63,11 @@ export class Checkpoints {
   create(): Promise<Checkpoint> {
     const requests = this.#requests;
     return requests.enqueue(async () => {
-      const { revision } = await this.#propose({ keep: true });
+      const { revision } = await this.#propose({ keep: true }).catch(error => {
+        // The entry may still be committed, and its checkpoint would then hold back compactions without an owner.
+        void requests.sendEventually({ session: this.#session, release: this.#number });
+        throw error;
+      });
       const number = this.#number;
       const memberIds = this.#membership.members.map(({ id }) => id);
       const tokenOffsetMs = this.#tokens?.clockOffsetMs ?? 0;

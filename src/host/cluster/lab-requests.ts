@@ -26,6 +26,7 @@ export interface LabRequestsContext<Member> extends Pick<TopologyContext<Member>
 }
 
 export const RETRY_MS = 20;
+const BACKGROUND_RETRY_MS = 200;
 
 export class LabRequests<Member extends HostedMember> {
   readonly topology: Topology<Member>;
@@ -80,6 +81,20 @@ export class LabRequests<Member extends HostedMember> {
   /** Sends a request that takes effect although it is canceled, as soon as `member` reads it. */
   post(member: Member, request: LabRequest): void {
     this.send(member, request, { timeoutMs: 1 }).catch(() => {});
+  }
+
+  /** Sends a request until a leader responds or the cluster is closed. The waits do not keep the process alive. */
+  async sendEventually(request: LabRequest): Promise<void> {
+    const { clock } = this.#context;
+    for (;;) {
+      try {
+        const leader = await this.topology.waitForLeader(clock.nowMs());
+        if (leader !== undefined) return void (await this.send(leader, request));
+      } catch (error) {
+        if (error instanceof ClosedError) return;
+      }
+      await sleep(clock, BACKGROUND_RETRY_MS, { ref: false });
+    }
   }
 
   /** Resolves when `member` has applied everything that was committed before the call. */
