@@ -87,6 +87,7 @@ const BUNDLES = [
   singleFile('workers/member.bundle', 'workers/member.ts', { intro: 'const { Buffer, performance } = globalThis;' }),
   singleFile('workers/task', 'src/loader/task-entry.ts'),
   singleFile('workers/task.bundle', 'workers/task.ts'),
+  singleFile('workers/file-lock', 'workers/file-lock.ts'),
   singleFile('workers/guard', 'src/guard/guard-entry.ts'),
   singleFile('workers/guarded', 'src/guard/guarded-entry.ts'),
 ];

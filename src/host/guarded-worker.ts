@@ -1,17 +1,13 @@
 /** Starts the threads that open stores when the host is itself a worker, which its parent may terminate at any time. */
-import { isMainThread, Worker } from 'node:worker_threads';
+import { Worker } from 'node:worker_threads';
 import type { GuardBoot, GuardedOptions } from '../guard/boot.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
-import { platform } from '../runtime/platform.js';
 import { LoadingLock } from '../transport/loading-lock.js';
 import { bundledPath } from './bundled.js';
 import { prepareStoreThreads } from './process.js';
 
-/** Whether a thread that opens a store must be a {@link GuardedWorker}. */
-export const NEEDS_GUARDS = !isMainThread && platform.exportsLibuv;
-
-/** A guard compiles little code, and the default range would count against `ulimit -v`. */
-const GUARD_LIMITS = { codeRangeSizeMb: 16 };
+/** For a thread that compiles little code. The default range would count against `ulimit -v`. */
+export const SMALL_THREAD_LIMITS = { codeRangeSizeMb: 16 };
 
 /** A worker whose termination waits until it is outside lmdb's addon (transport/termination-lock.ts). */
 export class GuardedWorker extends Worker {
@@ -24,7 +20,7 @@ export class GuardedWorker extends Worker {
       name: `${options.name}-guard`,
       workerData: { ...options, loadingMemory: loading.memory } satisfies GuardBoot,
       transferList: options.transferList,
-      resourceLimits: GUARD_LIMITS,
+      resourceLimits: SMALL_THREAD_LIMITS,
       ...inheritedOptions(),
     });
     this.#loading = loading;

@@ -8,11 +8,15 @@
  * The clusters then stop as if killed; acknowledged writes are on disk. The process only waits until every member
  * is between two turns (transport/store-gate.ts), and removes the directories of ephemeral clusters.
  */
-import { getEnvironmentData } from 'node:worker_threads';
+import { getEnvironmentData, isMainThread } from 'node:worker_threads';
 import { StartError } from '../base/start-error.js';
 import { describeAddonFailure } from '../loader/addon-failure.js';
-import loadLmdbAddon, { LMDB_ADDON_KEY } from '../loader/lmdb-addon.js';
+import loadLmdbAddon, { LMDB_ADDON_KEY, resolveLmdbAddon } from '../loader/lmdb-addon.js';
+import { platform } from '../runtime/platform.js';
 import { STORE_GATE_KEY, StoreGate } from '../transport/store-gate.js';
+
+/** Whether this thread may be terminated. It then loads no addon, and threads that open a store get a guard. */
+export const NEEDS_GUARDS = !isMainThread && platform.exportsLibuv;
 
 /** A member's turn takes milliseconds. One that takes this long is blocked by an unresponsive disk. */
 const EXIT_TIMEOUT_MS = 10_000;
@@ -28,17 +32,27 @@ const cleanUps = new Set<() => void>();
  * Throws StartError if the addon cannot be loaded.
  *
  * The host never opens a store, but it keeps the addon loaded. Otherwise the addon would be unloaded with the last
- * thread that uses it, and late finalizers of a restarted member would jump into unmapped memory.
+ * thread that uses it, and late finalizers of a restarted member would jump into unmapped memory. Where there are
+ * guards, they keep it loaded instead.
  */
 export function prepareStoreThreads(): ReadonlyMap<string, unknown> {
   try {
-    loadLmdbAddon();
+    if (NEEDS_GUARDS) resolveLmdbAddon();
+    else loadLmdbAddon();
   } catch (cause) {
-    throw new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', `cannot load lmdb: ${describeAddonFailure(cause)}`, {
-      cause,
-    });
+    throw createAddonError(cause);
   }
   return new Map([STORE_GATE_KEY, LMDB_ADDON_KEY].map(key => [key, getEnvironmentData(key)]));
+}
+
+/** Returns a StartError if a thread has failed because it cannot load lmdb's addon, and otherwise `error` itself. */
+export function explainThreadError(error: NodeJS.ErrnoException): Error {
+  return error.code === 'ERR_DLOPEN_FAILED' ? createAddonError(error) : error;
+}
+
+function createAddonError(cause: unknown): StartError {
+  const message = `cannot load lmdb: ${describeAddonFailure(cause)}`;
+  return new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', message, { cause });
 }
 
 /**

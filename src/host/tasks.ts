@@ -27,7 +27,8 @@ import type {
   TaskOutcome,
 } from '../transport/tasks.js';
 import { bundledPath } from './bundled.js';
-import { GuardedWorker, NEEDS_GUARDS } from './guarded-worker.js';
+import { GuardedWorker } from './guarded-worker.js';
+import { explainThreadError, NEEDS_GUARDS } from './process.js';
 
 const THREADS_MAX = 2;
 const IDLE_TIMEOUT_MS = 5_000;
@@ -85,7 +86,7 @@ async function runPooled(name: string, task: unknown, transferList: MessagePort[
 async function runGuarded(name: string, task: unknown, transferList: MessagePort[]): Promise<unknown> {
   const entry = bundledPath('workers/task.js');
   const worker = new GuardedWorker({ name: 'kvorum-task', entry, job: { name, task }, transferList });
-  const [outcome] = await once(worker, 'message');
+  const [outcome] = await once(worker, 'message').catch(error => Promise.reject(explainThreadError(error)));
   await worker.terminate();
   return outcome;
 }

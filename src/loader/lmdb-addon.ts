@@ -14,15 +14,20 @@ export const LMDB_VERSION = '3.5.9';
 /** Key of the addon's path in the worker environment data. */
 export const LMDB_ADDON_KEY = `kvorum: addon of lmdb ${LMDB_VERSION}`;
 
+/** Loads the addon. Throws like `resolveLmdbAddon`, or with the code ERR_DLOPEN_FAILED. */
+export default function loadLmdbAddon(): unknown {
+  return createRequire(import.meta.url)(resolveLmdbAddon());
+}
+
 /**
- * Loads the addon, and passes its path to threads that are started later. Throws if another version of lmdb is
+ * Returns the addon's path, and passes it to threads that are started later. Throws if another version of lmdb is
  * installed.
  */
-export default function loadLmdbAddon(): unknown {
-  const load = createRequire(import.meta.url);
-  const path = (getEnvironmentData(LMDB_ADDON_KEY) as string | undefined) ?? findAddon(load.resolve('lmdb'));
+export function resolveLmdbAddon(): string {
+  const known = getEnvironmentData(LMDB_ADDON_KEY) as string | undefined;
+  const path = known ?? findAddon(createRequire(import.meta.url).resolve('lmdb'));
   setEnvironmentData(LMDB_ADDON_KEY, path);
-  return load(path);
+  return path;
 }
 
 /** `entry` is lmdb's dist/index.cjs. */

@@ -122,7 +122,6 @@ export interface MutexCalls {
   tryLock(mutex: Uint8Array): number;
   unlock(mutex: Uint8Array): void;
   timedWait(condition: Uint8Array, mutex: Uint8Array, timeoutNs: number): void;
-  signal(condition: Uint8Array): void;
 }
 
 /** Returns the calls. Throws if koffi has no addon for this machine. */
@@ -134,7 +133,6 @@ export function loadMutexCalls(): MutexCalls {
     tryLock: node.func('int uv_mutex_trylock(void *mutex)'),
     unlock: node.func('void uv_mutex_unlock(void *mutex)'),
     timedWait: node.func('int uv_cond_timedwait(void *condition, void *mutex, uint64_t timeout)'),
-    signal: node.func('void uv_cond_signal(void *condition)'),
   };
 }
 

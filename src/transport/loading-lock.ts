@@ -33,6 +33,12 @@ export class LoadingLock {
     if (!this.#isClosed) this.#grant();
   }
 
+  /** Blocks until the child's next request, for at most `timeoutMs`, and grants it. */
+  grantOnRequestSync(timeoutMs: number): void {
+    Atomics.wait(this.#request, 0, 0, timeoutMs);
+    this.#grant();
+  }
+
   /** Call before terminating the child, which would never release a lock that it has requested. */
   close(): void {
     this.#isClosed = true;
@@ -52,6 +58,16 @@ export class LoadingLock {
   }
 
   // The child
+
+  /** Runs `work` with the lock. */
+  hold(work: () => void): void {
+    this.#acquire();
+    try {
+      work();
+    } finally {
+      Atomics.store(this.#request, 0, 0);
+    }
+  }
 
   /**
    * Runs `work`, and holds the lock from the first addon that it loads to its end. The search for an addon takes ten

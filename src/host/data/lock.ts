@@ -26,7 +26,7 @@ import {
 } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { lockOpenFile } from '../../runtime/system-calls.js';
+import { lockFile } from './file-lock.js';
 import { identifyThisProcess, isAlive, type ProcessIdentity } from './process-identity.js';
 
 export const LOCK_FILE = 'lock';
@@ -67,7 +67,7 @@ export class DirectoryLock {
       const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o644);
       let isTaken = false;
       try {
-        const result = lockOpenFile(file);
+        const result = lockFile(file);
         if (result === 'locked elsewhere') return describeOwner(readOwner(path));
         if (!isSameFile(path, file)) continue;
         const owner = readOwner(path);
@@ -90,7 +90,7 @@ export class DirectoryLock {
     // A file is complete once its owner has locked it, so one that is being written is never locked here.
     if (!owner.isTemporary || owner.host !== hostName()) return undefined;
     const file = openSync(path, constants.O_RDWR);
-    if (lockOpenFile(file) === 'locked' && isSameFile(path, file)) return new DirectoryLock(file, undefined);
+    if (lockFile(file) === 'locked' && isSameFile(path, file)) return new DirectoryLock(file, undefined);
     closeSync(file);
     return undefined;
   }
@@ -154,7 +154,7 @@ export class DirectoryLock {
 export function isLockedElsewhere(path: string): boolean {
   const file = openSync(path, constants.O_RDONLY);
   try {
-    return lockOpenFile(file) === 'locked elsewhere';
+    return lockFile(file) === 'locked elsewhere';
   } finally {
     closeSync(file);
   }

@@ -20,7 +20,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { memberThreadShortage } from '../../transport/address-space.js';
 import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
-import { prepareStoreThreads } from '../process.js';
+import { explainThreadError, prepareStoreThreads } from '../process.js';
 import { endV8Tuning } from '../v8-tuning.js';
 import { takeWorker } from './worker.js';
 
@@ -53,7 +53,7 @@ export class Thread {
     liveThreads += 1;
     let failure: Error | undefined;
     worker.on('error', error => {
-      failure = error as Error;
+      failure = explainThreadError(error as Error);
     });
     worker.once('exit', () => {
       liveThreads -= 1;

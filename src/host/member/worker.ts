@@ -9,7 +9,8 @@ import { inheritedOptions } from '../../runtime/exec-argv.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
-import { GuardedWorker, NEEDS_GUARDS } from '../guarded-worker.js';
+import { GuardedWorker } from '../guarded-worker.js';
+import { NEEDS_GUARDS } from '../process.js';
 
 const PRESTARTED: unique symbol = Symbol.for('kvorum: prestarted worker');
 const globals = globalThis as { [PRESTARTED]?: Worker | undefined };
