@@ -96,6 +96,7 @@ export class Checkpoints {
     const request = { session: this.#session, number: this.#number, ...action };
     const response = await this.#requests.withLeader(leader => this.#requests.send(leader, request));
     if (response.rejection === '') return response;
+    if (action.keep !== undefined && !response.is_gone) throw new StartError('KVORUM_NO_SPACE', response.rejection);
     throw new StartError(
       response.is_gone ? 'KVORUM_CHECKPOINT_RELEASED' : 'KVORUM_MEMBERSHIP_CHANGED',
       response.rejection,
