@@ -39,6 +39,7 @@ export function replayLog(open: OpenMember, lastIndex: number, afterEntry?: () =
   while (store.appliedIndex < lastIndex) {
     for (const entry of open.log.entries(store.appliedIndex + 1, lastIndex + 1, WEIGHT_PER_TURN)) {
       try {
+        committed.beginTurn();
         committed.apply([entry]);
         // Frees the changes that are kept for watchers.
         services.watches.deliver();

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { readDescription } from '../../src/host/data/description.js';
 import { StateStore } from '../../src/member/store/state-store.js';
+import { OUTPUT_PER_TURN } from '../../src/member/turn-limits.js';
 import { exportMember } from '../../src/tasks/export-member.js';
 import { verifyMember } from '../../src/tasks/replay-log.js';
 import { appendRequests, damage, newDirectory, putRequest, stoppedCluster } from '../host/cluster/damage.js';
@@ -62,6 +63,14 @@ test('snapshot save applies the log of a member with a damaged state to the stat
   assert.deepEqual([code, await read('k')], [undefined, 'new']);
   assert.ok(text.includes(join(dataDir, 'm2')), text);
   assert.doesNotMatch(text, /may lack/);
+});
+
+test('snapshot save applies a log with more output than one turn may have', async t => {
+  const dataDir = await stoppedCluster();
+  const large = putRequest('large', 'v'.repeat(OUTPUT_PER_TURN / 4));
+  await appendRequests(dataDir, ['m1', 'm2'], [...Array(5).fill(large), putRequest('k', 'last')]);
+  const { code, read } = await saveStopped(t, dataDir);
+  assert.deepEqual([code, await read('k')], [undefined, 'last']);
 });
 
 test('snapshot save reports a newer log that conflicts with the only intact member', async t => {

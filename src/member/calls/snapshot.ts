@@ -11,7 +11,7 @@
  */
 import { Histogram } from '../../transport/metric-cells.js';
 import { MESSAGE_OVERHEAD_BYTES, STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
-import { encodeStateHead } from '../../transport/tasks.js';
+import { encodeStateHead, STORAGE_VERSION } from '../../transport/tasks.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { HostLink } from '../host-link.js';
 import { exportState, type OpenMember } from '../open.js';
@@ -19,9 +19,6 @@ import type { CallHandler, OpenCall } from '../pending/open-calls.js';
 import { FRAME_BYTES_MAX, type StateExporter } from '../transfer/exporter.js';
 
 const FRAMES_PER_TURN = 2;
-
-/** The storage version in snapshot files. etcd 3.6 rejects files of 3.7, although the format is the same. */
-const STORAGE_VERSION = '3.6.0';
 
 /** A Snapshot stream with its view of the store. */
 class OutgoingSnapshot implements CallHandler {
