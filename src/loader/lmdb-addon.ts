@@ -14,9 +14,29 @@ export const LMDB_VERSION = '3.5.9';
 /** Key of the addon's path in the worker environment data. */
 export const LMDB_ADDON_KEY = `kvorum: addon of lmdb ${LMDB_VERSION}`;
 
+interface Addon {
+  enableDirectV8(replacements: { write?: unknown }, ...rest: unknown[]): void;
+}
+
+let addon: Addon | undefined;
+
 /** Loads the addon. Throws like `resolveLmdbAddon`, or with the code ERR_DLOPEN_FAILED. */
 export default function loadLmdbAddon(): unknown {
-  return createRequire(import.meta.url)(resolveLmdbAddon());
+  addon ??= keepWriteErrors(createRequire(import.meta.url)(resolveLmdbAddon()));
+  return addon;
+}
+
+/**
+ * On some releases of Node.js, lmdb replaces `write` by a variant that returns its error, and ignores that result. A
+ * failed put then reports success, and the commit fails with MDB_BAD_TXN. The original `write` throws the cause.
+ */
+function keepWriteErrors(loaded: Addon): Addon {
+  const { enableDirectV8 } = loaded;
+  loaded.enableDirectV8 = (replacements, ...rest) => {
+    enableDirectV8(replacements, ...rest);
+    delete replacements.write;
+  };
+  return loaded;
 }
 
 /**

@@ -1,4 +1,6 @@
 /** The system calls that Node lacks. koffi makes them; it is only loaded when needed, because that takes 10 ms. */
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { getSystemErrorName } from 'node:util';
 import { platform } from './platform.js';
@@ -112,6 +114,39 @@ export function terminateDescendantsOnExit(): (() => void) | undefined {
     // koffi has no addon for this machine.
     return undefined;
   }
+}
+
+type Fcntl = (descriptor: number, command: number, argument: number) => number;
+const F_GETFD = 1;
+const F_SETFD = 2;
+const FD_CLOEXEC = 1;
+let fcntl: Fcntl | undefined;
+
+/** Keeps child processes from inheriting this process's descriptors of a file. Does nothing without koffi or /proc. */
+export function setCloseOnExec(path: string): void {
+  if (!platform.inheritsDescriptors) return;
+  try {
+    fcntl ??= loadKoffiAddon().load(null).func('int fcntl(int file, int command, int argument)') as Fcntl;
+    const file = statSync(path);
+    for (const descriptor of readdirSync('/proc/self/fd').map(Number)) {
+      if (fcntl(descriptor, F_GETFD, 0) !== 0) continue;
+      // Another thread may have closed the descriptor since.
+      const found = statSync(`/proc/self/fd/${descriptor}`, { throwIfNoEntry: false });
+      if (found?.ino === file.ino && found.dev === file.dev) fcntl(descriptor, F_SETFD, FD_CLOEXEC);
+    }
+  } catch {
+    // An inherited descriptor only delays the release of disk space, which must not stop a member.
+  }
+}
+
+/** Like `loadKoffi` on Linux, but skips the slow search for the addon if another thread has loaded it. */
+function loadKoffiAddon(): Pick<Koffi, 'load'> {
+  const load = createRequire(import.meta.url);
+  if (Object.keys(load.cache).some(path => path.endsWith('/koffi.node'))) return loadKoffi();
+  const mapping = readFileSync('/proc/self/maps', 'utf8')
+    .split('\n')
+    .find(line => line.endsWith('/koffi.node'));
+  return mapping === undefined ? loadKoffi() : load(mapping.slice(mapping.indexOf('/')));
 }
 
 /** libuv's mutexes and condition variables. Each lives in the bytes that are passed for it. */

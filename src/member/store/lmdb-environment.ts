@@ -14,6 +14,10 @@
  *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
  *   - LMDB can split a page into halves that do not fit, so some puts are preceded by a larger one (page-split.ts).
  *   - on macOS, a transaction may have to wait for a semaphore (semaphores.ts).
+ *   - on macOS, every commit is followed by a full sync. LMDB writes its meta page with O_DSYNC, which leaves it in the
+ *     drive's cache there (OpenLDAP's ITS#10454).
+ *   - LMDB opens the data file without O_CLOEXEC (ITS#8579). The flag is added, because a child process would keep the
+ *     space of a removed file in use.
  *
  * Invariants: after a failed commit the environment rejects every use, because a later fsync can succeed although pages
  * of the failed one are gone. A process has one LmdbEnvironment for each file, and awaits close() before it opens the
@@ -23,6 +27,9 @@ import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'no
 import { allDbs } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
+import { syncData } from '../../runtime/file-sync.js';
+import { platform } from '../../runtime/platform.js';
+import { setCloseOnExec } from '../../runtime/system-calls.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
 import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
 import { admissibleBytes, checkSpace, explainRejection, FileReservation } from './disk-space.js';
@@ -101,6 +108,8 @@ export class LmdbEnvironment implements Environment {
   #mappedBytes: number;
   readonly #writer: Writer;
   readonly #reservation: FileReservation;
+  /** The data file, if commits need a full sync of their own. */
+  readonly #syncDescriptor: number | undefined;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
   #pageBytes = 4096;
   /** Created by the first commit, because its size depends on that of a page. */
@@ -169,6 +178,8 @@ export class LmdbEnvironment implements Environment {
       noSync: !durable,
     };
     this.#database = openDatabase(lmdbOptions);
+    setCloseOnExec(dataFileIn(this.directory));
+    this.#syncDescriptor = durable && platform.hasFullSync ? this.#openDataFile() : undefined;
     // lmdb would keep the store after its close, under a name that is new for each generation of the state.
     allDbs.clear();
     const database = this.#database;
@@ -239,6 +250,7 @@ export class LmdbEnvironment implements Environment {
     this.#state = 'writing';
     try {
       this.#database.transactionSync(() => changes(this.#writer));
+      if (this.#syncDescriptor !== undefined) syncData(this.#syncDescriptor);
     } catch (error) {
       this.#state = 'failed';
       throw asStorageError(error, `commit of the ${this.#what} failed`);
@@ -315,6 +327,7 @@ export class LmdbEnvironment implements Environment {
             this.#lastViewDone = () => this.#database.close().then(resolve, reject);
           });
     this.#reservation.close();
+    if (this.#syncDescriptor !== undefined) closeSync(this.#syncDescriptor);
     return this.#closed;
   }
 
@@ -381,6 +394,15 @@ export class LmdbEnvironment implements Environment {
       `the ${this.#what} environment is full: ${bytesEstimate} bytes more do not fit into ${mapBytes} ` +
         `bytes of which ${this.#pagesAllocated * this.#pageBytes} are allocated${detail}`,
     );
+  }
+
+  #openDataFile(): number {
+    try {
+      return openSync(dataFileIn(this.directory), 'r+');
+    } catch (error) {
+      void this.#database.close();
+      throw error;
+    }
   }
 
   #readStats(): void {

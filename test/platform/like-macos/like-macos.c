@@ -4,7 +4,8 @@
  *
  *   semaphores  A process may hold ten System V semaphores (kern.sysv.semume). One more fails with EINVAL.
  *   syncs       Node's and LMDB's syncs are full ones. They take LIKE_MACOS_SYNC_MS instead of their own time. A plain
- *               fsync, which kvorum calls through koffi, takes no time. Neither reaches the disk.
+ *               fsync, which kvorum calls through koffi, takes no time. Neither reaches the disk. A write with
+ *               O_DSYNC counts as cached in the drive until the next full sync.
  *   ports       A TCP port that is held on the wildcard address can be bound on a specific one.
  *
  *   LIKE_MACOS_KEYS=N      ftok returns only N (at most 256) different keys, instead of 65,536 for each disk.
@@ -16,6 +17,7 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -33,7 +35,7 @@ enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A };
 
 static long sync_ms, keys;
 static bool forbids_semget, forbids_semctl;
-static atomic_long full_syncs, plain_syncs, held, refused, refusals_due;
+static atomic_long full_syncs, plain_syncs, cached_writes, held, refused, refusals_due;
 
 __attribute__((constructor)) static void read_settings(void) {
   sync_ms = atol(getenv("LIKE_MACOS_SYNC_MS") ?: "0");
@@ -46,6 +48,7 @@ __attribute__((constructor)) static void read_settings(void) {
 long like_macos_count(const char *name) {
   if (strcmp(name, "full syncs") == 0) return full_syncs;
   if (strcmp(name, "plain syncs") == 0) return plain_syncs;
+  if (strcmp(name, "cached writes") == 0) return cached_writes;
   return strcmp(name, "refused semaphores") == 0 ? refused : -1;
 }
 
@@ -56,9 +59,15 @@ static int fail(int code) {
   return -1;
 }
 
+ssize_t pwrite(int file, const void *bytes, size_t count, off_t offset) {
+  if (fcntl(file, F_GETFL) & O_DSYNC) cached_writes += 1;
+  return syscall(SYS_pwrite64, file, bytes, count, offset);
+}
+
 int fdatasync(int file) {
   (void)file;
   full_syncs += 1;
+  cached_writes = 0;
   usleep(sync_ms * 1000);
   return 0;
 }

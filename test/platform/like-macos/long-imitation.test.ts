@@ -66,6 +66,8 @@ testInImitation('a first start makes its batched syncs with the plain fsync', ru
   run('syncs', { LIKE_MACOS_SYNC_MS: '18' }),
 );
 
+testInImitation('a commit returns only after a full sync of its meta page', run => run('metaPage'));
+
 testInImitation('a port that is held on a wildcard address counts as in use, although it could be bound', run =>
   run('ports'),
 );

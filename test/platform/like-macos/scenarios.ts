@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import koffi from 'koffi';
 import { startCluster } from 'kvorum';
+import { open } from 'lmdb';
 import { LmdbEnvironment } from '../../../src/member/store/lmdb-environment.js';
 import { lockFileIn } from '../../../src/member/store/lock-file.js';
 
@@ -124,6 +125,17 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
     // The number of full syncs depends on how the members batch their first entries.
     console.log(`${count('full syncs')} full syncs`);
     assert.equal(count('plain syncs'), 3 * 8);
+  },
+
+  async metaPage(directory) {
+    const plain = open({ path: join(directory, 'plain'), noSubdir: false, overlappingSync: false });
+    plain.putSync('k', 'v');
+    assert.equal(count('cached writes'), 1, "LMDB alone leaves its meta page in the drive's cache");
+    await plain.close();
+    const store = openStore(directory);
+    put(store, 1);
+    assert.equal(count('cached writes'), 0);
+    await store.close();
   },
 
   async ports() {
