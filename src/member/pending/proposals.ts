@@ -44,6 +44,8 @@ export interface ProposalOptions {
 class Proposal implements CallHandler {
   readonly counter: number;
   readonly startedMs: number;
+  /** The time from which its timeout counts. */
+  waitingSinceMs: number;
   /** The call that waits for the outcome; undefined for an internal proposal of the member. */
   readonly call: OpenCall | undefined;
   /** Only for a login: the auth revision at which the password was compared. */
@@ -71,6 +73,7 @@ class Proposal implements CallHandler {
     this.bytes = data.length;
     this.checksum = data.length < CHECKSUM_BYTES_MIN ? undefined : crc32c(data);
     this.startedMs = startedMs;
+    this.waitingSinceMs = startedMs;
     this.call = call;
     this.authRevision = options?.authRevision;
     this.admission = options?.admission;
@@ -98,6 +101,8 @@ export class Proposals {
   #term = 0;
   /** Whether the last offer has left proposals that wait for earlier ones to be applied. */
   waitsForApply = false;
+  /** The counter of the last proposal with reserved bytes, if it was applied since the last tick. */
+  #releasedCounter: number | undefined;
   #counter: number;
   /** The number of proposals that timed out or whose call ended before they were applied. */
   failed = 0;
@@ -191,6 +196,7 @@ export class Proposals {
   applied(counter: number): Proposal | undefined {
     const proposal = this.#waiting.get(counter);
     if (proposal !== undefined) this.#remove(proposal);
+    if (proposal?.admission !== undefined) this.#releasedCounter = counter;
     return proposal;
   }
 
@@ -211,14 +217,26 @@ export class Proposals {
   }
 
   /**
+   * Restarts the timeouts of the proposals behind one with reserved bytes that was just applied. Their queue is making
+   * progress, and large requests would have waited in the ring without a timeout, too.
+   */
+  #extendTimeouts(nowMs: number): void {
+    const released = this.#releasedCounter;
+    if (released === undefined) return;
+    this.#releasedCounter = undefined;
+    for (const proposal of this.#waiting.values()) if (proposal.counter > released) proposal.waitingSinceMs = nowMs;
+  }
+
+  /**
    * Fails the proposals that are older than `timeoutMs`. Called each tick. As in etcd, the error shows whether Raft had
    * accepted the entry, and whether a leader failure explains the delay.
    */
   tick(nowMs: number, timeoutMs: number, leader: { electedMs: number; electionTimeoutMs: number }): void {
     if (this.#unsent.length > 0) this.#unsent = this.#unsent.filter(({ data }) => data !== undefined);
+    this.#extendTimeouts(nowMs);
     for (const proposal of this.#waiting.values()) {
       // The map is ordered by age, so no later proposal has timed out either.
-      if (nowMs - proposal.startedMs < timeoutMs) break;
+      if (nowMs - proposal.waitingSinceMs < timeoutMs) break;
       const isUnsent = proposal.data !== undefined;
       this.withdraw(proposal);
       const lostFromMs = leader.electedMs - 2 * leader.electionTimeoutMs;

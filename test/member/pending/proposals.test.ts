@@ -168,3 +168,16 @@ test('reserved bytes delay later proposals until their entry is applied or the t
   proposals.applied(2);
   assert.equal(offerInTerm(2), 3, 'an entry of the earlier term releases nothing');
 });
+
+test('applying a proposal with reserved bytes restarts the timeouts of later proposals only', () => {
+  const proposals = new Proposals(0);
+  const admission = { reservedBytes: 10, decide: () => 'admit' as const };
+  for (const counter of [1, 2, 3]) proposals.add(counter, data(counter), 0, undefined, { admission });
+  proposals.offer(fakeRaft(() => 'accepted').raft);
+  proposals.applied(2);
+  const sizes = [7_000, 13_999, 14_000].map(nowMs => {
+    proposals.tick(nowMs, 7_000, STABLE_LEADER);
+    return proposals.size;
+  });
+  assert.deepEqual(sizes, [1, 1, 0]);
+});
