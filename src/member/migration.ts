@@ -2,7 +2,7 @@
  * Migrates a member's directory to the current format, one version after the other, before the log or the state is
  * opened.
  *
- *     m1/  --migration-->  m1/unfinished/  --rename-->  m1/format-2/  -->  everything else in m1/ is removed
+ *     m1/  --migration-->  m1/unfinished/  --rename-->  m1/format-2/  -->  the older files in m1/ are removed
  *
  * The rename is the commit point. After a kill before it, the next start finds the old files complete and starts over.
  * After it the new files are complete, and the next start removes the old ones. Both exist for a while, so the host
@@ -25,6 +25,9 @@ import { checkOwner, inspectStamp } from './store/stamp.js';
  * new format. `stamp` is that of `from`. Throws StorageError.
  */
 export type Migration = (disk: Disk, from: string, to: string, stamp: Stamp) => void;
+
+/** The files of a member in any format. Its directory may also have a user's files, or the lost+found of a mount. */
+const OWN_NAME = /^(stamp|log|uncertain-term|(wal|state|format)-\d+)(\.new)?$/;
 
 /** The first element migrates format 1 to format 2, and so on. */
 export const MIGRATIONS: readonly Migration[] = [migrateToFormat2];
@@ -64,7 +67,7 @@ export function migrateDirectory(
 
 /** Removes the leftovers of a finished or unfinished migration. */
 function removeLeftovers(directory: string, current: string, files: Files): void {
-  const names = files.list(directory);
+  const names = files.list(directory).filter(name => OWN_NAME.test(name) || name === UNFINISHED_FOLDER);
   // The rename must be durable before the old files are removed, also if the process that made it was killed.
   if (current !== directory && names.length > 1) files.syncDirectory(directory);
   for (const name of names) {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { STAMP_FILE } from '../../base/format.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { describeFileError, GIT_IGNORE_FILE } from '../../host/data/files.js';
+import { findMemberFile } from '../../host/data/member-directory.js';
 
 /** The names in a data directory other than the members' folders (host/data/directory.ts). */
 const OWN_NAME = /^(lock|lost\+found|tls|kubeconfig|cluster\.json.*|\.?kvorum-.*)$/;
@@ -12,7 +13,8 @@ const OWN_NAME = /^(lock|lost\+found|tls|kubeconfig|cluster\.json.*|\.?kvorum-.*
 export function writeGitIgnore({ dataDir, logger }: Cluster): void {
   const path = join(dataDir, GIT_IGNORE_FILE);
   try {
-    const isOwn = (name: string): boolean => OWN_NAME.test(name) || existsSync(join(dataDir, name, STAMP_FILE));
+    const isOwn = (name: string): boolean =>
+      OWN_NAME.test(name) || existsSync(findMemberFile(join(dataDir, name), STAMP_FILE));
     const patterns = readdirSync(dataDir).every(isOwn) ? '*\n' : '/kvorum-*.json\n/kubeconfig\n/tls/\n';
     writeFileSync(path, `# Created by kvorum.\n${patterns}`, { flag: 'wx', mode: 0o600 });
   } catch (error) {

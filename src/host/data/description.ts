@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { currentFolder, decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
+import { decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
 import { nameOf } from '../config/option-names.js';
@@ -15,7 +15,7 @@ import {
   readDescriptionFile,
   writeDescription,
 } from './description-file.js';
-import { isSetAside, setAside } from './member-directory.js';
+import { findMemberFile, isSetAside, setAside } from './member-directory.js';
 import { checkMigrationSpace } from './migration-space.js';
 
 export { type ClusterDescription, type DescribedMember, writeDescription } from './description-file.js';
@@ -174,7 +174,7 @@ function listStores(dataDir: string): Store[] {
   }
   return folders
     .map(folder => ({ folder, stamp: readMemberStamp(join(dataDir, folder)) }))
-    .filter(({ folder, stamp }) => stamp !== undefined || existsSync(join(dataDir, folder, 'wal-1')));
+    .filter(({ folder, stamp }) => stamp !== undefined || existsSync(findMemberFile(join(dataDir, folder), 'wal-1')));
 }
 
 type Membership = Pick<ClusterDescription, 'members' | 'removed' | 'added' | 'peers' | 'standsFor'>;
@@ -250,7 +250,7 @@ export function memberFolderName(name: string): string {
 /** Reads the identity header of a member's files; undefined if it is missing or damaged. */
 function readMemberStamp(directory: string): Stamp | undefined {
   try {
-    const file = join(directory, currentFolder(readdirSync(directory)), STAMP_FILE);
+    const file = findMemberFile(directory, STAMP_FILE);
     const stamp = decodeStamp(readFileSync(file), file);
     return 'fault' in stamp ? undefined : stamp;
   } catch {

@@ -36,6 +36,7 @@ import {
 import { checkEtcdFiles } from './etcd-files.js';
 import { describeOwnership, LOST_AND_FOUND, makeDirectories } from './files.js';
 import { DirectoryLock } from './lock.js';
+import { findMemberFile } from './member-directory.js';
 import { sweepTemporaryDirectories } from './temporary.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
 import { Watchdog } from './watchdog.js';
@@ -133,7 +134,7 @@ export class DataDirectory {
     if (found.isDirectory()) {
       const names = readdirSync(path).filter(entry => entry !== LOST_AND_FOUND);
       // A member creates its log first and its identity header last.
-      const isStore = [STAMP_FILE, join('log', 'data.mdb')].some(file => existsSync(join(path, file)));
+      const isStore = [STAMP_FILE, join('log', 'data.mdb')].some(file => existsSync(findMemberFile(path, file)));
       if (names.length === 0 || isStore) return;
     }
     throw foreignFileError(path, `the store of member ${name}`);

@@ -1,16 +1,26 @@
 /**
- * Replaces a member's directory with a rebuilt one, and keeps the previous files.
+ * Finds a member's files, replaces its directory with a rebuilt one, and keeps the previous files.
  *
  *     .m2.rebuilding/  is filled  ──>  m2/ becomes m2.damaged-<time>/  ──>  .m2.rebuilding/ becomes m2/
  *
  * After a kill, m2/ has the previous files, is missing, or is complete. In the first two cases the member stays down and
  * the same command starts over. No member's directory begins with a dot (description.ts).
  */
-import { lstatSync, readlinkSync, rmSync } from 'node:fs';
+import { lstatSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { currentFolder } from '../../base/format.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { renamePath } from '../../runtime/rename.js';
+
+/** Returns the path of one of a member's files, which are in a subfolder after a migration. */
+export function findMemberFile(memberDirectory: string, name: string): string {
+  try {
+    return join(memberDirectory, currentFolder(readdirSync(memberDirectory)), name);
+  } catch {
+    return join(memberDirectory, name);
+  }
+}
 
 /** Returns whether `folder` holds the previous files of a member that was rebuilt. */
 export function isSetAside(folder: string): boolean {

@@ -5,6 +5,7 @@
 import { lstatSync, readdirSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { currentFolder, UNFINISHED_FOLDER } from '../../base/format.js';
+import { LOST_AND_FOUND } from './files.js';
 
 const MIB = 2 ** 20;
 /** With less free space than this, members would reject writes. */
@@ -40,5 +41,6 @@ function diskUsage(path: string, except?: string): number {
   const found = path === except ? undefined : lstatSync(path, { throwIfNoEntry: false });
   if (found === undefined) return 0;
   if (!found.isDirectory()) return found.blocks * BLOCK_BYTES;
-  return readdirSync(path).reduce((sum, name) => sum + diskUsage(join(path, name), except), 0);
+  const names = readdirSync(path).filter(name => name !== LOST_AND_FOUND);
+  return names.reduce((sum, name) => sum + diskUsage(join(path, name), except), 0);
 }

@@ -19,6 +19,7 @@ import { type ClusterDescription, memberFolderName } from './description.js';
 import { etcdDatabasePath, fingerprintEtcdDatabase } from './etcd-files.js';
 import { describeFileError } from './files.js';
 import { setAwaitsInitialKeys } from './initial-keys-marker.js';
+import { findMemberFile } from './member-directory.js';
 import { type Staging, stageInEmptyDirectory, stageInside } from './staging.js';
 import { storeFolders } from './unfinished-restore.js';
 
@@ -102,7 +103,7 @@ function checkImportTarget(dataDir: string, cluster: NewCluster): void {
     throw new StartError('KVORUM_DATA_DIR_IN_USE', `another process has just imported ${dataDir}; start again`);
   }
   // A store under any name shows an earlier import, whose later writes a new one would hide.
-  const stores = readdirSync(dataDir).filter(name => existsSync(join(dataDir, name, STAMP_FILE)));
+  const stores = readdirSync(dataDir).filter(name => existsSync(findMemberFile(join(dataDir, name), STAMP_FILE)));
   for (const folder of [...storeFolders(cluster), ...stores]) {
     const path = join(dataDir, folder);
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) continue;

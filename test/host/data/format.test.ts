@@ -68,6 +68,19 @@ test('a data directory of the first release opens with all data, and is migrated
   assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 2);
 });
 
+test("a migration keeps the user's files, and the folder still counts as a member's store", async () => {
+  writeFileSync(join(directory, 'm1', 'notes.txt'), '');
+  mkdirSync(join(directory, 'm1', 'lost+found'));
+  await (await startCluster(withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory }))).close();
+  assert.deepEqual(readdirSync(join(directory, 'm1')).sort(), ['format-2', 'lost+found', 'notes.txt']);
+  const opened = DataDirectory.open(directory, { ephemeral: false });
+  try {
+    assert.doesNotThrow(() => opened.checkMemberDirectory('m1'));
+  } finally {
+    opened.close();
+  }
+});
+
 test('a newer format in one member rejects the start before any member is written to', async () => {
   rewriteStamp('m3', { formatVersion: 3 });
   const before = readAllFiles();
