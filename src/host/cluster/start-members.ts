@@ -4,13 +4,14 @@ import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberReport } from '../../transport/control.js';
+import { Scalar } from '../../transport/metric-cells.js';
 import { nameOf } from '../config/option-names.js';
 import type { DamageReport } from './damage-report.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 import type { Topology } from './topology.js';
 
-/** How long a start waits for a leader and for the published attributes of every member. */
+/** How long a start waits for a leader and for the published attributes of every member, after the replay of the log. */
 const READY_TIMEOUT_MS = 30_000;
 /** How often a start that is waiting checks for damaged members. */
 const POLL_MS = 20;
@@ -25,8 +26,8 @@ export async function startMembers(
   membership: MembershipManager,
 ): Promise<void> {
   const deferredLogs = starting.map(member => member.deferDamageLog());
-  await openMembers(starting, Math.floor(membership.members.length / 2) + 1);
-  await waitUntilReady(starting, damage, topology, membership);
+  const lastIndex = await openMembers(starting, Math.floor(membership.members.length / 2) + 1);
+  await waitUntilReady(starting, lastIndex, damage, topology, membership);
   await membership.reconciled;
   for (const log of deferredLogs) log();
 }
@@ -35,9 +36,9 @@ export async function startMembers(
  * Starts the members and lets one of them campaign. In a new cluster all logs are equal, so it is the member that
  * completes a majority, while the others still start. Otherwise it is the one with the best log, once all have started.
  * No election timeout runs until then, because the member that takes longest to start may have entries that the others
- * have lost.
+ * have lost. Returns the last index of the best log.
  */
-async function openMembers(members: readonly MemberSupervisor[], majority: number): Promise<void> {
+async function openMembers(members: readonly MemberSupervisor[], majority: number): Promise<number> {
   let bootstrapped = 0;
   const open = async (member: MemberSupervisor) => {
     const report = await member.boot();
@@ -51,6 +52,7 @@ async function openMembers(members: readonly MemberSupervisor[], majority: numbe
   const [best] = opened.sort((a, b) => compareCandidates(b.report, a.report));
   if (bootstrapped < majority) best?.member.handle.campaign();
   for (const allow of deferredElections) allow();
+  return best?.report.lastIndex ?? 0;
 }
 
 function compareCandidates(a: MemberReport, b: MemberReport): number {
@@ -59,6 +61,7 @@ function compareCandidates(a: MemberReport, b: MemberReport): number {
 
 async function waitUntilReady(
   starting: readonly MemberSupervisor[],
+  lastIndex: number,
   damage: DamageReport,
   topology: Topology<MemberSupervisor>,
   membership: MembershipManager,
@@ -67,6 +70,7 @@ async function waitUntilReady(
   const hasAbsent = membership.members.some(member => !starting.includes(member) && member.handle.starts === 0);
   const majority = Math.floor(membership.members.length / 2) + 1;
   const waiting = new Set(starting);
+  const replay = { entries: 0, elapsedMs: 0 };
   for (;;) {
     const elapsedMs = realClock.nowMs() - startMs;
     const intact = starting.filter(member => member.damage === undefined);
@@ -82,7 +86,9 @@ async function waitUntilReady(
       if (hasAbsent) return;
       throw damage.noQuorumError();
     }
-    if (elapsedMs >= READY_TIMEOUT_MS) throw noLeaderError(damage);
+    const entries = countApplied(starting, lastIndex);
+    if (entries > replay.entries) Object.assign(replay, { entries, elapsedMs });
+    if (elapsedMs - replay.elapsedMs >= READY_TIMEOUT_MS) throw noLeaderError(damage);
     const poll = new AbortController();
     // A member that was removed just before the last stop learns of it now, and is not waited for.
     const ready = pending.map(member =>
@@ -91,6 +97,11 @@ async function waitUntilReady(
     await Promise.race([...ready, sleep(realClock, POLL_MS, { signal: poll.signal })]);
     poll.abort();
   }
+}
+
+/** Returns the progress of the replay. Later entries do not count, because repeated elections would add them forever. */
+function countApplied(members: readonly MemberSupervisor[], lastIndex: number): number {
+  return members.reduce((sum, { handle }) => sum + Math.min(handle.metrics.get(Scalar.proposalsApplied), lastIndex), 0);
 }
 
 function noLeaderError(damage: DamageReport): StartError {
