@@ -253,8 +253,9 @@ export class AuthStore {
     if (roleName !== ROOT && !this.#roles.has(roleName)) return EtcdErrorCode.RoleNotFound;
     if (user.roles.includes(roleName)) return undefined;
     const changed = { ...user, roles: [...user.roles, roleName].sort(compareNames) };
-    if (encodeUser(changed).length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
-    this.#putUser(userName, changed);
+    const value = encodeUser(changed);
+    if (value.length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
+    this.#putUser(userName, changed, value);
     this.#incrementRevision();
     return undefined;
   }
@@ -300,8 +301,9 @@ export class AuthStore {
     const role = this.#roles.get(roleName);
     if (role === undefined) return EtcdErrorCode.RoleNotFound;
     const changed = { ...role, keyPermission: withPermission(role.keyPermission, granted) };
-    if (encodeRole(changed).length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
-    this.#putRole(roleName, changed);
+    const value = encodeRole(changed);
+    if (value.length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
+    this.#putRole(roleName, changed, value);
     this.#incrementRevision();
     return undefined;
   }
@@ -350,15 +352,13 @@ export class AuthStore {
     this.#storage.put('auth', ENABLED_KEY, new Uint8Array([enabled ? 1 : 0]));
   }
 
-  #putUser(name: string, user: UserRecord): void {
-    const value = encodeUser(user);
+  #putUser(name: string, user: UserRecord, value = encodeUser(user)): void {
     this.#storage.put('authUsers', user.name, value);
     this.#users.set(name, decodeUser(value));
     this.#permissionCache.delete(name);
   }
 
-  #putRole(name: string, role: RoleRecord): void {
-    const value = encodeRole(role);
+  #putRole(name: string, role: RoleRecord, value = encodeRole(role)): void {
     this.#storage.put('authRoles', role.name, value);
     this.#roles.set(name, decodeRole(value));
     this.#permissionCache.clear();
