@@ -4,7 +4,7 @@
  *
  * Leases, users, roles and members repeat their key in their value. Other tables have a few fixed keys.
  */
-import { compareBytes, utf8Decode } from '../base/bytes.js';
+import { equalBytes, utf8Decode } from '../base/bytes.js';
 import { ProtoError } from '../base/proto.js';
 import { idFromHex, idToHex } from '../wire/ids.js';
 import { decodeLeaseRecord, leaseKey } from '../wire/lease-record.js';
@@ -24,12 +24,12 @@ const KEY_CHECKS: Record<Table, KeyCheck> = {
   members: (key, value) => utf8Decode(key) === idToHex(decodeMemberRecord(value)?.member.id ?? 0n),
   membersRemoved: key => idFromHex(utf8Decode(key) ?? '') !== undefined,
   cluster: fixedKeys(CLUSTER_VERSION_KEY, DOWNGRADE_KEY),
-  lease: (key, value) => isSame(key, leaseKey(decodeLeaseRecord(value).id)),
+  lease: (key, value) => equalBytes(key, leaseKey(decodeLeaseRecord(value).id)),
   alarm: isAlarmKey,
   auth: fixedKeys(ENABLED_KEY, REVISION_KEY),
   authUsers: (key, value) => isKeyOfName(key, decodeUser(value).name),
   authRoles: (key, value) => isKeyOfName(key, decodeRole(value).name),
-  lab: (key, value) => isSame(key, HISTORY_KEY) || isCheckpoint(key, value),
+  lab: (key, value) => equalBytes(key, HISTORY_KEY) || isCheckpoint(key, value),
 };
 
 /** Throws StorageError `corrupt` if a key of a small table is not the one that was written. */
@@ -51,13 +51,9 @@ export function isValidTableKey(table: Table, key: Uint8Array, value: Uint8Array
 
 /** Accepts the given keys, and keys of another length, which a newer release may have added. */
 function fixedKeys(...known: Uint8Array[]): KeyCheck {
-  return key => known.some(other => isSame(key, other)) || known.every(other => other.length !== key.length);
+  return key => known.some(other => equalBytes(key, other)) || known.every(other => other.length !== key.length);
 }
 
 function isCheckpoint(key: Uint8Array, value: Uint8Array): boolean {
-  return isSame(key, checkpointKey(decode('kvorumpb.Checkpoint', value)));
-}
-
-function isSame(left: Uint8Array, right: Uint8Array): boolean {
-  return compareBytes(left, right) === 0;
+  return equalBytes(key, checkpointKey(decode('kvorumpb.Checkpoint', value)));
 }
