@@ -16,6 +16,7 @@
 import { assert } from '../base/assert.js';
 import {
   copyInto,
+  Flag,
   FRAME_BYTES_DEFAULT,
   FRAME_HEADER_BYTES,
   FrameType,
@@ -143,22 +144,27 @@ export class SendSide {
     return !stream.needsDrain;
   }
 
-  /** Queues data without copying it. */
-  parts(stream: Stream, parts: readonly Uint8Array[]): void {
+  /** Queues the rest of a response without copying it. */
+  parts(stream: Stream, parts: readonly Uint8Array[], trailers: HeaderSet): void {
     for (const part of parts) this.#enqueue(stream, part);
+    this.end(stream, trailers);
     this.#schedule(stream);
     this.pump();
   }
 
-  /** Queues the trailers of a stream. */
+  /** Queues the trailers of a stream. If they are empty, a DATA frame ends it: some clients reject an empty block. */
   end(stream: Stream, trailers: HeaderSet): void {
     assert(stream.trailers === undefined, 'a stream ended twice', { stream: stream.id });
-    if (stream.queuedBytes === 0) {
+    if (stream.queuedBytes > 0) {
+      stream.trailers = trailers;
+      this.#countResponseBytes(stream.queuedBytes);
+    } else if (trailers.fields.length > 0) {
       this.headers(stream, trailers, true);
-      return;
+    } else {
+      const at = this.#output.reserve(FRAME_HEADER_BYTES);
+      writeFrameHeader(this.#output.bytes, at, 0, FrameType.Data, Flag.EndStream, stream.id);
+      this.#localEnd(stream);
     }
-    stream.trailers = trailers;
-    this.#countResponseBytes(stream.queuedBytes);
   }
 
   /** Discards the queued data of a closed stream. */
@@ -212,7 +218,8 @@ export class SendSide {
   #sendFrame(stream: Stream): void {
     const length = Math.min(stream.queuedBytes, stream.sendWindow, this.windowBytes, this.frameBytesMax);
     const at = this.#output.reserve(FRAME_HEADER_BYTES + length);
-    const to = writeFrameHeader(this.#output.bytes, at, length, FrameType.Data, 0, stream.id);
+    const isLast = length === stream.queuedBytes && stream.trailers?.fields.length === 0;
+    const to = writeFrameHeader(this.#output.bytes, at, length, FrameType.Data, isLast ? Flag.EndStream : 0, stream.id);
     this.#copyQueued(stream, this.#output.bytes, to, length);
     stream.queuedBytes -= length;
     this.#count(-length);
@@ -221,7 +228,8 @@ export class SendSide {
     if (stream.queuedBytes > 0) {
       this.#schedule(stream);
     } else if (stream.trailers !== undefined) {
-      this.headers(stream, stream.trailers, true);
+      if (isLast) this.#localEnd(stream);
+      else this.headers(stream, stream.trailers, true);
       return;
     }
     if (stream.needsDrain && stream.queuedBytes <= this.#limits.streamDrainBytes / 2) {

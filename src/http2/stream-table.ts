@@ -266,8 +266,7 @@ export class StreamTable implements StreamOwner {
   respondInParts(stream: Stream, headers: HeaderSet, parts: readonly Uint8Array[], trailers: HeaderSet): void {
     if (!this.#maySend(stream, Number.MAX_SAFE_INTEGER)) return;
     this.send.headers(stream, headers, false);
-    this.send.parts(stream, parts);
-    this.send.end(stream, trailers);
+    this.send.parts(stream, parts, trailers);
     this.#options.notifyOutput();
   }
 

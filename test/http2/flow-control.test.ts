@@ -1,10 +1,12 @@
 /**
  * Flow control in both directions (RFC 9113 §5.2, §6.9), back-pressure, and fairness between streams.
  */
+
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ErrorCode } from '../../src/http2/error-codes.js';
 import { readUint31 } from '../../src/http2/frames.js';
+import { HeaderSet } from '../../src/http2/hpack/encoder.js';
 import { SEGMENT_BYTES } from '../../src/http2/output.js';
 import type { Stream } from '../../src/http2/stream.js';
 import {
@@ -323,4 +325,24 @@ it('streaming responses do not count toward connection backpressure', () => {
   assert.deepEqual(peer.backpressure, []);
   stream.end(END_TRAILERS);
   assert.deepEqual(peer.backpressure, [true]);
+});
+
+it('a response without trailers ends with its last DATA frame', () => {
+  const none = new HeaderSet([]);
+  const peer = Peer.open({}, [[Setting.InitialWindowSize, 6]]);
+  const summarize = () =>
+    peer.frames().map(({ type, flags, payload }) => (type === FrameType.Data ? [payload.length, flags] : type));
+  peer.send(headersFrame(1, true));
+  peer.request.stream.respondInParts(OK_HEADERS, [new Uint8Array(10)], none);
+  assert.deepEqual(summarize(), [FrameType.Headers, [6, 0]]);
+  peer.send(windowUpdateFrame(1, 4));
+  assert.deepEqual(summarize(), [[4, Flag.EndStream]]);
+
+  peer.send(headersFrame(3, true));
+  const { stream } = peer.requests.at(-1)!;
+  stream.sendHeaders(OK_HEADERS, false);
+  stream.sendData(EMPTY, new Uint8Array(6), false);
+  stream.end(none);
+  assert.deepEqual(summarize(), [FrameType.Headers, [6, 0], [0, Flag.EndStream]]);
+  assert.ok(peer.requests.every(request => request.stream.localEnded));
 });

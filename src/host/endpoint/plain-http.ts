@@ -180,13 +180,13 @@ function unescaped(path: string): string {
   }
 }
 
-/** Redirects a path with `//`, `/./` or `/../` to the clean one, as Go's server does. */
+/** Redirects a path with `//`, `/./` or `/../` to the clean one, as Go's server does. Status 307 keeps the method. */
 function redirect(exchange: Exchange, path: string): void {
   const escaped = encodeURI(path).replace(/[?#]/g, encodeURIComponent);
   const location: HeaderPair = ['Location', `${escaped}${/\?[^#]*/.exec(exchange.target)?.[0] ?? ''}`];
-  if (exchange.method !== 'GET' && exchange.method !== 'HEAD') return exchange.respond(301, [location], '');
+  if (exchange.method !== 'GET' && exchange.method !== 'HEAD') return exchange.respond(307, [location], '');
   const type: HeaderPair = ['Content-Type', 'text/html; charset=utf-8'];
-  exchange.respond(301, [type, location], `<a href="${escapeHtml(location[1])}">Moved Permanently</a>.\n\n`);
+  exchange.respond(307, [type, location], `<a href="${escapeHtml(location[1])}">Temporary Redirect</a>.\n\n`);
 }
 
 function rejectMethod(exchange: Exchange): void {

@@ -73,7 +73,7 @@ export class Http2Exchange implements Exchange, StreamReceiver {
     const length: HeaderPair = ['content-length', String(bytes.length)];
     const set = this.#headerSet(status, [...headers, length]);
     if (bytes.length === 0 || this.method === 'HEAD') this.#stream.sendHeaders(set, true);
-    else this.#stream.respond(set, EMPTY_BYTES, bytes, NO_TRAILERS, true);
+    else this.#stream.respondInParts(set, [bytes], NO_TRAILERS);
     this.#ended();
   }
 
