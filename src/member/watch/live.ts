@@ -118,10 +118,11 @@ export class Live {
   #respond(group: WatcherGroup, from: number, to: number): void {
     const firstMain = this.#mains[from]!;
     const lastMain = this.#mains[to - 1]!;
+    const mustWait = this.#writer.isFull && this.#writer.mustWait(totalEventSize(this.#events, from, to));
     let body: Uint8Array | undefined;
     for (const watcher of group.watchers) {
       if (watcher.next > lastMain) continue;
-      if (watcher.stream.credit <= 0 || this.#bytesLeft < 0) {
+      if (watcher.stream.credit <= 0 || this.#bytesLeft < 0 || mustWait) {
         this.#lagging.push(watcher);
       } else if (watcher.fragment || watcher.next > firstMain) {
         this.#sendToWatcher(watcher, from, to);

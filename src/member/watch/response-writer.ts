@@ -6,9 +6,13 @@
  * A stream without credit gets no events. Its watchers then fall behind in the store, which costs no memory (V9).
  * Responses to requests are always sent, because the client waits for each of them.
  *
- * Bytes sent beyond a credit stay in memory until the client reads them. Events are combined into large responses, as
- * in etcd, as long as all streams together have not overdrawn much. One revision can be far larger than such a
- * batch. The unread bytes of those oversized responses are limited for all streams together.
+ * etcd sends one response for each live revision, and the history that a watcher requests in responses of any size. Most
+ * gRPC clients reject a message above 4 MiB. To be accepted or rejected as with etcd, only the revisions of etcd's first
+ * response of history are combined into a large batch.
+ *
+ * Bytes sent beyond a credit stay in memory until the client reads them, so batches are large only as long as all
+ * streams together have not overdrawn much. One revision can be far larger than a batch. The unread bytes of those
+ * oversized responses are limited for all streams together.
  */
 
 import { BODY_BYTES_MAX } from '../../transport/layout.js';
@@ -45,13 +49,14 @@ export interface WatchResponseWriterOptions {
   readonly times?: SendTimes;
   /** Responses of this size or larger are split into fragments if the watcher requested fragments. */
   readonly responseBytesMax: number;
-  /** The size up to which events are combined into one response; 12 MiB by default. */
+  /** The size up to which history is combined into one response; 12 MiB by default. */
   readonly batchBytesMax?: number;
 }
 
 /** Large enough for ten 1 MiB values, and small enough to handle in one turn. */
 const BATCH_BYTES_MAX_DEFAULT = Math.min(12 * 1024 * 1024, BODY_BYTES_MAX / 4);
-/** Total overdraft of all streams at which responses are limited to half of `responseBytesMax`. */
+const SMALL_BATCH_BYTES_MAX = 1024 * 1024;
+/** Total overdraft of all streams at which all batches are small. */
 const OVERDRAWN_BYTES_MAX = 64 * 1024 * 1024;
 /** Total size of the unread oversized responses at which further ones wait. */
 const OVERSIZED_BYTES_MAX = 2 * BODY_BYTES_MAX;
@@ -75,11 +80,11 @@ export class WatchResponseWriter {
     this.#options = { ...options, responseBytesMax: Math.min(options.responseBytesMax, BODY_BYTES_MAX) };
   }
 
-  /** Target size of a response: only one with a single revision is larger. */
-  get targetBytes(): number {
+  /** Returns the target size of a response: only one with a single revision is larger. */
+  targetBytes(isHistory: boolean): number {
     const { responseBytesMax, batchBytesMax = BATCH_BYTES_MAX_DEFAULT } = this.#options;
-    const small = responseBytesMax / 2;
-    return this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(small, batchBytesMax) : small;
+    const small = Math.min(responseBytesMax / 2, SMALL_BATCH_BYTES_MAX);
+    return isHistory && this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(small, batchBytesMax) : small;
   }
 
   /** Whether oversized responses have to wait until clients have read earlier ones. */
@@ -176,15 +181,15 @@ export class WatchResponseWriter {
 
   /**
    * Finds the end of the response that begins at `from`. A response ends between two revisions, when it is large or has
-   * many revisions. mains[i] is the revision of events[i].
+   * many revisions. mains[i] is the revision of events[i]. Revisions before `historyEnd` are requested history.
    */
-  responseEnd(mains: readonly number[], events: readonly Uint8Array[], from: number): number {
+  responseEnd(mains: readonly number[], events: readonly Uint8Array[], from: number, historyEnd = 0): number {
     let bytes = 0;
     let end = from;
     for (let revisions = 0; revisions < REVISIONS_MAX && end < events.length; revisions += 1) {
       let next = end;
       for (; next < events.length && mains[next] === mains[end]; next += 1) bytes += eventSize(events[next]!);
-      if (revisions > 0 && bytes > this.targetBytes) break;
+      if (revisions > 0 && bytes > this.targetBytes(mains[end]! < historyEnd)) break;
       end = next;
     }
     return end;

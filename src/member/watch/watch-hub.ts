@@ -23,7 +23,7 @@ import { rangeEndOf } from '../mvcc/range.js';
 import { CatchUp } from './catch-up.js';
 import { Live } from './live.js';
 import { ProgressTimers } from './progress-timers.js';
-import { WatchResponseWriter, type WatchResponseWriterOptions } from './response-writer.js';
+import { REVISIONS_MAX, WatchResponseWriter, type WatchResponseWriterOptions } from './response-writer.js';
 import { Stream, Watcher, WatcherState } from './watcher.js';
 import { Watchers } from './watchers.js';
 
@@ -217,8 +217,7 @@ export class WatchHub {
   #create(stream: Stream, request: CreateRequest, nowMs: number): void {
     const { currentRevision } = this.#mvcc;
     const key = request.key.length === 0 ? FIRST_KEY : request.key;
-    const cancelReason =
-      this.#permissions.checkWatch(stream.id, key, request.range_end) ?? validateCreateRequest(stream, key, request);
+    const cancelReason = this.#checkCreateRequest(stream, key, request);
     if (cancelReason !== undefined) {
       const watchId = INVALID_WATCH_ID;
       this.#writer.sendNotice(stream, currentRevision, { watchId, created: true, canceled: true, cancelReason });
@@ -235,7 +234,9 @@ export class WatchHub {
       request.filters.includes(FILTER_NO_DELETE),
       request.prev_kv,
     );
-    const watcher = new Watcher(stream, watchId, group, start, next, request.fragment, request.progress_notify);
+    const historyEnd = Math.min(currentRevision + 1, next + REVISIONS_MAX);
+    const { fragment, progress_notify: progressNotify } = request;
+    const watcher = new Watcher(stream, watchId, group, start, next, fragment, progressNotify, historyEnd);
     stream.startMax = Math.max(stream.startMax, start);
     this.#writer.sendNotice(stream, currentRevision, { watchId, created: true });
     this.#watchers.add(watcher, synced);
@@ -243,6 +244,17 @@ export class WatchHub {
       stream.progressWatchers += 1;
       if (stream.progressWatchers === 1) this.#timers.add(stream, nowMs);
     }
+  }
+
+  /** Returns the reason why the watcher cannot be created, or undefined if it can. The checks are in etcd's order. */
+  #checkCreateRequest(stream: Stream, key: Uint8Array, request: CreateRequest): string | undefined {
+    if (request.start_revision < 0n) return WatchCancelReason.NegativeStart;
+    const denial = this.#permissions.checkWatch(stream.id, key, request.range_end);
+    if (denial !== undefined) return denial;
+    const to = rangeEndOf(request.range_end);
+    if (to !== undefined && to !== null && compareBytes(key, to) >= 0) return WatchCancelReason.EmptyRange;
+    const taken = request.watch_id !== 0n && stream.watchers.has(request.watch_id);
+    return taken ? WatchCancelReason.DuplicateId : undefined;
   }
 
   #cancel(stream: Stream, watchId: bigint): void {
@@ -307,15 +319,6 @@ export class WatchHub {
     }
     this.#writer.fanOut(body, 0);
   };
-}
-
-/** Returns the reason why the watcher cannot be created, or undefined if the request is valid. */
-function validateCreateRequest(stream: Stream, key: Uint8Array, request: CreateRequest): WatchCancelReason | undefined {
-  if (request.start_revision < 0n) return WatchCancelReason.NegativeStart;
-  const to = rangeEndOf(request.range_end);
-  if (to !== undefined && to !== null && compareBytes(key, to) >= 0) return WatchCancelReason.EmptyRange;
-  const taken = request.watch_id !== 0n && stream.watchers.has(request.watch_id);
-  return taken ? WatchCancelReason.DuplicateId : undefined;
 }
 
 /** Returns the range_end that encodes `to`. */

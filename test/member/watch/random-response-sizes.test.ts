@@ -1,0 +1,44 @@
+/** A gRPC client with the default limit accepts every watch response that it would accept from etcd. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Prng } from '../../../src/base/prng.js';
+import { encode } from '../../../src/wire/schema.js';
+import { seeds } from '../../support/seeds.js';
+import { FROM_KEY, WatchFixture } from './support.js';
+
+const CLIENT_BYTES_MAX = 4 * 1024 * 1024;
+const PUTS = 40;
+
+test('only requested history is batched above 4 MiB, also for a watcher that falls behind', () => {
+  for (const seed of seeds(2, 10)) {
+    const prng = new Prng(seed);
+    const createdAt: number[] = [];
+    const received: number[] = [];
+    const fixture = new WatchFixture({
+      observe: (stream, response) => {
+        received[stream] = (received[stream] ?? 0) + response.events.length;
+        const isLive = response.events.some(({ kv }) => Number(kv?.mod_revision) > createdAt[stream]!);
+        assert.ok(
+          !isLive || encode('etcdserverpb.WatchResponse', response).length <= CLIENT_BYTES_MAX,
+          `SEEDS=${seed}`,
+        );
+      },
+    });
+    const read = (): void => {
+      for (const stream of createdAt.keys()) fixture.take(stream);
+      fixture.settle();
+    };
+    for (let put = 0; put < PUTS; put += 1) {
+      if (put === 0 || prng.nextBelow(16) === 0) {
+        const stream = createdAt.push(fixture.mvcc.currentRevision) - 1;
+        const range = prng.nextBelow(2) === 0 && { range_end: FROM_KEY };
+        fixture.open(stream);
+        fixture.create(stream, 'k', { ...range, start_revision: 2, prev_kv: prng.nextBelow(2) === 0 });
+      }
+      fixture.put(['k', 'v'.repeat(prng.nextBelow(800_000))]);
+      if (prng.nextBelow(16) === 0) read();
+    }
+    for (let round = 0; round < PUTS; round += 1) read();
+    assert.deepEqual(new Set(received), new Set([PUTS]), `SEEDS=${seed}`);
+  }
+});
