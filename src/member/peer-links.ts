@@ -7,7 +7,8 @@
  * and disconnects them when that thread has exited permanently. Raft manages the membership itself.
  *
  * A peer counts as connected while messages arrive from it. Followers have no Raft messages for each other, so every
- * member sends every peer a keep-alive each KEEP_ALIVE_INTERVAL_MS.
+ * member sends every peer a keep-alive each KEEP_ALIVE_INTERVAL_MS. For a peer in another process, the bridge
+ * provides the first message as soon as the connection is open, because etcd counts from that moment.
  *
  * Keep-alives also measure the round-trip time for metrics, like the probes of etcd's rafthttp: the peer responds
  * immediately.
@@ -21,7 +22,7 @@ import { EMPTY_BYTES } from '../base/bytes.js';
 import { Prng } from '../base/prng.js';
 import type { MemberBoot, PeerConnection } from '../transport/control.js';
 import { Doorbell, Wakeup } from '../transport/doorbell.js';
-import { EnvelopeKind, FLAG_CAN_WAIT } from '../transport/envelope.js';
+import { Alive, EnvelopeKind, FLAG_CAN_WAIT } from '../transport/envelope.js';
 import { LinkFaultCells } from '../transport/faults.js';
 import { REMOTE_MESSAGE_BYTES } from '../transport/layout.js';
 import { type MetricCells, PeerHistogram, PeerScalar } from '../transport/metric-cells.js';
@@ -65,9 +66,6 @@ const SILENCE_MAX_MS = 5_000;
 
 /** How many proposals of a peer are remembered to detect duplicates. A link delays at most 4,096 messages. */
 const RECENT_PROPOSALS_MAX = 4_096;
-
-/** The `aux` value of a keep-alive. */
-const Alive = { ping: 0, pong: 1 } as const;
 
 interface Peer {
   readonly id: MemberId;
@@ -340,6 +338,7 @@ export class PeerLinks {
   }
 
   #handleKeepAlive(peer: Peer, aux: number, id: number): void {
+    if (aux === Alive.connected) return;
     if (aux === Alive.ping) {
       peer.due = Wakeup.always;
       peer.sender.trySend(EnvelopeKind.Alive, Alive.pong, id, EMPTY_BYTES);

@@ -120,3 +120,6 @@ export function sourceOf(aux: number): number {
 
 /** Flags are six bits wide: [0, 0x3f]. */
 export const FLAGS_MAX = 0x3f;
+
+/** The `aux` value of an Alive record. `connected` comes from a bridge, not from its peer. */
+export const Alive = { ping: 0, pong: 1, connected: 2 } as const;

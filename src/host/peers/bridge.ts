@@ -10,10 +10,11 @@
  * that can wait share the system call of the next urgent one, or are sent after HOLD_MS. A remote leader cannot ring the
  * local member's doorbell, so the bridge does that after WAKE_MS.
  */
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Doorbell, Wakeup } from '../../transport/doorbell.js';
-import { EnvelopeKind, FLAG_CAN_WAIT } from '../../transport/envelope.js';
+import { Alive, EnvelopeKind, FLAG_CAN_WAIT } from '../../transport/envelope.js';
 import { Receiver } from '../../transport/receiver.js';
 import { Sender } from '../../transport/sender.js';
 import type { LocalMember } from '../cluster/remote-members.js';
@@ -82,6 +83,8 @@ export class Bridge implements PeerLinkHandler {
   }
 
   onConnect(): void {
+    this.onFrame(EnvelopeKind.Alive, Alive.connected, 0, EMPTY_BYTES);
+    this.onBatchEnd();
     this.#events.connected();
   }
 

@@ -8,6 +8,7 @@ import { EntryType, MessageType } from '../../../../src/member/raft/types.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
 import { Method } from '../../../../src/wire/methods.js';
 import { KVORUM_ETCD } from '../../../support/command.js';
+import { scrape } from '../../../support/exposition.js';
 import { READY_MESSAGE, startServer } from '../../../support/server.js';
 import { eventually } from '../../../support/wait.js';
 import { openPort } from './harness.js';
@@ -24,6 +25,12 @@ test('a malformed message of any kind closes the connection, and the member keep
   const { id } = table.members[0] as { id: string };
   const faulty = await openPort(t, 'f', { clusterId: table.clusterId });
   faulty.port.setPeers(table.members);
+  await t.test('a peer counts as connected before its first message', async () => {
+    await eventually(
+      async () => (await scrape(endpoint)).sum('etcd_network_active_peers'),
+      count => count === 1,
+    );
+  });
   const proposal = {
     ...draftMessage(MessageType.Prop, 0xfn, BigInt(`0x${id}`), 0),
     entries: [{ type: EntryType.Normal, term: 0, index: 0, data: GARBAGE }],
