@@ -8,8 +8,8 @@
  * right sign and magnitude beyond it. That is enough to compare revisions and limits. `bigint64` and `uint64` keep all
  * 64 bits. Byte fields are views of the input and are valid as long as it is.
  *
- * Input is untrusted: malformed data always throws ProtoError, never another error, with the texts of etcd's Go
- * decoder. Varints longer than ten bytes are malformed; excess bits of the tenth byte are dropped.
+ * Input is untrusted: malformed data always throws ProtoError, never another error.
+ * Varints longer than ten bytes are malformed; excess bits of the tenth byte are dropped.
  */
 import { assert } from './assert.js';
 import { copyBytes, utf8Decode, utf8EncodeInto } from './bytes.js';
@@ -171,7 +171,7 @@ export class ProtoReader {
     return this.end;
   }
 
-  /** Skips the value of an unknown field, including the contents of a group. */
+  /** Skips the value of a field with an unknown number or another wire type, including the contents of a group. */
   skip(tag: number): void {
     const wireType = tag & 7;
     if (wireType === WireType.Varint) this.varint();
@@ -181,16 +181,6 @@ export class ProtoReader {
     else if (wireType === WireType.StartGroup) this.skipGroup();
     else if (wireType === WireType.EndGroup) throw new ProtoError('proto: wiretype end group for non-group');
     else throw new ProtoError(`proto: illegal wireType ${wireType}`);
-  }
-
-  /**
-   * Handles a tag that the decoder did not match. A field listed in `names` (indexed by field number) has the wrong
-   * wire type, which is an error. Any other field is unknown and is skipped.
-   */
-  skipUnknown(tag: number, names: readonly string[]): void {
-    const name = names[tag >>> 3];
-    if (name === undefined || name === '') this.skip(tag);
-    else throw new ProtoError(`proto: wrong wireType = ${tag & 7} for field ${name}`);
   }
 
   /** Reads a length prefix. Throws if fewer bytes remain. */

@@ -133,9 +133,6 @@ export function newInternalRequest(): InternalRequest {
   return { field: 0, bodyStart: 0, bodyEnd: 0, idMember: 0, idCounter: 0, username: '', authRevision: 0 };
 }
 
-const HEADER_FIELDS = ['', 'ID', 'Username', 'AuthRevision'];
-const ID_FIELDS = ['', 'ID'];
-
 /**
  * Decodes an entry's header into `target` and locates its request without decoding it. Throws ProtoError.
  *
@@ -166,7 +163,7 @@ export function decodeInternalRequest(source: Uint8Array, target: InternalReques
     } else if (tag === 0x08) {
       readId(reader, target);
     } else {
-      reader.skipUnknown(tag, ID_FIELDS);
+      reader.skip(tag);
     }
   }
 }
@@ -177,7 +174,7 @@ function readHeader(reader: ProtoReader, target: InternalRequest): void {
     if (tag === 0x08) readId(reader, target);
     else if (tag === 0x12) target.username = reader.string();
     else if (tag === 0x18) target.authRevision = reader.int64();
-    else reader.skipUnknown(tag, HEADER_FIELDS);
+    else reader.skip(tag);
   }
 }
 

@@ -70,8 +70,6 @@ export interface CompactionRequest {
   readonly physical: boolean;
 }
 
-const KEY_VALUE_FIELDS = ['', 'Key', 'CreateRevision', 'ModRevision', 'Version', 'Value', 'Lease'];
-
 export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   return readKeyValue(new ProtoReader(bytes));
 }
@@ -92,7 +90,7 @@ export function readKeyValue(reader: ProtoReader): KeyValue {
     else if (tag === 0x20) version = reader.int64();
     else if (tag === 0x2a) value = reader.bytes();
     else if (tag === 0x30) lease = reader.bigint64();
-    else reader.skipUnknown(tag, KEY_VALUE_FIELDS);
+    else reader.skip(tag);
   }
   return { key, createRevision, modRevision, version, value, lease };
 }
@@ -124,23 +122,6 @@ export function keyValueWithoutValue(bytes: Uint8Array): Uint8Array {
   const kv = decodeKeyValue(bytes);
   return kv.value.length === 0 ? bytes.slice() : encodeKeyValue({ ...kv, value: EMPTY_BYTES });
 }
-
-const RANGE_FIELDS = [
-  '',
-  'Key',
-  'RangeEnd',
-  'Limit',
-  'Revision',
-  'SortOrder',
-  'SortTarget',
-  'Serializable',
-  'KeysOnly',
-  'CountOnly',
-  'MinModRevision',
-  'MaxModRevision',
-  'MinCreateRevision',
-  'MaxCreateRevision',
-];
 
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRangeRequest(new ProtoReader(bytes));
@@ -178,12 +159,10 @@ export function readRangeRequest(reader: ProtoReader): RangeRequest {
     else if (tag === 0x58) request.maxModRevision = reader.int64();
     else if (tag === 0x60) request.minCreateRevision = reader.int64();
     else if (tag === 0x68) request.maxCreateRevision = reader.int64();
-    else reader.skipUnknown(tag, RANGE_FIELDS);
+    else reader.skip(tag);
   }
   return request;
 }
-
-const PUT_FIELDS = ['', 'Key', 'Value', 'Lease', 'PrevKv', 'IgnoreValue', 'IgnoreLease'];
 
 /** Decodes bytes[start, end). */
 export function decodePutRequest(bytes: Uint8Array, start = 0, end = bytes.length): PutRequest {
@@ -205,12 +184,10 @@ export function readPutRequest(reader: ProtoReader): PutRequest {
     else if (tag === 0x20) prevKv = reader.bool();
     else if (tag === 0x28) ignoreValue = reader.bool();
     else if (tag === 0x30) ignoreLease = reader.bool();
-    else reader.skipUnknown(tag, PUT_FIELDS);
+    else reader.skip(tag);
   }
   return { key, value, lease, prevKv, ignoreValue, ignoreLease };
 }
-
-const DELETE_FIELDS = ['', 'Key', 'RangeEnd', 'PrevKv'];
 
 /** Decodes bytes[start, end). */
 export function decodeDeleteRangeRequest(bytes: Uint8Array, start = 0, end = bytes.length): DeleteRangeRequest {
@@ -226,12 +203,10 @@ export function readDeleteRangeRequest(reader: ProtoReader): DeleteRangeRequest 
     if (tag === 0x0a) key = reader.bytes();
     else if (tag === 0x12) rangeEnd = reader.bytes();
     else if (tag === 0x18) prevKv = reader.bool();
-    else reader.skipUnknown(tag, DELETE_FIELDS);
+    else reader.skip(tag);
   }
   return { key, rangeEnd, prevKv };
 }
-
-const COMPACTION_FIELDS = ['', 'Revision', 'Physical'];
 
 /** Decodes bytes[start, end). */
 export function decodeCompactionRequest(bytes: Uint8Array, start = 0, end = bytes.length): CompactionRequest {
@@ -242,7 +217,7 @@ export function decodeCompactionRequest(bytes: Uint8Array, start = 0, end = byte
     const tag = reader.tag();
     if (tag === 0x08) revision = reader.int64();
     else if (tag === 0x10) physical = reader.bool();
-    else reader.skipUnknown(tag, COMPACTION_FIELDS);
+    else reader.skip(tag);
   }
   return { revision, physical };
 }

@@ -34,7 +34,6 @@ export function encodeLeaseRecord({ id, ttlSeconds, remainingSeconds }: LeaseRec
 }
 
 const scratch = new ProtoWriter(1024);
-const RECORD_FIELDS = ['', 'ID', 'TTL', 'RemainingTTL'];
 
 /** Decodes the value of a lease's record. */
 export function decodeLeaseRecord(value: Uint8Array): LeaseRecord {
@@ -47,7 +46,7 @@ export function decodeLeaseRecord(value: Uint8Array): LeaseRecord {
     if (tag === 0x08) id = reader.bigint64();
     else if (tag === 0x10) ttlSeconds = reader.int64();
     else if (tag === 0x18) remainingSeconds = reader.int64();
-    else reader.skipUnknown(tag, RECORD_FIELDS);
+    else reader.skip(tag);
   }
   return { id, ttlSeconds, remainingSeconds };
 }

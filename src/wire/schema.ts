@@ -3,8 +3,8 @@
  *
  * Used for everything off the hot path. schema/messages.ts defines the messages, and each is compiled on first use.
  * Decoding follows etcd's Go code: unknown fields are skipped, the last occurrence of a singular scalar wins, an
- * embedded message that occurs twice is merged, a oneof keeps its last member (without merging), and repeated scalars
- * may be packed or not. Malformed input throws ProtoError.
+ * embedded message that occurs twice is merged, a oneof keeps its last member, and repeated scalars may be packed or
+ * not. A field with another wire type is unknown. Malformed input throws ProtoError.
  */
 import { assert } from '../base/assert.js';
 import { EMPTY_BYTES, isByteArray, utf8Encode } from '../base/bytes.js';
@@ -33,8 +33,6 @@ export interface MessageTable {
   /** Ascending by number. */
   readonly fields: readonly FieldTable[];
   readonly byNumber: ReadonlyMap<number, FieldTable>;
-  /** Go field names by field number, for error texts. */
-  readonly goNames: readonly string[];
 }
 
 type Value = Uint8Array | string | boolean | bigint | number | Fields | Value[];
@@ -81,9 +79,7 @@ export function messageTable(name: string): MessageTable {
 function compile(name: string, specs: Record<string, FieldSpec>): MessageTable {
   const fields = Object.entries(specs).map(([fieldName, spec]) => compileField(fieldName, spec));
   fields.sort((left, right) => left.number - right.number);
-  const goNames: string[] = [];
-  for (const field of fields) goNames[field.number] = goName(field.name);
-  return { name, fields, byNumber: new Map(fields.map(field => [field.number, field])), goNames };
+  return { name, fields, byNumber: new Map(fields.map(field => [field.number, field])) };
 }
 
 function compileField(name: string, [number, typeName, rawLabel = 'none']: FieldSpec): FieldTable {
@@ -91,13 +87,6 @@ function compileField(name: string, [number, typeName, rawLabel = 'none']: Field
   const oneof = rawLabel.startsWith('oneof ') ? rawLabel.slice('oneof '.length) : '';
   const label = oneof === '' ? (rawLabel as FieldTable['label']) : 'oneof';
   return { number, name, kind, typeName, label, oneof };
-}
-
-/** range_end -> RangeEnd, dbSize -> DbSize */
-function goName(name: string): string {
-  return name
-    .replace(/(^|_)([a-z])/g, (_match, _separator, letter: string) => letter.toUpperCase())
-    .replaceAll('_', '');
 }
 
 function emptyMessage(table: MessageTable): Fields {
@@ -131,12 +120,11 @@ function readFields(reader: ProtoReader, table: MessageTable, target: Fields): v
     if (isList && wireType === WireType.Varint && (tag & 7) === WireType.Bytes) {
       readPacked(reader, field, target[field.name] as Value[]);
     } else if ((tag & 7) !== wireType) {
-      reader.skipUnknown(tag, table.goNames);
+      reader.skip(tag);
     } else if (isList) {
       (target[field.name] as Value[]).push(readValue(reader, field, undefined));
     } else {
-      const previous = field.label === 'oneof' ? undefined : target[field.name];
-      const value = readValue(reader, field, previous);
+      const value = readValue(reader, field, target[field.name]);
       if (field.label === 'oneof') clearOneof(table, field.oneof, target);
       target[field.name] = value;
     }

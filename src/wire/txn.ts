@@ -18,6 +18,7 @@ import {
   writePutBody,
   writeRangeBody,
 } from './kv.js';
+import { decode, encode } from './schema.js';
 
 export const CompareResult = { Equal: 0, Greater: 1, Less: 2, NotEqual: 3 } as const;
 export const CompareTarget = { Version: 0, Create: 1, Mod: 2, Value: 3, Lease: 4 } as const;
@@ -77,14 +78,29 @@ export interface TxnResult {
   readonly responses: readonly OpResult[];
 }
 
-const TXN_FIELDS = ['', 'Compare', 'Success', 'Failure'];
+interface Findings {
+  /** Whether an operation has had more than one occurrence of its oneof. */
+  hasSplitOperation: boolean;
+}
 
-/** Decodes bytes[start, end). */
+/**
+ * Decodes bytes[start, end) of a log entry. Of an operation that is split into several occurrences, the last one counts:
+ * earlier releases have applied their entries that way.
+ */
 export function decodeTxnRequest(bytes: Uint8Array, start = 0, end = bytes.length): TxnRequest {
   return readTxnRequest(new ProtoReader(bytes, start, end));
 }
 
-function readTxnRequest(reader: ProtoReader): TxnRequest {
+/** Decodes a client's request, and merges a split operation as protobuf requires. `body` is the request for the log. */
+export function decodeClientTxn(bytes: Uint8Array): { readonly request: TxnRequest; readonly body: Uint8Array } {
+  const findings = { hasSplitOperation: false };
+  const request = readTxnRequest(new ProtoReader(bytes), findings);
+  if (!findings.hasSplitOperation) return { request, body: bytes };
+  const body = encode('etcdserverpb.TxnRequest', decode('etcdserverpb.TxnRequest', bytes));
+  return { request: decodeTxnRequest(body), body };
+}
+
+function readTxnRequest(reader: ProtoReader, findings?: Findings): TxnRequest {
   const compare: Compare[] = [];
   const success: RequestOp[] = [];
   const failure: RequestOp[] = [];
@@ -96,28 +112,14 @@ function readTxnRequest(reader: ProtoReader): TxnRequest {
       reader.leave(outer);
     } else if (tag === 0x12 || tag === 0x1a) {
       const outer = reader.enter();
-      (tag === 0x12 ? success : failure).push(readRequestOp(reader));
+      (tag === 0x12 ? success : failure).push(readRequestOp(reader, findings));
       reader.leave(outer);
     } else {
-      reader.skipUnknown(tag, TXN_FIELDS);
+      reader.skip(tag);
     }
   }
   return { compare, success, failure };
 }
-
-const COMPARE_FIELDS = [
-  '',
-  'Result',
-  'Target',
-  'Key',
-  'Version',
-  'CreateRevision',
-  'ModRevision',
-  'Value',
-  'Lease',
-  ...Array<string>(55).fill(''),
-  'RangeEnd',
-];
 
 function readCompare(reader: ProtoReader): Compare {
   let result = 0;
@@ -148,28 +150,28 @@ function readCompare(reader: ProtoReader): Compare {
     } else if (tag === 0x202) {
       rangeEnd = reader.bytes();
     } else {
-      reader.skipUnknown(tag, COMPARE_FIELDS);
+      reader.skip(tag);
     }
   }
   return { result, target, key, rangeEnd, operand, integer, value, lease };
 }
 
-const OP_FIELDS = ['', 'RequestRange', 'RequestPut', 'RequestDeleteRange', 'RequestTxn'];
 const NO_OP: RequestOp = { kind: 'none' };
 
-function readRequestOp(reader: ProtoReader): RequestOp {
+function readRequestOp(reader: ProtoReader, findings?: Findings): RequestOp {
   let op = NO_OP;
   while (reader.more()) {
     const tag = reader.tag();
     if (tag !== 0x0a && tag !== 0x12 && tag !== 0x1a && tag !== 0x22) {
-      reader.skipUnknown(tag, OP_FIELDS);
+      reader.skip(tag);
       continue;
     }
+    if (op !== NO_OP && findings !== undefined) findings.hasSplitOperation = true;
     const outer = reader.enter();
     if (tag === 0x0a) op = { kind: 'range', request: readRangeRequest(reader) };
     else if (tag === 0x12) op = { kind: 'put', request: readPutRequest(reader) };
     else if (tag === 0x1a) op = { kind: 'deleteRange', request: readDeleteRangeRequest(reader) };
-    else op = { kind: 'txn', request: readTxnRequest(reader) };
+    else op = { kind: 'txn', request: readTxnRequest(reader, findings) };
     reader.leave(outer);
   }
   return op;

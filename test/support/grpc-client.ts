@@ -152,6 +152,9 @@ export class GrpcStream implements AsyncIterableIterator<Buffer> {
   readonly #waiting: ((result: IteratorResult<Buffer>) => void)[] = [];
   readonly #messages: Buffer[] = [];
   #chunk: Buffer = Buffer.alloc(0);
+  /** The chunks that follow `#chunk`. They are joined once, when they complete its message. */
+  #later: Buffer[] = [];
+  #laterBytes = 0;
   #ended = false;
 
   constructor(stream: ClientHttp2Stream) {
@@ -212,7 +215,12 @@ export class GrpcStream implements AsyncIterableIterator<Buffer> {
   }
 
   #take(bytes: Buffer): void {
-    this.#chunk = this.#chunk.length === 0 ? bytes : Buffer.concat([this.#chunk, bytes]);
+    this.#later.push(bytes);
+    this.#laterBytes += bytes.length;
+    if (this.#chunk.length >= 5 && this.#chunk.length + this.#laterBytes < 5 + this.#chunk.readUInt32BE(1)) return;
+    this.#chunk = this.#chunk.length === 0 ? bytes : Buffer.concat([this.#chunk, ...this.#later]);
+    this.#later = [];
+    this.#laterBytes = 0;
     while (this.#chunk.length >= 5) {
       const end = 5 + this.#chunk.readUInt32BE(1);
       if (this.#chunk.length < end) return;

@@ -56,7 +56,7 @@ export class KvModel {
       if (method === 'Compact') return this.#compact(request.revision as bigint);
       if (method === 'Range') return { response: this.#topRange(request) };
       if (method === 'Txn') return { response: this.#topTxn(request) };
-      if (method === 'Put') this.#putExists(request, 'lease first');
+      if (method === 'Put') this.#putExists(request);
       const main = this.revision + 1n;
       const response = method === 'Put' ? this.#put(request, main) : this.#delete(request, main);
       if (this.changes.length > changesBefore) this.revision = main;
@@ -155,13 +155,13 @@ export class KvModel {
     return { header, kvs, more, count };
   }
 
-  /** Checks a put's preconditions. A plain put checks the lease first, and a put in a transaction the key. */
-  #putExists(request: Message, order: 'lease first' | 'key first'): void {
+  /** Checks a put's preconditions: first its lease, then its key. */
+  #putExists(request: Message): void {
     const lease = request.lease as bigint;
     const leaseMissing = lease !== 0n && !this.#leases.has(lease);
     const needsKey = request.ignore_value === true || request.ignore_lease === true;
     const keyMissing = needsKey && !this.stateAt(this.revision).has(text(request.key));
-    if (keyMissing && (order === 'key first' || !leaseMissing)) throw new ModelError('KeyNotFound');
+    if (keyMissing && !leaseMissing) throw new ModelError('KeyNotFound');
     if (leaseMissing) throw new ModelError('LeaseNotFound');
   }
 
@@ -222,7 +222,7 @@ export class KvModel {
     for (const op of opsOf(outcomes.get(request) === true ? request.success : request.failure)) {
       const [kind, inner] = memberOf(op);
       if (kind === 'Txn') this.#preconditions(inner, outcomes);
-      if (kind === 'Put') this.#putExists(inner, 'key first');
+      if (kind === 'Put') this.#putExists(inner);
       if (kind !== 'Range' || inner.revision === 0n) continue;
       if ((inner.revision as bigint) > this.revision) throw new ModelError('FutureRev');
       if ((inner.revision as bigint) < this.compacted) throw new ModelError('Compacted');

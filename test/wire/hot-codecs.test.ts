@@ -23,7 +23,13 @@ import {
   writeRangeBody,
 } from '../../src/wire/kv.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../src/wire/schema.js';
-import { decodeTxnRequest, encodeTxnResponse, type OpResult, type TxnRequest } from '../../src/wire/txn.js';
+import {
+  decodeClientTxn,
+  decodeTxnRequest,
+  encodeTxnResponse,
+  type OpResult,
+  type TxnRequest,
+} from '../../src/wire/txn.js';
 import { hexToBytes } from '../support/hex.js';
 import { corrupt, randomBytes, randomMessage } from './random-message.js';
 
@@ -142,7 +148,7 @@ function testAgreement<Name extends MessageName>(
 testAgreement('etcdserverpb.RangeRequest', decodeRangeRequest, range);
 testAgreement('etcdserverpb.PutRequest', bytes => decodePutRequest(bytes), put);
 testAgreement('etcdserverpb.DeleteRangeRequest', bytes => decodeDeleteRangeRequest(bytes), deletion);
-testAgreement('etcdserverpb.TxnRequest', bytes => withoutStaleOperands(decodeTxnRequest(bytes)), txn);
+testAgreement('etcdserverpb.TxnRequest', bytes => withoutStaleOperands(decodeClientTxn(bytes).request), txn);
 testAgreement(
   'etcdserverpb.CompactionRequest',
   bytes => decodeCompactionRequest(bytes),
@@ -285,4 +291,17 @@ test('an encoded response is not overwritten by later ones', () => {
   for (const [revision, reply] of replies.entries()) {
     assert.equal(decode('etcdserverpb.PutResponse', reply).header?.revision, BigInt(revision));
   }
+});
+
+test('a split operation is merged for a client, but not in a log entry of an earlier release', () => {
+  // success { request_put { key: "a", value: "1" } request_put { key: "b" } }
+  const split = hexToBytes('12 0d 12 06 0a 01 61 12 01 31 12 03 0a 01 62');
+  const decodePut = (value: string) =>
+    decodeTxnRequest(
+      encode('etcdserverpb.TxnRequest', {
+        success: [{ request_put: { key: hexToBytes('62'), value: hexToBytes(value) } }],
+      }),
+    );
+  assert.deepEqual(decodeTxnRequest(split), decodePut(''));
+  assert.deepEqual(decodeTxnRequest(decodeClientTxn(split).body), decodePut('31'));
 });

@@ -71,11 +71,11 @@ test('proto3: absent fields have zero values, the last of repeated scalars wins,
   assert.equal(decode('etcdserverpb.PutRequest', hexToBytes('1801 f80605 1802')).lease, 2n);
 });
 
-test('a repeated embedded message is merged, except in a oneof, where the last member wins', () => {
+test('a repeated embedded message is merged, and of different members of a oneof the last one wins', () => {
   const status = decode('etcdserverpb.StatusResponse', hexToBytes('0a021807 0a022003'));
   assert.deepEqual(status.header, { cluster_id: 0n, member_id: 0n, revision: 7n, raft_term: 3n });
   const twice = decode('etcdserverpb.WatchRequest', hexToBytes('0a030a0161 0a021805'));
-  assert.equal(twice.create_request?.key.length, 0);
+  assert.equal(twice.create_request?.key.length, 1);
   assert.equal(twice.create_request?.start_revision, 5n);
   const last = decode('etcdserverpb.WatchRequest', hexToBytes('0a030a0161 12020801'));
   assert.equal(last.create_request, undefined);

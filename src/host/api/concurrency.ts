@@ -4,7 +4,7 @@
  * They use the same calls of the member as any client; client/queue.ts explains the recipes. The services add this:
  *
  *   - Lease 0 means a new lease of 60 s that is not kept alive: the key is gone when it expires.
- *   - Every failure has the code Unknown. In etcd, too, errors of the inner calls lose their code.
+ *   - Every failure of an admitted call has the code Unknown. In etcd, too, errors of the inner calls lose their code.
  *   - If the client cancels or its deadline passes while it waits, no key is left behind.
  *   - Observe sends no faster than the client reads, and ends with the client. If its own calls are denied because the
  *     client may not read the election's keys, it ends without an error.
@@ -41,19 +41,29 @@ export function isConcurrency({ service }: MethodInfo): boolean {
   return service === 'v3lockpb.Lock' || service === 'v3electionpb.Election';
 }
 
+/** Resolves with the error with which the member rejects any such call, or with undefined. */
+type CheckAdmission = (signal: AbortSignal) => Promise<EtcdError | undefined>;
+
 /** Opens a Lock or Election call. `client` is connected to the member that received it. */
-export function openConcurrency(call: Call, info: MethodInfo, client: EtcdClient): CallListener {
-  return new ConcurrencyCall(call, info, client);
+export function openConcurrency(
+  call: Call,
+  info: MethodInfo,
+  client: EtcdClient,
+  check?: CheckAdmission,
+): CallListener {
+  return new ConcurrencyCall(call, info, client, check);
 }
 
 class ConcurrencyCall extends OneRequest {
   readonly #info: MethodInfo;
   readonly #client: EtcdClient;
+  readonly #checkAdmission: CheckAdmission | undefined;
   readonly #canceled = new AbortController();
   #drained: (() => void) | undefined;
 
-  constructor(call: Call, info: MethodInfo, client: EtcdClient) {
+  constructor(call: Call, info: MethodInfo, client: EtcdClient, checkAdmission: CheckAdmission | undefined) {
     super(call);
+    this.#checkAdmission = checkAdmission;
     this.#info = info;
     this.#client = client;
   }
@@ -79,7 +89,9 @@ class ConcurrencyCall extends OneRequest {
 
   async #run(bytes: Uint8Array): Promise<void> {
     const { signal } = this.#canceled;
-    if (this.#info.method === Method.Observe) await this.#observe(bytes, signal);
+    const rejection = await this.#checkAdmission?.(signal);
+    if (rejection !== undefined) this.call.end(rejection.code, rejection.message);
+    else if (this.#info.method === Method.Observe) await this.#observe(bytes, signal);
     else this.call.reply(await respond(this.#client, this.#info.method, bytes, signal));
   }
 

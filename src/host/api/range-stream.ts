@@ -13,7 +13,7 @@
 import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
 import { ProtoError } from '../../base/proto.js';
 import { EtcdErrorCode as ErrorCode, type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { SortOrder, SortTarget } from '../../wire/kv.js';
+import { SortTarget } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
 import { encodeIntermediate, encodeLast, type RangeChunk, readChunk } from '../../wire/range-stream.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
@@ -39,12 +39,11 @@ export function nextChunkKeys(keys: number, bytes: number, maxRequestBytes: numb
 }
 
 /**
- * With a sort target but no order, etcd sorts each chunk by itself, so that keys are repeated or missing. Here the
- * target is ignored.
+ * Returns whether the result is that of Range, in one message. So it is in etcd for a negative limit. With a sort target
+ * but no order, etcd sorts each chunk by itself, which is correct only for a single chunk.
  */
-function inKeyOrder(request: RangeRequest): RangeRequest {
-  const isKnown = request.sort_target >= SortTarget.Key && request.sort_target <= SortTarget.Value;
-  return isKnown && request.sort_order === SortOrder.None ? { ...request, sort_target: SortTarget.Key } : request;
+function isSingleChunk({ limit, sort_target }: RangeRequest): boolean {
+  return limit < 0n || sort_target !== SortTarget.Key;
 }
 
 class RangeStreamCall implements CallListener, Waiter {
@@ -80,13 +79,13 @@ class RangeStreamCall implements CallListener, Waiter {
     try {
       const request = decode('etcdserverpb.RangeRequest', bytes);
       if (request.limit > 0n) this.#keysLeft = Number(request.limit);
-      this.#request = inKeyOrder(request);
+      this.#request = request;
     } catch (error) {
       if (!(error instanceof ProtoError)) throw error;
       this.end(ErrorCode.Undecodable, error.message);
       return;
     }
-    this.#requestChunk(Method.KvRangeStream);
+    this.#requestChunk();
   }
 
   halfClose(): void {
@@ -102,7 +101,7 @@ class RangeStreamCall implements CallListener, Waiter {
   }
 
   drain(): void {
-    if (!this.#ended && this.#requestId === -1 && this.#request !== undefined) this.#requestChunk(Method.KvRange);
+    if (!this.#ended && this.#requestId === -1 && this.#request !== undefined) this.#requestChunk();
   }
 
   // Member side (Waiter).
@@ -121,7 +120,7 @@ class RangeStreamCall implements CallListener, Waiter {
     this.#sentKeys += chunk.keys;
     this.#chunkKeys = nextChunkKeys(chunk.keys, response.length, this.#port.maxRequestBytes);
     this.#continueAfter(chunk.lastKey);
-    if (this.#call.sendMessage(encodeIntermediate(chunk), true)) this.#requestChunk(Method.KvRange);
+    if (this.#call.sendMessage(encodeIntermediate(chunk), true)) this.#requestChunk();
   }
 
   end(code: EtcdErrorCode, detail: string): void {
@@ -147,12 +146,12 @@ class RangeStreamCall implements CallListener, Waiter {
     this.#request = { ...(this.#request as RangeRequest), key: successorKey(lastKey) };
   }
 
-  #requestChunk(method: Method): void {
+  #requestChunk(): void {
     const request = this.#request as RangeRequest;
-    const limit = BigInt(Math.min(this.#chunkKeys, this.#keysLeft));
+    const limit = isSingleChunk(request) ? request.limit : BigInt(Math.min(this.#chunkKeys, this.#keysLeft));
     const { principal, isInternal, requireLeader = false } = this.#context;
     const bytes = encode('etcdserverpb.RangeRequest', { ...request, limit });
-    this.#requestId = this.#port.open(method, bytes, requireLeader, this, principal, isInternal);
+    this.#requestId = this.#port.open(Method.KvRangeStream, bytes, requireLeader, this, principal, isInternal);
   }
 
   #finish(grpcCode: GrpcCode, text: string): void {

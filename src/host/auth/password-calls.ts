@@ -16,7 +16,14 @@ import { decodeAuthenticated, decodePasswordInfo, encodeAuthenticate } from '../
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { type CallContext, callMember, createEtcdError, type RequestPort, SERVER_CONTEXT } from '../member/call.js';
+import {
+  type CallContext,
+  callMember,
+  checkAdmission,
+  createEtcdError,
+  type RequestPort,
+  SERVER_CONTEXT,
+} from '../member/call.js';
 import type { HostAuth } from './host-auth.js';
 import { comparePassword, hashPassword } from './passwords.js';
 
@@ -42,7 +49,9 @@ export async function passwordCall(
     if (method === Method.Authenticate) {
       return await unlessStopping(port, authenticate(auth, port, request, options, context));
     }
-    const hashed = await withHash(auth, method, request, options.signal, context.source);
+    const hashed = await withHash(auth, method, request, options.signal, context.source).catch(async error => {
+      throw (await checkAdmission(port, context.requireLeader === true, options)) ?? error;
+    });
     return await callMember(port, method, hashed, options, context);
   } catch (error) {
     throw error instanceof ProtoError ? createEtcdError(EtcdErrorCode.Undecodable, error.message) : error;

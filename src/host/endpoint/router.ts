@@ -40,10 +40,12 @@ import {
 } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import type { Interceptor } from '../intercept/interceptor.js';
+import { checkAdmission } from '../member/call.js';
 import type { MemberHandle } from '../member/handle.js';
 import type { MemberPort, Waiter } from '../member/port.js';
 import { openDeferred } from './deferred-call.js';
 import { inProcessClient } from './in-process.js';
+import { PacedCall } from './paced-call.js';
 import { StreamCall } from './stream-call.js';
 
 /** What the endpoint needs of its member. */
@@ -75,6 +77,13 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
       open(inner, info, port, auth, principal, replace),
     );
   };
+  const identifyAndRoute = (call: Call, info: MethodInfo): CallListener => {
+    const principal = principals.of(call);
+    const { opened } = gate;
+    if (opened === undefined && !(principal instanceof Promise)) return route(call, info, principal);
+    const known = Promise.all([principal, opened]).then(([identity]) => identity);
+    return openDeferred(call, known, identity => route(call, info, identity));
+  };
   return call => {
     const info = methodByPath(call.path);
     if (info === undefined) return rejectCall(call, GrpcCode.Unimplemented, unknownMethodText(call.path));
@@ -83,11 +92,8 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
       const { grpcCode, message } = etcdError(EtcdErrorCode.InvalidClientApiVersion);
       return rejectCall(call, grpcCode, message);
     }
-    const principal = principals.of(call);
-    const { opened } = gate;
-    if (opened === undefined && !(principal instanceof Promise)) return route(call, info, principal);
-    const known = Promise.all([principal, opened]).then(([identity]) => identity);
-    return openDeferred(call, known, identity => route(call, info, identity));
+    if (info.method === Method.Watch) return new PacedCall(call).open(paced => identifyAndRoute(paced, info));
+    return identifyAndRoute(call, info);
   };
 }
 
@@ -105,8 +111,9 @@ function open(
       call,
       info,
       inProcessClient(() => port, { context: { principal }, auth }),
+      signal => checkAdmission(port, requiresLeader(call), { signal }),
     );
-  if (method === Method.Snapshot) return openSnapshot(call, port, { principal });
+  if (method === Method.Snapshot) return openSnapshot(call, port, { principal, requireLeader: requiresLeader(call) });
   if (method === MEMBER_REPLACE && replace !== undefined) {
     return new PromisedCall(call, request => replaceMemberCall(replace, port, request, { principal }));
   }

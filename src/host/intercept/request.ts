@@ -10,7 +10,7 @@ import {
 } from '../../wire/kv.js';
 import { Hint, readHint } from '../../wire/request-hints.js';
 import { decode } from '../../wire/schema.js';
-import { decodeTxnRequest, type TxnRequest } from '../../wire/txn.js';
+import { decodeClientTxn, type TxnRequest } from '../../wire/txn.js';
 import { ERRORS, METHOD_ERRORS } from './failures.js';
 import type { RequestInfo, RequestKey, RequestMethod } from './types.js';
 
@@ -84,7 +84,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'Txn':
       summary.errors = ERRORS.local;
       summary.name = readHint(bytes, Hint.LockName);
-      readTxn(summary, decodeTxnRequest(bytes));
+      readTxn(summary, decodeClientTxn(bytes).request);
       // A transaction with a write goes through the log, and is not a linearizable read.
       if (summary.keys.some(({ operation }) => operation === 'put' || operation === 'delete'))
         summary.errors &= ERRORS.put | ERRORS.history;

@@ -70,6 +70,7 @@ export abstract class InterceptedStream implements CallListener, Responder {
     if (this.#hasEnded) return false;
     this.onResponse(message, given, head);
     if (this.#isFull) this.#isServicePaused = true;
+    else this.#resumeService();
     return !this.#isFull;
   }
 
@@ -121,8 +122,13 @@ export abstract class InterceptedStream implements CallListener, Responder {
       });
   }
 
+  /** Whether a part of a response is buffered. It counts as unread, so that the member can limit large responses. */
+  protected get hasPartialResponse(): boolean {
+    return false;
+  }
+
   get #isFull(): boolean {
-    return this.#isClientFull || this.responses.bytes > STREAM_CREDIT_BYTES;
+    return this.#isClientFull || this.hasPartialResponse || this.responses.bytes > STREAM_CREDIT_BYTES;
   }
 
   #resumeService(): void {

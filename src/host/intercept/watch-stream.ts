@@ -54,6 +54,10 @@ export class InterceptedWatches extends InterceptedStream {
   /** The fragments of an incomplete response. */
   #fragments: Uint8Array[] = [];
 
+  protected override get hasPartialResponse(): boolean {
+    return this.#fragments.length > 0;
+  }
+
   protected override onRequest(bytes: Uint8Array): void {
     const request = new Uint8Array(bytes);
     const create = decodeCreateRequest(request);

@@ -2,12 +2,15 @@
  * Sends one unary request of the host to a member and returns a promise: for health checks, logins and membership
  * changes.
  */
+
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type CallOptions, EtcdError } from '../../client/channel.js';
+import { hasEtcdMessage, isLearnerRejection } from '../../client/errors.js';
 import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
 import { holdProcess, releaseProcess } from '../../runtime/hold-process.js';
 import { allowManyListeners } from '../../runtime/signals.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import type { Method } from '../../wire/methods.js';
+import { Method } from '../../wire/methods.js';
 import type { CallProxy } from '../grpc/call.js';
 import type { MemberPort, Waiter } from './port.js';
 
@@ -42,6 +45,25 @@ export function callMember(
   return new Promise((resolve, reject) => {
     new MemberCall(port, method, request, options, context, resolve, reject);
   });
+}
+
+/**
+ * Returns the error with which a learner, or a member without the required leader, rejects a call before it looks at the
+ * request. The host's own services must report these first too. Rejects if the signal is aborted.
+ */
+export async function checkAdmission(
+  port: RequestPort,
+  requireLeader: boolean,
+  options: CallOptions,
+): Promise<EtcdError | undefined> {
+  // A range without a key fails at the next check, and so has no effect.
+  const outcome = await callMember(port, Method.KvRange, EMPTY_BYTES, options, { requireLeader }).catch(
+    (error: unknown) => error,
+  );
+  options.signal?.throwIfAborted();
+  return isLearnerRejection(outcome as EtcdError) || hasEtcdMessage(outcome, EtcdErrorCode.NoLeader)
+    ? (outcome as EtcdError)
+    : undefined;
 }
 
 class MemberCall implements Waiter {

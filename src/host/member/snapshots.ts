@@ -194,8 +194,8 @@ class StateFeed implements StreamWaiter {
 
   #open(): void {
     this.#state = 'head';
-    const { principal, isInternal } = this.#context;
-    this.#streamId = this.#port.openStream(Method.Snapshot, false, this, principal, isInternal);
+    const { principal, isInternal, requireLeader = false } = this.#context;
+    this.#streamId = this.#port.openStream(Method.Snapshot, requireLeader, this, principal, isInternal);
     this.#port.credit(this.#streamId, EXTRA_CREDIT_BYTES);
   }
 

@@ -139,7 +139,11 @@ export class HostInbox {
 
 function isKeyMethod(method: number): boolean {
   return (
-    method === Method.KvPut || method === Method.KvRange || method === Method.KvTxn || method === Method.KvDeleteRange
+    method === Method.KvPut ||
+    method === Method.KvRange ||
+    method === Method.KvRangeStream ||
+    method === Method.KvTxn ||
+    method === Method.KvDeleteRange
   );
 }
 

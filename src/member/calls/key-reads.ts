@@ -209,8 +209,8 @@ export class KeyReads {
   }
 
   /** Serves a validated range. The request must not be a view of the ring, because the range may have to wait. */
-  range(call: OpenCall, request: RangeRequest, requestBytes: number): void {
-    this.#read(call, request, requestBytes, request.serializable, this.#ranges);
+  range(call: OpenCall, request: RangeRequest, requestBytes: number, isStreamed = false): void {
+    this.#read(call, request, requestBytes, request.serializable, isStreamed ? this.#streamedRanges : this.#ranges);
   }
 
   /** Serves a validated read-only transaction. The request must not be a view of the ring. */
@@ -306,9 +306,16 @@ export class KeyReads {
       return error === undefined ? open.state.applier.beginRange(request, open.raft.term, bytesMax) : { error };
     },
     count: (call, isFailed, nowMs, beganMs) => {
-      const { cells } = this.#context.open;
-      cells.observe(isFailed ? Histogram.rangeFailed : Histogram.rangeOk, (nowMs - beganMs) / 1_000);
-      cells.observeResponse(InternalField.Range, !isFailed, (nowMs - call.startedMs) / 1_000);
+      this.#streamedRanges.count(call, isFailed, nowMs, beganMs);
+      this.#context.open.cells.observeResponse(InternalField.Range, !isFailed, (nowMs - call.startedMs) / 1_000);
+    },
+  };
+
+  /** As in etcd, the chunks of a RangeStream are timed as reads of the store, but not as requests. */
+  readonly #streamedRanges: ReadKind<RangeRequest> = {
+    begin: this.#ranges.begin,
+    count: (_call, isFailed, nowMs, beganMs) => {
+      this.#context.open.cells.observe(isFailed ? Histogram.rangeFailed : Histogram.rangeOk, (nowMs - beganMs) / 1_000);
     },
   };
 

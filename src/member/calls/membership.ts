@@ -168,7 +168,12 @@ export class MembershipCalls {
    */
   #update(waiter: Waiter, payload: Uint8Array): EtcdErrorCode | undefined {
     const { ID: id, peerURLs: peerUrls } = decode('etcdserverpb.MemberUpdateRequest', payload);
-    if (canonicalPeerUrls(peerUrls) === undefined) return EtcdErrorCode.MemberBadUrls;
+    if (canonicalPeerUrls(peerUrls) === undefined) {
+      // etcd does not check these URLs, so its error for an unknown member comes first.
+      return this.#context.open.state.members.get(id) === undefined
+        ? EtcdErrorCode.MemberNotFound
+        : EtcdErrorCode.MemberBadUrls;
+    }
     const record = { id, name: '', peerUrls, clientUrls: [], isLearner: false };
     this.#propose(waiter, Method.MemberUpdate, ConfChangeType.UpdateNode, id, encodeMemberRecord(record));
     return undefined;

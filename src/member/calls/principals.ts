@@ -42,9 +42,8 @@ const ROOT_METHODS: ReadonlySet<number> = new Set<number>([
   Method.Downgrade,
 ]);
 
-/** Methods that any authenticated user may call. */
+/** Methods that any authenticated user may call. LeaseGrant checks that itself, after the quota. */
 const USER_METHODS: ReadonlySet<number> = new Set<number>([
-  Method.LeaseGrant,
   Method.LeaseRevoke,
   Method.LeaseTimeToLive,
   Method.MemberList,
@@ -89,10 +88,10 @@ export class Principals {
     // As in etcd, invalid URLs are rejected before the caller is identified.
     if (method === Method.MemberAdd && !hasPeerUrls(payload)) return EtcdErrorCode.MemberBadUrls;
     if (ROOT_METHODS.has(method)) return this.#checkAdmin(principal);
-    if (USER_METHODS.has(method)) return this.#checkAuthenticated(principal);
+    if (USER_METHODS.has(method)) return this.checkAuthenticated(principal);
     if (method !== Method.Alarm) return undefined;
     const { action } = decode('etcdserverpb.AlarmRequest', payload);
-    return action === AlarmAction.Get ? this.#checkAuthenticated(principal) : this.#checkAdmin(principal);
+    return action === AlarmAction.Get ? this.checkAuthenticated(principal) : this.#checkAdmin(principal);
   }
 
   /**
@@ -117,7 +116,9 @@ export class Principals {
     return typeof identity === 'number' ? identity : this.#auth.checkAdmin(identity);
   }
 
-  #checkAuthenticated(principal: Principal | undefined): CheckResult {
+  /** Returns an error if auth is enabled and the principal is not a user. */
+  checkAuthenticated(principal: Principal | undefined): CheckResult {
+    if (!this.#auth.enabled) return undefined;
     const identity = this.#identify(principal);
     if (typeof identity === 'number') return identity;
     return identity === ANONYMOUS ? EtcdErrorCode.UserEmpty : undefined;

@@ -2,7 +2,7 @@
  * Unary calls. A request is validated first. A write is then proposed, a linearizable read waits for its ReadIndex, and
  * everything else is served from the local state. Responses are encoded here, in the member's thread.
  *
- *     write:  check -> quota -> size -> proposal --applied--> reply
+ *     write:  quota -> check -> size -> proposal --applied--> reply
  *     read:   check -> serializable? local : wait for read index -> reply
  *
  * The checks run in etcd's order, because a client sees the first that fails.
@@ -21,7 +21,7 @@ import {
 } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
-import { decodeTxnRequest } from '../../wire/txn.js';
+import { decodeClientTxn } from '../../wire/txn.js';
 import { minimumLeaseTtlSeconds } from '../apply/applier.js';
 import {
   checkDeleteRange,
@@ -119,9 +119,8 @@ export class UnaryCalls {
   #dispatch(method: number, call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     switch (method) {
       case Method.KvRange:
-        return this.#range(call, payload);
       case Method.KvRangeStream:
-        return this.#range(call, payload, checkRangeStream);
+        return this.#range(call, payload, method === Method.KvRangeStream);
       case Method.KvPut:
         return this.#put(call, payload, nowMs);
       case Method.KvDeleteRange: {
@@ -169,36 +168,35 @@ export class UnaryCalls {
     }
   }
 
-  #range(call: OpenCall, payload: Uint8Array, check = checkRange): EtcdErrorCode | undefined {
+  #range(call: OpenCall, payload: Uint8Array, isStreamed: boolean): EtcdErrorCode | undefined {
     // The request is copied because most ranges wait for a ReadIndex, and decoded fields are views.
     const request = decodeRangeRequest(Buffer.from(payload));
-    const error = check(request);
-    if (error === undefined) this.keyReads.range(call, request, payload.length);
+    const error = isStreamed ? checkRangeStream(request) : checkRange(request);
+    if (error === undefined) this.keyReads.range(call, request, payload.length, isStreamed);
     return error;
   }
 
   #put(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     const request = decodePutRequest(payload);
-    const error = checkPut(request);
+    const error = this.#context.open.state.applier.admitsPut(request) ? checkPut(request) : EtcdErrorCode.NoSpace;
     if (error !== undefined) return error;
-    if (!this.#context.open.state.applier.admitsPut(request)) return EtcdErrorCode.NoSpace;
     const options = request.ignoreValue ? { admission: new ValueCopies(this.#context.open, [request.key]) } : undefined;
     return this.#propose(InternalField.Put, call, payload, nowMs, options);
   }
 
   #txn(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
     // The request is copied as for ranges: only decoding shows whether the transaction is read-only.
-    const request = decodeTxnRequest(Buffer.from(payload));
+    const { request, body } = decodeClientTxn(Buffer.from(payload));
+    if (!this.#context.open.state.applier.admitsTxn(request)) return EtcdErrorCode.NoSpace;
     const error = checkTxn(request, this.#context.settings.maxTxnOps);
     if (error !== undefined) return error;
-    if (!this.#context.open.state.applier.admitsTxn(request)) return EtcdErrorCode.NoSpace;
     if (isReadOnly(request)) {
       this.keyReads.txn(call, request, payload.length, isSerializable(request));
       return undefined;
     }
     const copied = findCopiedKeys(request);
     const options = copied.length > 0 ? { admission: new ValueCopies(this.#context.open, copied) } : undefined;
-    return this.#propose(InternalField.Txn, call, payload, nowMs, options);
+    return this.#propose(InternalField.Txn, call, body, nowMs, options);
   }
 
   /**
@@ -206,9 +204,11 @@ export class UnaryCalls {
    * and positive as an i64.
    */
   #leaseGrant(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
-    const { idMember, open, proposals } = this.#context;
+    const { idMember, open, principals, proposals } = this.#context;
     const request = decode('etcdserverpb.LeaseGrantRequest', payload);
     if (!open.state.applier.admitsLeaseGrant()) return EtcdErrorCode.NoSpace;
+    const authError = principals.checkAuthenticated(call.principal);
+    if (authError !== undefined) return authError;
     let { ID } = request;
     while (ID === 0n) ID = BigInt.asUintN(63, (BigInt(idMember) << 48n) | BigInt(proposals.nextCounter()));
     // The minimum depends on this member's settings, so it is applied before the request enters the log (S9).

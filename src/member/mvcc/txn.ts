@@ -56,9 +56,8 @@ export function applyPut(
   request: PutRequest,
   budget: ResponseBudget,
 ): PutOutcome | EtcdErrorCode {
-  // As in etcd, the lease is checked first here, and the key first within a transaction.
-  if (request.lease !== 0n && !leases.has(request.lease)) return EtcdErrorCode.LeaseNotFound;
-  if (!hasPrevious(mvcc, request)) return EtcdErrorCode.KeyNotFound;
+  const error = putError(mvcc, leases, request);
+  if (error !== undefined) return error;
   mvcc.begin();
   const outcome = put(mvcc, request, budget);
   mvcc.end();
@@ -213,7 +212,7 @@ function checkPreconditions(
   for (const op of branch(request, path)) {
     let error: EtcdErrorCode | undefined;
     if (op.kind === 'range') error = innerRangeError(mvcc, op.request);
-    else if (op.kind === 'put') error = innerPutError(mvcc, leases, op.request);
+    else if (op.kind === 'put') error = putError(mvcc, leases, op.request);
     else if (op.kind === 'txn') error = checkPreconditions(mvcc, leases, op.request, path);
     if (error !== undefined) return error;
   }
@@ -226,9 +225,9 @@ function innerRangeError(mvcc: Mvcc, { revision }: RangeRequest): EtcdErrorCode 
   return revisionError(mvcc, revision);
 }
 
-function innerPutError(mvcc: Mvcc, leases: LeaseLookup, request: PutRequest): EtcdErrorCode | undefined {
-  if (!hasPrevious(mvcc, request)) return EtcdErrorCode.KeyNotFound;
-  return request.lease !== 0n && !leases.has(request.lease) ? EtcdErrorCode.LeaseNotFound : undefined;
+function putError(mvcc: Mvcc, leases: LeaseLookup, request: PutRequest): EtcdErrorCode | undefined {
+  if (request.lease !== 0n && !leases.has(request.lease)) return EtcdErrorCode.LeaseNotFound;
+  return hasPrevious(mvcc, request) ? undefined : EtcdErrorCode.KeyNotFound;
 }
 
 /** Whether the previous record that ignore_value and ignore_lease refer to exists. */

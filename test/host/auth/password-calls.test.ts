@@ -223,7 +223,7 @@ test('password calls handle no_password users, password changes and overlong pas
   assert.deepEqual([own?.password, own?.hashedPassword], ['', 'own'], 'passed through, as in etcd');
 
   const long = encode('etcdserverpb.AuthUserAddRequest', { name: 'bo', password: 'ß'.repeat(37) });
-  await assert.rejects(passwordCall(SIMPLE, new ScriptedPort(), Method.UserAdd, long, {}, {}), {
+  await assert.rejects(passwordCall(SIMPLE, new ScriptedPort(EtcdErrorCode.EmptyKey), Method.UserAdd, long, {}, {}), {
     code: 2,
     message: 'bcrypt: password length exceeds 72 bytes',
   });

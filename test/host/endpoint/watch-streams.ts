@@ -18,7 +18,7 @@ export async function watch(
   return stream;
 }
 
-async function nextResponse(stream: GrpcStream): Promise<Message> {
+export async function nextResponse(stream: GrpcStream): Promise<Message> {
   const { value, done } = await stream.next();
   if (done === true) assert.fail(`the stream ended: ${JSON.stringify(await stream.status)}`);
   return decodeMessage('WatchResponse', value);

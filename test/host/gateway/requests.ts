@@ -22,9 +22,12 @@ export async function lines(subject: Gateway, path: string, body: string, count:
   const abort = new AbortController();
   const response = await fetch(url(subject, path), { method: 'POST', body, signal: abort.signal });
   let text = '';
+  let newlines = 0;
   for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
-    text += Buffer.from(chunk).toString();
-    if (text.split('\n').length > count) break;
+    const part = Buffer.from(chunk).toString();
+    text += part;
+    newlines += part.split('\n').length - 1;
+    if (newlines >= count) break;
   }
   abort.abort();
   return text
