@@ -81,6 +81,7 @@ export interface MemberSettings {
   readonly compactHashCheckIntervalMs: number;
   /** Whether health reports NOT_SERVING during a defragmentation (etcd's gate StopGRPCServiceOnDefrag). */
   readonly stopGrpcServiceOnDefrag: boolean;
+  readonly reportedFeatureGates: readonly string[];
   /** Whether a member compares its hash with the others' before it is ready. */
   readonly initialCorruptCheck: boolean;
   /** The kind of token that a login returns (etcd's --auth-token). Only the host knows tokens of kind `jwt`. */

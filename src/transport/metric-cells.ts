@@ -136,6 +136,18 @@ function allocateByRequest(requests: typeof APPLIED_REQUESTS, bounds: readonly n
 const APPLY_LATENCIES = allocateByRequest(APPLIED_REQUESTS, APPLY_SECONDS);
 const REQUEST_LATENCIES = allocateByRequest(TIMED_REQUESTS, DISK_SECONDS);
 
+/** Maximum number of alarms with a series. Active ones displace cleared ones. */
+const ALARMS_MAX = 64;
+/** The cells of each alarm. `type` is 0 if they are unused. */
+const ALARM_CELLS = Array.from({ length: ALARMS_MAX }, () => allocateScalars(['idHigh', 'idLow', 'type', 'isActive']));
+
+/** An alarm that is or was active. */
+interface AlarmValue {
+  readonly memberID: bigint;
+  readonly alarm: number;
+  readonly isActive: boolean;
+}
+
 const PEERS_OFFSET = end;
 /** Cells of a peer's counters and gauges, from the beginning of its block. */
 end = 0;
@@ -224,6 +236,33 @@ export class MetricCells extends Cells {
       });
     }
     return found;
+  }
+
+  /** Publishes the active alarms. As in etcd, the earlier ones remain as inactive. */
+  setAlarms(active: readonly Omit<AlarmValue, 'isActive'>[]): void {
+    const all = this.readAlarms().map(each => ({ ...each, isActive: false }));
+    for (const { memberID, alarm } of active) {
+      const known = all.find(each => each.memberID === memberID && each.alarm === alarm);
+      if (known === undefined) all.push({ memberID, alarm, isActive: true });
+      else known.isActive = true;
+    }
+    // Otherwise an alarm keeps its cells, so that a concurrent reader never sees it twice.
+    if (all.length > ALARMS_MAX) all.sort((left, right) => Number(right.isActive) - Number(left.isActive));
+    for (const [at, { memberID, alarm, isActive }] of all.slice(0, ALARMS_MAX).entries()) {
+      const cells = ALARM_CELLS[at]!;
+      this.set(cells.idHigh, Number(memberID >> 32n));
+      this.set(cells.idLow, Number(memberID & 0xffff_ffffn));
+      this.set(cells.isActive, Number(isActive));
+      this.set(cells.type, alarm);
+    }
+  }
+
+  readAlarms(): AlarmValue[] {
+    return ALARM_CELLS.filter(({ type }) => this.get(type) !== 0).map(({ idHigh, idLow, type, isActive }) => ({
+      memberID: (BigInt(this.get(idHigh)) << 32n) | BigInt(this.get(idLow)),
+      alarm: this.get(type),
+      isActive: this.get(isActive) === 1,
+    }));
   }
 
   /** Returns the offset of a peer's block, allocating one if necessary. Returns undefined if none is free. */

@@ -40,6 +40,7 @@ test("resolveOptions applies etcd's defaults", () => {
     corruptCheckIntervalMs: 0,
     compactHashCheckIntervalMs: 0,
     stopGrpcServiceOnDefrag: false,
+    reportedFeatureGates: ['FastLeaseKeepAlive', 'TxnModeWriteWithSharedBuffer'],
     initialCorruptCheck: false,
     authToken: 'simple',
     authTokenTtlSeconds: 300,

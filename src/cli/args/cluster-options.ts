@@ -76,6 +76,7 @@ export function clusterOptions(texts: FlagTexts, defaultPorts: readonly number[]
     ephemeral: given.ephemeral || undefined,
     listenClientUrls: urls,
     tls: parseTlsOptions(texts),
+    reportedFeatureGates: listReportedGates(parseFeatureGates(texts.get('feature-gates') ?? '')),
     ports: urls === undefined ? (consecutivePorts(port, members) ?? defaultPorts.slice(0, members)) : undefined,
     nextFreePorts: urls === undefined && port === undefined ? true : undefined,
     logLevel: given.logLevel ?? OPTIONS.logLevel.commandDefault,
@@ -140,6 +141,15 @@ function parseFeatureGates(text: string): Map<string, boolean> {
     gates.set(name, requireValue(`--feature-gates: ${name}`, { kind: 'boolean' }, value));
   }
   return gates;
+}
+
+/** Returns those of `OTHER_GATES` that are enabled, or undefined if none of them is given. */
+function listReportedGates(gates: ReadonlyMap<string, boolean>): string[] | undefined {
+  if (!OTHER_GATES.some(name => gates.has(name))) return undefined;
+  const beta: readonly string[] = OPTIONS.reportedFeatureGates.default;
+  const isImplied = (name: string) =>
+    beta.includes(name) ? gates.get('AllBeta') !== false : name !== 'AllBeta' && gates.get('AllAlpha') === true;
+  return OTHER_GATES.filter(name => gates.get(name) ?? isImplied(name));
 }
 
 /** Expands `--port 4000` to 4000, 4001, 4002, and `--port 0` to a free port for each member. */

@@ -212,6 +212,11 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    */
   readonly stopGrpcServiceOnDefrag?: boolean;
   /**
+   * Feature gates of etcd that have no effect here, but that `etcd_server_feature_enabled` reports as enabled.
+   * @default ['FastLeaseKeepAlive','TxnModeWriteWithSharedBuffer']
+   */
+  readonly reportedFeatureGates?: readonly string[];
+  /**
    * Whether a starting member compares its hash with its peers' (etcd's feature gate InitialCorruptCheck).
    * @default false
    */

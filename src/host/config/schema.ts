@@ -481,6 +481,12 @@ const FEATURE_GATES = {
     scope: 'member',
     help: 'gRPC health reports NOT_SERVING during defragmentation',
   },
+  reportedFeatureGates: {
+    kind: 'list',
+    default: ['FastLeaseKeepAlive', 'TxnModeWriteWithSharedBuffer'],
+    scope: 'member',
+    help: 'gates without effect that the metrics report as enabled',
+  },
 } as const satisfies Group;
 
 export const OPTIONS = {

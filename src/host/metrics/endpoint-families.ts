@@ -4,17 +4,14 @@
 
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { platform } from '../../runtime/platform.js';
-import { alarmBit, Cell } from '../../transport/control.js';
+import { Cell } from '../../transport/control.js';
 import { ringBytes, unreadBytes } from '../../transport/layout.js';
 import { Histogram, PeerScalar, Scalar } from '../../transport/metric-cells.js';
 import { loopLag, mainBusySeconds } from './main-thread.js';
 import type { MetricMember, MetricsSource, RingView } from './source.js';
 import { type Family, histogramFamily, type Labels, type SeriesSink, scalarFamily } from './text.js';
 
-const ALARM_NAMES = [
-  [1, 'NOSPACE'],
-  [2, 'CORRUPT'],
-] as const;
+const ALARM_NAMES = ['NONE', 'NOSPACE', 'CORRUPT'];
 
 /** The feature gates of etcd 3.7 with their stages. */
 const FEATURE_GATES = [
@@ -127,31 +124,21 @@ export function endpointFamilies(source: MetricsSource): Family[] {
     scalarFamily('gauge', 'kvorum_client_calls', 'The current number of gRPC calls in progress.', sink =>
       sink.series([], load().calls),
     ),
-    ...alarmFamilies(member),
-    ...ringFamilies(member),
-    ...threadFamilies(member),
-  ];
-}
-
-function alarmFamilies(member: () => MetricMember | undefined): Family[] {
-  return [
-    scalarFamily(
-      'gauge',
+    gauge(
       'etcd_debugging_server_alarms',
-      '1 for each active alarm, by server_id and alarm_type.',
-      sink => {
-        const found = member();
-        const active = found?.cells.get(Cell.alarms) ?? 0;
-        for (const [type, name] of ALARM_NAMES) {
-          if ((active & alarmBit(type)) === 0) continue;
+      '1 for an active alarm and 0 for a cleared one, by the member that raised it.',
+      (sink, { metrics }) => {
+        for (const { memberID, alarm, isActive } of metrics.readAlarms()) {
           const labels: Labels = [
-            ['server_id', (found as MetricMember).id.toString(16)],
-            ['alarm_type', name],
+            ['server_id', memberID.toString(16)],
+            ['alarm_type', ALARM_NAMES[alarm] ?? String(alarm)],
           ];
-          sink.series(labels, 1);
+          sink.series(labels, Number(isActive));
         }
       },
     ),
+    ...ringFamilies(member),
+    ...threadFamilies(member),
   ];
 }
 

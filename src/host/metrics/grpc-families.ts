@@ -169,8 +169,11 @@ function durationFamilies({ durations, etcdDurations }: GrpcCounts): Family[] {
       'Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.',
       sink => {
         for (const { slot, labels } of all) {
-          const found = etcdDurations.get(slot);
-          if (found !== undefined) sink.histogram(labels, HANDLING_SECONDS, found.counts, found.sum);
+          const found = etcdDurations.get(slot) ?? {
+            counts: Array<number>(HANDLING_SECONDS.length + 1).fill(0),
+            sum: 0,
+          };
+          sink.histogram(labels, HANDLING_SECONDS, found.counts, found.sum);
         }
       },
     ),

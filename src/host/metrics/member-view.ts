@@ -92,11 +92,8 @@ function enabledGates(settings: MemberSettings): string[] {
     ['InitialCorruptCheck', initialCorruptCheck],
     ['CompactHashCheck', compactHashCheckIntervalMs > 0],
     ['StopGRPCServiceOnDefrag', settings.stopGrpcServiceOnDefrag],
-    // Enabled in etcd by default. Here they change nothing that a client can see.
-    ['FastLeaseKeepAlive', true],
-    ['TxnModeWriteWithSharedBuffer', true],
   ] as const;
-  return gates.filter(([, isEnabled]) => isEnabled).map(([name]) => name);
+  return [...gates.filter(([, isEnabled]) => isEnabled).map(([name]) => name), ...settings.reportedFeatureGates];
 }
 
 function ringsOf({ hostLinks, port, bootConfig }: MemberHandle): RingView[] {

@@ -74,7 +74,7 @@ const ROWS: readonly Row[] = [
   ],
 ];
 
-const PAIR_ROWS: readonly (readonly [name: string, kind: Kind, cell: number | undefined, help: string])[] = [
+const PAIR_ROWS: readonly (readonly [name: string, kind: Kind, cell: number, help: string])[] = [
   [
     'etcd_network_active_peers',
     'gauge',
@@ -87,7 +87,6 @@ const PAIR_ROWS: readonly (readonly [name: string, kind: Kind, cell: number | un
     PeerScalar.disconnections,
     'The total number of disconnections of the peer.',
   ],
-  ['etcd_network_known_peers', 'gauge', undefined, 'The current number of known peers.'],
 ];
 
 const HISTOGRAM_ROWS: readonly (readonly [
@@ -143,10 +142,21 @@ export function peerFamilies(member: () => MetricMember | undefined): Family[] {
             ['Local', local],
             ['Remote', id],
           ];
-          sink.series(labels, cell === undefined ? 1 : metrics.get(from + cell));
+          sink.series(labels, metrics.get(from + cell));
         }),
       ),
     ),
+    scalarFamily('gauge', 'etcd_network_known_peers', '1 for each known member, including this one.', sink => {
+      const found = member();
+      if (found === undefined) return;
+      for (const { id } of [found, ...found.metrics.peers()]) {
+        const labels: Labels = [
+          ['Local', found.id.toString(16)],
+          ['Remote', id.toString(16)],
+        ];
+        sink.series(labels, 1);
+      }
+    }),
     ...HISTOGRAM_ROWS.map(([name, label, layout, help]) =>
       histogramFamily(name, help, sink =>
         each((id, _local, from, { metrics }) => {

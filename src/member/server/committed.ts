@@ -127,7 +127,9 @@ export class CommittedEntries {
     const { metrics, idMember } = this.#services;
     const reply = state.applier.apply(entry, request, raft.term, proposal?.call !== undefined);
     const counter = request.idMember === idMember ? request.idCounter : -1;
-    metrics.applied(request.field, reply === undefined || !('error' in reply), counter);
+    // As in etcd, a compacted revision does not count as a failure.
+    const succeeded = reply === undefined || !('error' in reply) || reply.error === EtcdErrorCode.Compacted;
+    metrics.applied(request.field, succeeded, counter);
     if (proposal !== undefined) metrics.responded(request.field, proposal.startedMs);
     return reply;
   }

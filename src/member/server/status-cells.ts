@@ -19,12 +19,13 @@ export function publishRaft(cells: StatusCells, { raft }: OpenMember, peers: Pee
 }
 
 /** Publishes what only changes with certain requests, or when the state is replaced. */
-export function publishApplied(cells: StatusCells, { state }: OpenMember, host: HostLink): void {
+export function publishApplied(cells: StatusCells, { state, cells: metrics }: OpenMember, host: HostLink): void {
   const { applier, members, checkpoints } = state;
   host.restores(checkpoints.restores);
   const [major = 0, minor = 0] = (members.clusterVersion ?? '').split('.').map(Number);
   cells.set(Cell.clusterVersion, major * 1000 + minor);
   cells.set(Cell.authEnabled, applier.auth.enabled ? 1 : 0);
+  metrics.setAlarms(applier.alarms());
   const types = applier.alarmTypes();
   const alarms = types.reduce((mask, type) => mask | alarmBit(type), 0);
   if (alarms === cells.get(Cell.alarms)) return;

@@ -139,7 +139,7 @@ describe('health', () => {
       assert.equal(await servingStatus(t, member), 1);
     }
     const raised = (await scrape(cluster.endpoints[0] as string)).families.get('etcd_debugging_server_alarms');
-    assert.equal(raised?.series.size, 1);
+    assert.deepEqual(new Set(raised?.series.values()), new Set([1]));
     const leader = await clientFor(t, leaderOf(cluster));
     for (const memberID of cluster.members.map(idOf))
       await call(leader, 'Maintenance/Alarm', { action: 2, memberID, alarm: 1 });
