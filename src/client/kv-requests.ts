@@ -84,7 +84,7 @@ export interface RangeSettings extends GetSettings {
    */
   readonly descending?: boolean;
   /**
-   * Omits the values.
+   * Omits the values. etcd 3.7 then omits the leases too, although kvorum does not.
    *
    * @default false
    */

@@ -4,15 +4,16 @@
  * All keys are read at one revision: the requested one, or the current one when the call starts. Memory use is bounded,
  * because a slow consumer applies backpressure.
  */
-import { successorKey } from '../base/bytes.js';
+import { EMPTY_BYTES, successorKey } from '../base/bytes.js';
 import { ProtoReader } from '../base/proto.js';
 import { optionRules } from '../runtime/option-rules.js';
-import { GrpcCode } from '../wire/errors.js';
+import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
+import { decode } from '../wire/schema.js';
 import { CALL_RULES, checkOptions } from './arguments.js';
 import { setCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from './channel.js';
-import { fromReadError } from './errors.js';
+import { fromReadError, hasEtcdMessage } from './errors.js';
 import { encodeRange, FLAG, type GetSettings, LIMIT, REVISION } from './kv-requests.js';
 import type { Namespace } from './namespace.js';
 import { parseRange, type Range } from './ranges.js';
@@ -25,7 +26,7 @@ export interface RangeStreamOptions extends GetSettings, CallOptions {
   /** Maximum number of keys to return. By default, or if 0, there is no limit. */
   readonly limit?: number;
   /**
-   * Omits the values.
+   * Omits the values. etcd 3.7 then omits the leases too, although kvorum does not.
    *
    * @default false
    */
@@ -60,8 +61,7 @@ export async function* streamRange(
   try {
     let hasStarted = false;
     try {
-      const request = encodeRange(range, options, namespace);
-      for await (const message of readStream(channel, Method.KvRangeStream, request, options)) {
+      for await (const message of readRangeChunks(channel, encodeRange(range, options, namespace), options)) {
         hasStarted = true;
         yield* decodeChunk(message, namespace).kvs;
       }
@@ -71,6 +71,25 @@ export async function* streamRange(
     }
   } catch (error) {
     throw setCallerStack(fromReadError(error), options);
+  }
+}
+
+/**
+ * Yields the messages of a RangeStream call. etcd checks the auth revision again after the last one, and fails the call
+ * if any user or role has changed meanwhile. The result is complete and was authorized, so that error is dropped.
+ */
+export async function* readRangeChunks(
+  channel: Channel,
+  request: Uint8Array,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, void> {
+  let last = EMPTY_BYTES;
+  try {
+    for await (last of readStream(channel, Method.KvRangeStream, request, options)) yield last;
+  } catch (error) {
+    if (!hasEtcdMessage(error, EtcdErrorCode.AuthOldRevision)) throw error;
+    // Only the last chunk has a header.
+    if (decode('etcdserverpb.RangeStreamResponse', last).range_response?.header === undefined) throw error;
   }
 }
 

@@ -53,10 +53,11 @@ async function listFolder(
   const readOptions = { revision, serializable: true };
   const end = prefixEnd(prefix);
   const items: (KeyItem | Folder)[] = [];
-  // Values are read one at a time, because a batch of them could be as large as 64 requests.
-  const readPreview = async (key: Uint8Array) => {
-    const kv = params.previews === true ? await client.get(key, readOptions) : undefined;
-    return kv && createPreview(kv.valueBytes);
+  // Values are read one at a time, because a batch of them could be as large as 64 requests. A read with
+  // `keysOnly` need not return the lease.
+  const readItem = async (listed: KeyValue): Promise<KeyItem> => {
+    const kv = (await client.get(listed.keyBytes, readOptions)) ?? listed;
+    return { ...describeKey(kv), ...(params.previews === true && createPreview(kv.valueBytes)) };
   };
   let from: Uint8Array | undefined = start;
   const budget = new PageBudget(encodeField('prefix', prefix));
@@ -76,7 +77,7 @@ async function listFolder(
       const folder = cut === -1 ? undefined : key.subarray(0, cut + delimiter.length);
       const item =
         folder === undefined
-          ? { ...describeKey(kv), ...(await readPreview(key)) }
+          ? await readItem(kv)
           : { ...encodeField('prefix', folder), count: await countKeys(client, folder, revision) };
       if (items.length === limit || !budget.take(item)) {
         next = cursorBetween(previous, key);
