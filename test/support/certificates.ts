@@ -79,3 +79,7 @@ async function make(): Promise<Certificates> {
   writeFileSync(crlFile, await issueRevocationList(ca, [of.other.cert]));
   return { directory, ca, otherCa, intermediate, crlFile, of };
 }
+
+export function toDer(pem: string): Buffer {
+  return Buffer.from(pem.replace(/-----.*-----/g, ''), 'base64');
+}

@@ -48,7 +48,8 @@ export const connectionFlags = { ...targetFlags, ...accessFlags };
 export type ConnectionValues = SomeFlagValues<typeof connectionFlags>;
 
 /** A cluster that runs on this machine. Call {@link findRunningCluster} again to see later changes. */
-export interface RunningCluster extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls'> {
+export interface RunningCluster
+  extends Pick<RunningRecord, 'pid' | 'clusterId' | 'members' | 'labUrl' | 'tls' | 'crlFiles'> {
   /** An absolute path. */
   readonly dataDir: string;
 }
@@ -80,8 +81,8 @@ export async function findRunningCluster(dataDir = defaultDataDir()): Promise<Ru
   const record = readRecord(dataDir);
   if (record === undefined) return undefined;
   if (record.reservedPort !== undefined && (await isPortFree(record.reservedPort))) return undefined;
-  const { pid, clusterId, members, labUrl, tls } = record;
-  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls };
+  const { pid, clusterId, members, labUrl, tls, crlFiles } = record;
+  return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, crlFiles };
 }
 
 /**

@@ -4,6 +4,7 @@
  *     kvorum migrate --hosts m1=10.0.0.1,… --out DIR    writes a snapshot, and the files that start etcd from it
  *     kvorum migrate --live --to URL,…                  copies later writes until the clients have moved
  */
+
 import { randomBytes } from 'node:crypto';
 import { invalidOption } from '../../base/start-error.js';
 import { ETCD_VERSION } from '../../base/version.js';
@@ -18,6 +19,7 @@ import { readTlsOptions } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';
 import { sourceAccess } from './commands.js';
 import { type CertificateFiles, checkPath, createPlan } from './plan.js';
+import { findWarnings } from './warnings.js';
 import { writeDirectory } from './write.js';
 
 const fileFlags = {
@@ -140,6 +142,7 @@ async function run(subcommand: string, args: readonly string[], print: Printer):
     { folder: out, plan, server, source, image, mayOverwrite: values.overwrite === true },
     print,
   );
+  for (const line of await findWarnings(server, values['from-data-dir'])) print.error(`warning: ${line}\n`);
   print.out(`written to ${out}: revision ${revision}, for ${plan.members.map(({ name }) => name).join(', ')}\n`);
   print.out(`what to do next: ${out}/README.md\n`);
   return 0;

@@ -198,7 +198,8 @@ ${accessNotes(plan, source)}
    code 0, start the clients with the endpoints \`${clientUrls(plan)}\`.
 
 A snapshot contains no configuration. Set the quota, compaction, request limits and auth token type as flags in
-\`etcd.service\` or \`etcd.yaml\`.
+\`etcd.service\` or \`etcd.yaml\`. A certificate revocation list must be in DER: with one in PEM, etcd 3.7 rejects valid
+certificates too. Alarms come with the snapshot, so check \`etcdctl alarm list\`.
 `;
 }
 

@@ -8,6 +8,7 @@
  * running member (supervisor.ts), the rings (mesh.ts, ring-reader.ts), faults and time (controls.ts),
  * checkpoints.ts and backups.ts. Operations that are not public are in internals.ts.
  */
+import { resolve } from 'node:path';
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
@@ -155,7 +156,8 @@ export class Cluster implements TestCluster {
       { directory, resolved, auth, mesh, logger, tls, client, createMember, onRemoved: updateRecord, follow },
       bootstrap.description,
     );
-    this.#recorder = new Recorder(directory.path, membership, tls?.clientFiles, logger);
+    const crlFiles = [resolved.tls?.clientCrlFile, remote?.crlFile].flatMap(path => (path ? [resolve(path)] : []));
+    this.#recorder = new Recorder(directory.path, membership, { tls: tls?.clientFiles, crlFiles }, logger);
     this.#options = options;
     this.#resolved = resolved;
     this.#directory = directory;

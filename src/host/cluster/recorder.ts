@@ -10,7 +10,6 @@ import {
   identifyDirectory,
   RECORD_FILE,
   type RecordedMember,
-  type RecordedTls,
   type RunningRecord,
   writePrivateFile,
 } from '../data/running-record.js';
@@ -18,19 +17,21 @@ import { reserveAnyPort } from '../endpoint/ports.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 
+type TlsFiles = Pick<RunningRecord, 'tls' | 'crlFiles'>;
+
 export class Recorder {
   readonly #dataDir: string;
   readonly #membership: MembershipManager;
-  readonly #tls: RecordedTls | undefined;
+  readonly #files: TlsFiles;
   readonly #logger: Logger;
   #state: 'new' | 'open' | 'closed' = 'new';
   #reservation: PortReservation | undefined;
   #labUrl: string | undefined;
 
-  constructor(dataDir: string, membership: MembershipManager, tls: RecordedTls | undefined, logger: Logger) {
+  constructor(dataDir: string, membership: MembershipManager, files: TlsFiles, logger: Logger) {
     this.#dataDir = resolve(dataDir);
     this.#membership = membership;
-    this.#tls = tls;
+    this.#files = files;
     this.#logger = logger;
   }
 
@@ -84,7 +85,7 @@ export class Recorder {
       clusterId: this.#membership.description.clusterId,
       members: this.#membership.members.filter(({ removed }) => !removed).map(describeMember),
       labUrl: this.#labUrl,
-      tls: this.#tls,
+      ...this.#files,
     };
   }
 

@@ -26,6 +26,8 @@ export interface LocalMember {
 export interface RemoteMembers {
   /** The cluster that the options would create. */
   readonly initial: NewCluster;
+  /** The list of revoked peer certificates. */
+  readonly crlFile: string | undefined;
   /** Resolves when the local member is ready. Like etcd, it waits for a majority without a limit. */
   readonly ready: Promise<void>;
   /** Finds the local member's identity, and writes the description of a new directory. Rejects with StartError. */

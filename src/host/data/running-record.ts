@@ -57,6 +57,8 @@ export interface RunningRecord extends ProcessIdentity {
   /** `http://127.0.0.1:PORT/#TOKEN`, if the lab is open. */
   readonly labUrl?: string | undefined;
   readonly tls?: RecordedTls | undefined;
+  /** Absolute paths of the revocation lists for clients and peers. */
+  readonly crlFiles?: readonly string[] | undefined;
 }
 
 /** Whether a name in a data directory is that of a file with addresses, which holds no data of the cluster. */
@@ -100,12 +102,22 @@ export function readRunningRecord(dataDir: string): RunningRecord | undefined {
 }
 
 function isRecord(value: unknown): value is RunningRecord {
-  const { pid, startTime, clusterId, reservedPort = 1, members, labUrl = '', tls = { ca: '' } } = Object(value);
+  const {
+    pid,
+    startTime,
+    clusterId,
+    reservedPort = 1,
+    members,
+    labUrl = '',
+    tls = { ca: '' },
+    crlFiles = [],
+  } = Object(value);
   const { ca, cert = '', key = '' } = Object(tls);
   return (
     [pid, reservedPort].every(number => Number.isInteger(number) && number > 0) &&
     reservedPort <= 65_535 &&
-    [startTime, clusterId, labUrl, ca, cert, key].every(isString) &&
+    Array.isArray(crlFiles) &&
+    [startTime, clusterId, labUrl, ca, cert, key, ...crlFiles].every(isString) &&
     Array.isArray(members) &&
     members.length > 0 &&
     members.every(isMember)

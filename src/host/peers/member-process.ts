@@ -63,6 +63,10 @@ export class MemberProcess implements RemoteMembers {
     });
   }
 
+  get crlFile(): string | undefined {
+    return this.#options.tls?.crlFile;
+  }
+
   async bootstrap(
     directory: DataDirectory,
     { settings, initialMembers }: ResolvedOptions,
