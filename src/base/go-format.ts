@@ -23,3 +23,13 @@ export function formatGoDuration(durationMs: number): string {
   const minutes = ms < 60_000 ? '' : `${Math.floor(ms / 60_000) % 60}m`;
   return `${hours}${minutes}${(ms % 60_000) / 1_000}s`;
 }
+
+/** Draws a table as etcdctl does, with centered headers and right-aligned cells, but always with ASCII borders. */
+export function formatGoTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  const widths = heads.map((head, at) => Math.max(head.length, ...rows.map(row => row[at]!.length)));
+  const rule = `+${widths.map(width => '-'.repeat(width + 2)).join('+')}+`;
+  const formatRow = (cells: readonly string[]) =>
+    `| ${cells.map((cell, at) => cell.padStart(widths[at]!)).join(' | ')} |`;
+  const centered = heads.map((head, at) => head + ' '.repeat(Math.ceil((widths[at]! - head.length) / 2)));
+  return [rule, formatRow(centered), rule, ...rows.map(formatRow), rule, ''].join('\n');
+}

@@ -56,6 +56,19 @@ export interface ConnectOptions {
 export interface InternalConnectOptions extends ConnectOptions {
   /** Runs before every attempt to connect. A rejection fails the attempt. */
   readonly checkEndpoint?: (endpoint: string) => Promise<void>;
+  /** A token that calls carry, instead of one from a login. */
+  readonly authToken?: string | undefined;
+  readonly messageLimits?: MessageLimits | undefined;
+}
+
+/**
+ * The largest messages that a call may send and receive, in bytes.
+ *
+ * @internal
+ */
+export interface MessageLimits {
+  readonly sendBytes: number;
+  readonly receiveBytes: number;
 }
 
 const ENDPOINTS: Rule = value => {
@@ -82,6 +95,8 @@ const CONNECT_OPTIONS = optionRules<InternalConnectOptions>({
   connectTimeoutMs: orNull(DURATION),
   timeoutMs: value => (value === 0 ? 'must be above 0; omit it for no timeout' : DURATION(value)),
   checkEndpoint: UNCHECKED,
+  authToken: UNCHECKED,
+  messageLimits: UNCHECKED,
 });
 
 const TLS_OPTIONS = optionRules<TlsOptions & { files: unknown }>({

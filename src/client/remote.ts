@@ -65,11 +65,12 @@ export class RemoteChannel implements Channel {
 
   constructor(options: InternalConnectOptions, network: Network = nodeNetwork) {
     checkConnectOptions(options);
-    const { username, password = '' } = options;
+    const { username, password = '', authToken } = options;
     this.clock = network.clock;
     this.#balancer = new Balancer(options, network);
     this.#defaultTimeoutMs = options.timeoutMs;
-    if (username !== undefined) this.#login = new Login(() => this.#logIn(username, password));
+    if (authToken !== undefined) this.#login = new Login(async () => authToken);
+    else if (username !== undefined) this.#login = new Login(() => this.#logIn(username, password));
     allowManyListeners(this.#closing.signal);
   }
 

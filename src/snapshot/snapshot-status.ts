@@ -11,7 +11,7 @@
 
 import { utf8Decode } from '../base/bytes.js';
 import { crc32c } from '../base/crc32c.js';
-import { humanSize } from '../base/go-format.js';
+import { formatGoTable, humanSize } from '../base/go-format.js';
 import { ProtoError } from '../base/proto.js';
 import { decodeKeyValue } from '../wire/kv.js';
 import { type CheckVisitor, checkDatabase } from './bbolt/checker.js';
@@ -141,7 +141,11 @@ export function formatStatus(status: SnapshotStatus, format: StatusFormat): stri
   ];
   if (storageVersion !== undefined) cells.push(['VERSION', storageVersion]);
   if (format === 'simple') return `${cells.map(([, cell]) => cell).join(', ')}\n`;
-  if (format === 'table') return table(cells);
+  if (format === 'table')
+    return formatGoTable(
+      cells.map(([head]) => head),
+      [cells.map(([, cell]) => cell)],
+    );
   const version = storageVersion === undefined ? undefined : JSON.stringify(storageVersion);
   if (format === 'json') {
     const end = version === undefined ? '' : `,"version":${version}`;
@@ -150,16 +154,4 @@ export function formatStatus(status: SnapshotStatus, format: StatusFormat): stri
   const lines = [`"Hash" : ${hash}`, `"Revision" : ${revision}`, `"Keys" : ${totalKeys}`, `"Size" : ${totalSizeBytes}`];
   if (storageVersion !== undefined) lines.push(`"Version" : ${storageVersion}`);
   return `${lines.join('\n')}\n`;
-}
-
-/** Draws a table of one row as etcdctl does, with centered headers and right-aligned cells. */
-function table(cells: readonly (readonly [head: string, cell: string])[]): string {
-  const widths = cells.map(([head, cell]) => Math.max(head.length, cell.length));
-  const rule = `+${widths.map(width => '-'.repeat(width + 2)).join('+')}+`;
-  const heads = cells.map(([head], at) => {
-    const left = Math.floor((widths[at]! - head.length) / 2);
-    return ` ${' '.repeat(left)}${head}`.padEnd(widths[at]! + 2);
-  });
-  const row = cells.map(([, cell], at) => ` ${cell.padStart(widths[at]!)} `);
-  return [rule, `|${heads.join('|')}|`, rule, `|${row.join('|')}|`, rule, ''].join('\n');
 }

@@ -92,7 +92,7 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
       ['initial-election-tick-advance', 'boolean', 'true', 'the first election starts immediately'],
       ['max-snapshots', 'integer', '5', 'there are no such files'],
       ['max-wals', 'integer', '5', 'there are no such files'],
-      ['backend-bbolt-freelist-type', 'text', '', 'the store is LMDB'],
+      ['backend-bbolt-freelist-type', 'text', 'map', 'the store is LMDB'],
       ['backend-batch-interval', 'duration', '0s', 'the store batches adaptively'],
       ['backend-batch-limit', 'integer', '0', 'the store batches adaptively'],
       ['bootstrap-defrag-threshold-megabytes', 'integer', '0', 'kvorum does not defragment at startup'],
@@ -200,7 +200,7 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
     ...ignore(
       ['warning-apply-duration', 'duration', '100ms', 'slow entries are in the metrics'],
       ['warning-unary-request-duration', 'duration', '300ms', 'slow calls are in the metrics'],
-      ['compaction-batch-limit', 'integer', '0', 'compaction is throttled automatically'],
+      ['compaction-batch-limit', 'integer', '1000', 'compaction is throttled automatically'],
       ['compaction-sleep-interval', 'duration', '0s', 'compaction is throttled automatically'],
       ['downgrade-check-time', 'duration', '5s', 'all members have the same version'],
     ),

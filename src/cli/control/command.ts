@@ -12,8 +12,8 @@ import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments, suggestFlag } from '../args/parse.js';
 import type { Dialect } from '../args/tokens.js';
 import { describeValues } from '../args/values.js';
-import { prepareServer } from '../connect/prepare-server.js';
-import { findTarget, targetFlags } from '../connect/running-cluster.js';
+import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, type Server } from '../connect/server.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
@@ -79,6 +79,7 @@ const yamlFlags = {
 
 const extraFlags = {
   hex: { kind: 'boolean', variable: 'ETCDCTL_HEX', help: 'print bytes as \\x66\\x6f' },
+  ...etcdctlConnectionFlags,
   'command-timeout': { kind: 'duration', default: 5_000, variable: 'ETCDCTL_COMMAND_TIMEOUT', help: 'request timeout' },
   'dial-timeout': {
     kind: 'duration',
@@ -86,11 +87,6 @@ const extraFlags = {
     variable: 'ETCDCTL_DIAL_TIMEOUT',
     help: 'connection timeout',
   },
-  // Accepted and ignored, for scripts that were written for etcdctl.
-  debug: { kind: 'boolean' },
-  'insecure-transport': { kind: 'boolean' },
-  'keepalive-time': { kind: 'duration' },
-  'keepalive-timeout': { kind: 'duration' },
 } as const satisfies FlagTable;
 
 const sharedFlags = { ...formatFlags, ...targetFlags, ...helpFlags, ...extraFlags, ...accessFlags };
@@ -122,12 +118,12 @@ export async function runSubcommand(
       ...subcommand,
       usage: [subcommand.usage],
       groups: { Flags: flags as FlagTable },
-      rest: { 'Output and timeouts': extraFlags, 'TLS and authentication': accessFlags },
+      rest: { 'Output and connection': extraFlags, 'TLS and authentication': accessFlags },
     };
     if (printHelp(values, help, print)) return 0;
     const output = new Output(print, readStyle(values, printsYaml, print));
     const callOptions = { timeoutMs: values['command-timeout'] };
-    const findServer = () => findServerFor(values);
+    const findServer = () => findEtcdctlServer(values, DEFAULT_ENDPOINT);
     const connect = async (server?: Server): Promise<EtcdClient> => {
       const client = connectTo(server ?? (await findServer()));
       clients.push(client);
@@ -152,16 +148,6 @@ export async function runSubcommand(
   } finally {
     for (const client of clients) client.close();
   }
-}
-
-async function findServerFor(values: SharedValues): Promise<Server> {
-  // As in etcdctl, only the request has a timeout if the connection has none.
-  const connectTimeoutMs = values['dial-timeout'] > 0 ? values['dial-timeout'] : Math.max(values['command-timeout'], 0);
-  const target = await findTarget(values, process.env, {
-    defaultEndpoints: DEFAULT_ENDPOINT,
-    waitMs: connectTimeoutMs,
-  });
-  return { ...(await prepareServer(target, connectTimeoutMs)), connectTimeoutMs };
 }
 
 function readStyle(values: SharedValues, printsYaml: boolean, { isTerminal }: Printer): OutputStyle {

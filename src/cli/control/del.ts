@@ -9,8 +9,8 @@ export const delFlags = {
   prefix: { kind: 'boolean', help: 'delete all keys with the prefix KEY' },
   'from-key': { kind: 'boolean', help: 'delete all keys greater than or equal to KEY' },
   'prev-kv': { kind: 'boolean', help: 'print the deleted keys and values' },
-  // Accepted and ignored. Newer versions of etcdctl require it with a RANGE_END.
-  range: { kind: 'boolean' },
+  // Without it, etcdctl warns and waits two seconds before it deletes up to a RANGE_END.
+  range: { kind: 'boolean', help: 'no effect; for scripts that also use etcdctl' },
 } as const satisfies FlagTable;
 
 export const delSubcommand: Subcommand<typeof delFlags> = {

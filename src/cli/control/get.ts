@@ -1,5 +1,5 @@
 /** `kvorum get KEY [RANGE_END]`: reads a key or a range of keys. */
-import { readStream } from '../../client/server-stream.js';
+import { readRangeChunks } from '../../client/range-stream.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, enums, type Message } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
@@ -8,7 +8,7 @@ import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import type { Invocation, Subcommand } from './command.js';
 import { printRange } from './decoded-output.js';
 import { ControlError, ExitCode } from './errors.js';
-import { conflictError, encodeWords, toRange } from './requests.js';
+import { conflictError, encodeWords, isSerializable, toRange } from './requests.js';
 
 type RangeResponse = Message<'etcdserverpb.RangeResponse'>;
 
@@ -85,7 +85,7 @@ async function read({ connect, callOptions, values }: GetInvocation, request: Ui
     return decode('etcdserverpb.RangeResponse', await client.channel.unary(Method.KvRange, request, callOptions));
   }
   const parts: RangeResponse[] = [];
-  for await (const message of readStream(client.channel, Method.KvRangeStream, request, callOptions)) {
+  for await (const message of readRangeChunks(client.channel, request, callOptions)) {
     const part = decode('etcdserverpb.RangeStreamResponse', message).range_response;
     if (part !== undefined) parts.push(part);
   }
@@ -109,24 +109,26 @@ async function readFile({ given }: GetInvocation, path: string, request: Uint8Ar
 export function toRangeRequest(values: FlagValues<typeof getFlags>, words: readonly Uint8Array[]) {
   const range = toRange('get', values, words);
   if (values['keys-only'] && values['count-only']) throw conflictError('--keys-only', '--count-only');
-  const { consistency = 'l', rev = 0n } = values;
-  if (consistency !== 'l' && consistency !== 's') {
-    throw new ControlError(ExitCode.BadFeature, `unknown consistency flag "${consistency}"`);
-  }
+  const serializable = isSerializable(values.consistency);
   return {
     ...range,
     limit: values.limit ?? 0n,
-    revision: rev > 0n ? rev : 0n,
+    revision: toRevision(values.rev),
     sort_order: parseChoice(SORT_ORDERS, values.order, 'order'),
     sort_target: parseChoice(SORT_TARGETS, values['sort-by'], 'target'),
-    serializable: consistency === 's',
+    serializable,
     keys_only: values['keys-only'],
     count_only: values['count-only'],
-    min_create_revision: values['min-create-rev'] ?? 0n,
-    max_create_revision: values['max-create-rev'] ?? 0n,
-    min_mod_revision: values['min-mod-rev'] ?? 0n,
-    max_mod_revision: values['max-mod-rev'] ?? 0n,
+    min_create_revision: toRevision(values['min-create-rev']),
+    max_create_revision: toRevision(values['max-create-rev']),
+    min_mod_revision: toRevision(values['min-mod-rev']),
+    max_mod_revision: toRevision(values['max-mod-rev']),
   };
+}
+
+/** As in etcdctl, a negative revision is no revision. */
+function toRevision(given = 0n): bigint {
+  return given > 0n ? given : 0n;
 }
 
 function parseChoice(choices: Readonly<Record<string, number>>, given: string | undefined, what: string): number {

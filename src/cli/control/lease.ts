@@ -99,7 +99,10 @@ async function keepAlive({ connect, output, values, print }: LeaseInvocation, wo
     if (ttl <= 0n && values.once) {
       throw new ControlError(ExitCode.BadConnection, 'etcdserver: requested lease not found');
     }
-    if (ttl <= 0n) return print.out(`lease ${formatLeaseId(id)} expired or revoked.\n`);
+    if (ttl <= 0n) {
+      if (output.style.format === 'simple') print.out(`lease ${formatLeaseId(id)} expired or revoked.\n`);
+      return;
+    }
     output.lease(`lease ${formatLeaseId(id)} keepalived with TTL(${ttl})`, header, idAndTtl(id, ttl));
     if (values.once) return;
     await new Promise(resolve => setTimeout(resolve, (Number(ttl) * 1000) / 3));

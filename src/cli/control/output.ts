@@ -36,7 +36,13 @@ export interface WatchResponse {
   readonly events: readonly { readonly isDelete: boolean; readonly kv: KeyValue; readonly previous?: KeyValue }[];
 }
 
-const EMPTY_HEADER: Header = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
+export const EMPTY_HEADER: Header = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
+
+/** Formats a header without a revision in the `fields` format. */
+export function formatMemberHeader({ cluster_id, member_id, raft_term }: Header, isHex: boolean): string {
+  const [cluster, member] = [cluster_id, member_id].map(id => id.toString(isHex ? 16 : 10));
+  return `"ClusterID" : ${cluster}\n"MemberID" : ${member}\n"RaftTerm" : ${raft_term}\n`;
+}
 
 export class Output {
   readonly style: OutputStyle;
@@ -96,17 +102,7 @@ export class Output {
         if (previous !== undefined) members.set('prev_kv', toGoFields('mvccpb.KeyValue', previous));
         return members;
       });
-      const rest = [
-        ['Events', events.length === 0 ? null : shown],
-        ['CompactRevision', 0],
-        ['Canceled', false],
-        ['Created', false],
-      ] as const;
-      const response = new Map<string, unknown>([
-        ['Header', toGoFields('etcdserverpb.ResponseHeader', header)],
-        ...rest,
-      ]);
-      return this.#line(toGoJson(response));
+      return this.#watchJson(header, events.length === 0 ? null : shown);
     }
     const messages = events.map(({ isDelete, kv, previous }) => ({ type: isDelete ? 1 : 0, kv, prev_kv: previous }));
     if (this.#printProtobuf('etcdserverpb.WatchResponse', { header, events: messages })) return;
@@ -120,6 +116,27 @@ export class Output {
       if (isSimple) this.#pair(kv);
       else this.#fields('', kv);
     }
+  }
+
+  /** Prints the last response of a watch that the server has canceled. Its header has no revision. */
+  watchCanceled(compactRevision: number, header = EMPTY_HEADER): void {
+    if (this.style.format === 'json') this.#watchJson(header, null, compactRevision);
+    else if (this.style.format === 'fields') this.#print.out(formatMemberHeader(header, this.style.isHex));
+    else
+      this.#printProtobuf('etcdserverpb.WatchResponse', { header, canceled: true, compact_revision: compactRevision });
+  }
+
+  /** `compactRevision` is defined if the watch was canceled. */
+  #watchJson(header: Header, events: unknown, compactRevision?: number): void {
+    const response = {
+      Header: toGoFields('etcdserverpb.ResponseHeader', header),
+      Events: events,
+      CompactRevision: compactRevision ?? 0,
+      Canceled: compactRevision !== undefined,
+      Created: false,
+      CancelReason: '',
+    };
+    this.#line(toGoJson(new Map(Object.entries(response))));
   }
 
   /** Prints a lease response: `line` in the `simple` format, otherwise the header followed by `values`. */

@@ -37,6 +37,12 @@ export function parseLeaseId(text: string, exitCode = ExitCode.BadArguments): bi
   throw new ControlError(exitCode, `bad lease ID (${text}), expecting ID in Hex`);
 }
 
+/** Parses the value of --consistency. Throws ControlError. */
+export function isSerializable(consistency = 'l'): boolean {
+  if (consistency === 'l' || consistency === 's') return consistency === 's';
+  throw new ControlError(ExitCode.BadFeature, `unknown consistency flag "${consistency}"`);
+}
+
 export function conflictError(one: string, other: string): ControlError {
   return new ControlError(
     ExitCode.BadArguments,

@@ -2,9 +2,13 @@
  * `kvorum watch KEY [RANGE_END] [-- COMMAND ARGS…]`: prints events as they arrive, and optionally runs a command for
  * each. The command finds the event in ETCD_WATCH_REVISION, _EVENT_TYPE, _KEY and _VALUE.
  */
+
 import { quote } from '../../base/escape.js';
 import { type EtcdClient, EtcdError, type KeyValue, type Watch, type WatchEvent } from '../../client/client.js';
+import { CompactedError } from '../../client/errors.js';
 import { runUserCommand } from '../../runtime/user-command.js';
+import { Method } from '../../wire/methods.js';
+import { decode } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { parseArguments, readVariable } from '../args/parse.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
@@ -37,7 +41,7 @@ export const watchSubcommand: Subcommand<typeof flags> = {
     exitWhenOutputCloses();
     if (values.interactive) return await watchLines(await connect(), invocation);
     const open = prepareWatch(values, encodeWords(words));
-    const reason = await show(open(await connect()), invocation, command);
+    const reason = await show(await connect(), open, invocation, command);
     if (reason === undefined) return 0;
     print.error(reason);
     throw new ControlError(ExitCode.Interrupted, 'watch is canceled by the server');
@@ -70,9 +74,8 @@ async function readLines(client: EtcdClient, invocation: Invocation, fail: (erro
       } else {
         const { values, words, command } = parseLine(args);
         try {
-          const watch = prepareWatch(values, words.map(toBytes))(client);
-          watches.push(watch);
-          show(watch, invocation, command.map(toText)).then((reason = '') => print.error(reason), fail);
+          const open = prepareWatch(values, words.map(toBytes));
+          show(client, open, invocation, command.map(toText), watches).then((reason = '') => print.error(reason), fail);
         } catch (error) {
           if (!(error instanceof ControlError)) throw error;
           reportInvalid(error.message);
@@ -99,8 +102,10 @@ function keysFromEnvironment(): string[] {
   return names.map(name => readVariable(process.env, name)).filter(word => word !== undefined);
 }
 
+type OpenWatch = (client: EtcdClient) => Watch;
+
 /** Returns a function that starts the watch. Throws ControlError for an invalid range. */
-function prepareWatch(values: FlagValues<typeof flags>, words: readonly Uint8Array[]): (client: EtcdClient) => Watch {
+function prepareWatch(values: FlagValues<typeof flags>, words: readonly Uint8Array[]): OpenWatch {
   const { key, range_end: end } = toRange(
     'watch',
     values,
@@ -108,12 +113,24 @@ function prepareWatch(values: FlagValues<typeof flags>, words: readonly Uint8Arr
   );
   const { rev: startRevision = 0, 'prev-kv': previous, 'progress-notify': progressNotify } = values;
   const options = { ...(startRevision > 0 && { startRevision }), previous, progressNotify };
-  return client => client.watch(end.length === 0 ? key : { from: key, to: end }, options);
+  return client => {
+    // The server's response, for a request that the client does not send.
+    if (startRevision < 0) throw new CompactedError(0);
+    return client.watch(end.length === 0 ? key : { from: key, to: end }, options);
+  };
 }
 
-/** Prints events until the watch ends. Returns the reason if the server canceled it. */
-async function show(watch: Watch, invocation: Invocation, command: readonly string[]): Promise<string | undefined> {
+/** Starts a watch, adds it to `watches`, and prints its events. Returns the reason if the server cancels it. */
+async function show(
+  client: EtcdClient,
+  open: OpenWatch,
+  invocation: Invocation,
+  command: readonly string[],
+  watches: Watch[] = [],
+): Promise<string | undefined> {
   try {
+    const watch = open(client);
+    watches.push(watch);
     for await (const { header, events } of watch.batches()) {
       const { clusterId, memberId, revision, raftTerm } = header;
       const numbers = { revision: BigInt(revision), raft_term: BigInt(raftTerm) };
@@ -128,10 +145,20 @@ async function show(watch: Watch, invocation: Invocation, command: readonly stri
       if (command.length > 0) for (const event of events) await runFor(event, revision, command);
     }
   } catch (error) {
-    if (error instanceof EtcdError) return `watch was canceled (${error.message})\n`;
-    throw error;
+    if (!(error instanceof EtcdError)) throw error;
+    await printCancellation(client, invocation, error);
+    return `watch was canceled (${error.message})\n`;
   }
   return undefined;
+}
+
+async function printCancellation(client: EtcdClient, { output, callOptions }: Invocation, error: EtcdError) {
+  if (!['json', 'fields', 'protobuf'].includes(output.style.format)) return;
+  if (!(error instanceof CompactedError) || error.compactRevision === 0) return output.watchCanceled(0);
+  // The error lacks the header of the response. A member list has the same one.
+  const empty = new Uint8Array(0);
+  const list = await client.channel.unary(Method.MemberList, empty, callOptions).catch(() => empty);
+  output.watchCanceled(error.compactRevision, decode('etcdserverpb.MemberListResponse', list).header);
 }
 
 function toMessage(kv: KeyValue) {

@@ -4,6 +4,7 @@
  * `-flag` and `--flag` are equivalent, a boolean takes its value only after `=`, and the first argument that is not a
  * flag ends the flags. The flags that only `kvorum start` has are accepted too.
  */
+import { quote } from '../../base/escape.js';
 import { invalidOption } from '../../base/start-error.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { type EtcdFlag, findFlag, GATE_FLAGS, listFlagNames } from '../args/etcd-flags.js';
@@ -49,7 +50,7 @@ export function readArguments(args: readonly string[]): FlagTexts {
   const flags = Object.fromEntries(names.map(name => [name, findAnyFlag(name) as EtcdFlag]));
   const values: FlagTexts = new Map();
   for (const token of tokenize(args, flags, ETCD_DIALECT)) {
-    if (token.type === 'word') throw invalidOption(`'${token.text}' is not a valid flag`);
+    if (token.type === 'word') throw invalidOption(`${quote(Buffer.from(token.text))} is not a valid flag`);
     if (token.type !== 'flag') continue;
     const { name, flag, text } = token;
     if (findValueError(flag as EtcdFlag, text) !== undefined) throw ETCD_DIALECT.invalidValue(name, flag, text);

@@ -6,8 +6,10 @@
  *     kvorum member remove ID            stops the member and deletes its data
  *     kvorum member replace NAME         rebuilds the member from the others (rebuild.ts, like `recover`)
  *
- * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal.
+ * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal. Scripts may rely
+ * on the output of these forms, so only etcdctl's other forms print as it does: -w, `add NAME` and `update`.
  */
+
 import { existsSync } from 'node:fs';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError, type Member } from '../../client/client.js';
@@ -15,16 +17,26 @@ import { freePeerUrl } from '../../host/resolve-options.js';
 import type { FlagTable } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
-import { prepareServer } from '../connect/prepare-server.js';
-import { DEFAULT_DATA_DIR, defaultDataDir, findTarget } from '../connect/running-cluster.js';
+import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { DEFAULT_DATA_DIR, DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
 import { accessFlags, connectInternally, connectTo, endpointsFlag, type Server } from '../connect/server.js';
+import { runSubcommand } from '../control/command.js';
+import { ControlError } from '../control/errors.js';
+import { memberFlags, memberSubcommand, parseMemberId } from '../control/member.js';
+import { isSerializable } from '../control/requests.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
 
 const flags = {
-  learner: { kind: 'boolean', help: 'add: add a non-voting member, to be promoted later' },
-  'peer-urls': { kind: 'text', placeholder: 'URL,…', help: 'add: peer URLs; only used to derive the ID' },
+  ...memberFlags,
+  'write-out': {
+    kind: 'text',
+    short: 'w',
+    placeholder: 'FORMAT',
+    help: 'print as etcdctl: simple, fields, json, protobuf or table',
+  },
+  hex: { kind: 'boolean', help: 'print IDs in hexadecimal in every format' },
   'data-dir': {
     kind: 'text',
     isRepeatable: true,
@@ -39,6 +51,8 @@ const help = {
   usage: [
     'member list',
     'member add [--learner]',
+    'member add NAME --peer-urls URL,… [--learner]',
+    'member update ID --peer-urls URL,…',
     'member promote|remove ID',
     'member replace NAME',
     'member recover [NAME…]',
@@ -49,10 +63,10 @@ const help = {
     'recover is for a stopped cluster that has lost its quorum: it keeps the named members, by default the intact ones, and rebuilds the rest from them.',
   examples: ['kvorum member list', 'kvorum member remove 9e737febb6b99eee', 'kvorum member replace m2'],
   groups: { Flags: flags },
-  rest: { 'TLS and authentication': accessFlags },
+  rest: { Connection: etcdctlConnectionFlags, 'TLS and authentication': accessFlags },
 };
 
-const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'replace', 'recover'] as const;
+const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'update', 'replace', 'recover'] as const;
 
 /** How long to wait for an added member to start. */
 const START_TIMEOUT_MS = 30_000;
@@ -61,10 +75,15 @@ const POLL_INTERVAL_MS = 100;
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
   const print = escapeOnTerminal(printer);
-  const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
+  const { values, words } = parseArguments(args, { ...flags, ...accessFlags, ...etcdctlConnectionFlags });
   const [name, ...ids] = words;
   if (printHelp(values, help, print)) return 0;
   const subcommand = oneOf('member', SUBCOMMANDS, name);
+  if (values['write-out'] !== undefined || subcommand === 'update' || (subcommand === 'add' && ids.length > 0)) {
+    if (subcommand === 'replace' || subcommand === 'recover')
+      throw invalidOption(`member ${subcommand} has only one output format; remove -w`);
+    return await runSubcommand(memberSubcommand, args, printer);
+  }
   const argument = { list: undefined, add: undefined, promote: 'ID', remove: 'ID', replace: 'NAME', recover: 'NAME' }[
     subcommand
   ];
@@ -74,24 +93,27 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
     );
   }
   const id = argument === 'ID' ? parseMemberId(ids[0] as string) : undefined;
-  const dataDirs = resolveDataDirs(subcommand, values['data-dir'], values.endpoints);
+  if (argument === 'ID' && id === undefined) throw invalidOption(`invalid member ID ${ids[0]}; see kvorum member list`);
+  const dataDirs = resolveDataDirs(subcommand, values['data-dir'], values.endpoints ?? values['discovery-srv']);
   if (dataDirs !== undefined) {
     await (subcommand === 'recover'
       ? recover(dataDirs, ids, print)
       : replaceInDirectory(dataDirs, ids[0] as string, print));
     return 0;
   }
-  const server = await prepareServer(await findTarget({ ...values, 'data-dir': values['data-dir'][0] }, process.env));
-  const client = connectTo(server);
+  const server = await findEtcdctlServer({ ...values, 'data-dir': values['data-dir'][0] }, DEFAULT_ENDPOINTS);
+  const timeoutMs = values['command-timeout'];
+  const client = connectTo({ ...server, ...(timeoutMs && { timeoutMs }) });
   try {
     if (subcommand === 'add') await add(client, server, values['peer-urls']?.split(','), values.learner, print);
     else if (subcommand === 'list')
-      for (const member of await client.memberList()) print.out(`${formatMember(member)}\n`);
+      for (const member of await client.memberList({ serializable: isSerializable(values.consistency) }))
+        print.out(`${formatMember(member)}\n`);
     else if (subcommand === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
     else if (subcommand !== 'recover') await change(client, subcommand, id as bigint, print);
     return 0;
   } catch (error) {
-    if (error instanceof EtcdError || error instanceof TypeError)
+    if (error instanceof EtcdError || error instanceof ControlError || error instanceof TypeError)
       throw new StartError('KVORUM_COMMAND_FAILED', error.message);
     throw error;
   } finally {
@@ -143,11 +165,6 @@ async function change(client: EtcdClient, subcommand: 'remove' | 'promote', id: 
   if (subcommand === 'remove') await client.memberRemove(id);
   else await client.memberPromote(id);
   print.out(`${subcommand}d ${id.toString(16)}\n`);
-}
-
-function parseMemberId(text: string): bigint {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw invalidOption(`invalid member ID ${text}; see kvorum member list`);
-  return BigInt(`0x${text}`);
 }
 
 function formatMember({ id, name, clientUrls, isLearner }: Member): string {

@@ -6,6 +6,7 @@
  *   check    verifies every page, every record and the digest; prints each problem and exits with code 1 if any
  *   status   prints hash, revision, keys and size as etcdctl does; -w simple, json, fields, table
  */
+
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { BboltError } from '../../snapshot/bbolt/format.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
@@ -15,6 +16,7 @@ import { ETCDCTL_GLOBAL_FLAGS, moveSubcommandFirst } from '../args/etcdctl-flags
 import type { FlagTable } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments } from '../args/parse.js';
+import { etcdctlConnectionFlags } from '../connect/etcdctl-server.js';
 import { accessFlags } from '../connect/server.js';
 import type { Printer } from '../terminal/printer.js';
 import { checkFile } from './check.js';
@@ -43,7 +45,7 @@ const help = {
     'kvorum snapshot restore backup.db --data-dir restored',
   ],
   groups: { 'Flags of save': saveFlags, 'Flags of restore': restoreFlags, 'Flags of status': flags },
-  rest: { 'TLS and authentication, for save': accessFlags },
+  rest: { 'TLS and authentication, for save': accessFlags, 'Connection, for save': etcdctlConnectionFlags },
 };
 
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed operation. */
@@ -54,7 +56,7 @@ export async function snapshotCommand(args: readonly string[], print: Printer): 
   const subcommand = oneOf('snapshot', SUBCOMMANDS, first?.startsWith('-') ? undefined : first);
   if (subcommand === 'save') return await saveCommand(rest, print);
   if (subcommand === 'restore') return await restoreCommand(rest, print);
-  const { values, words } = parseArguments(rest, flags);
+  const { values, words } = parseArguments(rest, { ...(ETCDCTL_GLOBAL_FLAGS as object), ...flags });
   const file = requireOneFile(subcommand, words);
   const format = parseFormat(values['write-out']);
   try {

@@ -11,10 +11,11 @@ import { DirectoryLock } from '../../host/data/lock.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
+import { ETCDCTL_GLOBAL_FLAGS } from '../args/etcdctl-flags.js';
 import type { FlagTable } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';
-import { prepareServer } from '../connect/prepare-server.js';
-import { findRunningCluster, findTarget, hasEndpoints, targetFlags } from '../connect/running-cluster.js';
+import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { findRunningCluster, hasEndpoints, targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
 import { requireOneFile } from './file-argument.js';
@@ -33,12 +34,18 @@ export const saveFlags = {
 
 /** Runs `snapshot save` and returns its exit code. */
 export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
-  const { values: given, words } = parseArguments(args, { ...saveFlags, ...accessFlags });
+  const { values: given, words } = parseArguments(args, {
+    ...(ETCDCTL_GLOBAL_FLAGS as object),
+    ...saveFlags,
+    ...accessFlags,
+    ...etcdctlConnectionFlags,
+  });
   const path = requireOneFile('save', words);
   const dataDirs = given['data-dir'];
   const values = { ...given, 'data-dir': dataDirs.at(-1) };
-  if (!hasEndpoints(values, process.env) && (await saveIfStopped(dataDirs, path, print))) return 0;
-  const server = await prepareServer(await findTarget(values, process.env, { defaultEndpoints: DEFAULT_ENDPOINT }));
+  const isRemote = hasEndpoints(values, process.env) || Boolean(values['discovery-srv']);
+  if (!isRemote && (await saveIfStopped(dataDirs, path, print))) return 0;
+  const server = await findEtcdctlServer(values, DEFAULT_ENDPOINT);
   // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
     const named = server.endpoints.join(' ');
@@ -47,7 +54,8 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
     );
   }
   await checkSnapshotPath(path);
-  const version = await saveSnapshot(path, server, print);
+  const timeoutMs = values['command-timeout'];
+  const version = await saveSnapshot(path, { ...server, ...(timeoutMs && { timeoutMs }) }, print);
   print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
   return 0;
 }
@@ -90,12 +98,13 @@ export async function saveSnapshot(
 ): Promise<string> {
   const file = newFile(path);
   try {
+    const { timeoutMs } = server;
     const client = connect(server);
     let version = '';
     let position = 0;
     const progress = new ProgressLine(print, `saving ${path}`);
     try {
-      for await (const chunk of client.snapshot()) {
+      for await (const chunk of client.snapshot(timeoutMs === undefined ? {} : { timeoutMs })) {
         file.write(chunk.bytes, position);
         position += chunk.bytes.length;
         version = chunk.version;

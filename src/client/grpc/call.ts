@@ -8,6 +8,7 @@ import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { type Clock, defer } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { GrpcCode } from '../../wire/errors.js';
+import type { MessageLimits } from '../connect-options.js';
 import { MessageReader } from './framing.js';
 import { Http2Code, type Status, statusFromHeaders, statusFromHttp, statusFromReset } from './status.js';
 
@@ -36,6 +37,7 @@ const BYTES_AS_TEXT = 'latin1';
 
 export class GrpcCall {
   readonly #stream: ClientHttp2Stream;
+  readonly #limits: MessageLimits | undefined;
   readonly #owner: CallOwner;
   /**
    * Undefined after the end. Node frees a stream only in a full garbage collection, and until then every minor one would
@@ -47,7 +49,8 @@ export class GrpcCall {
   #status: Status | undefined;
   #unsent: Buffer[] | undefined;
 
-  constructor(stream: ClientHttp2Stream, owner: CallOwner, listener: CallListener) {
+  constructor(stream: ClientHttp2Stream, owner: CallOwner, listener: CallListener, limits?: MessageLimits) {
+    this.#limits = limits;
     this.#stream = stream;
     this.#owner = owner;
     this.#listener = listener;
@@ -65,6 +68,7 @@ export class GrpcCall {
 
   /** Sends a framed message. The messages of one microtask are written together. */
   send(frame: Buffer): void {
+    if (!this.#admit(frame)) return;
     if (this.#unsent === undefined) {
       this.#unsent = [];
       defer(() => this.#flush());
@@ -74,6 +78,7 @@ export class GrpcCall {
 
   /** Ends the request, with a last framed message if one is given. */
   halfClose(frame?: Buffer): void {
+    if (frame !== undefined && !this.#admit(frame)) return;
     this.#flush();
     if (this.#stream.writable) this.#stream.end(frame);
   }
@@ -115,6 +120,15 @@ export class GrpcCall {
     return this.#listener === undefined;
   }
 
+  /** Returns whether a request may be sent. Otherwise fails the call. */
+  #admit(frame: Buffer): boolean {
+    if (this.#limits === undefined) return true;
+    const { sendBytes } = this.#limits;
+    const length = frame.readUInt32BE(1);
+    if (length > sendBytes) defer(() => this.finish(describeExcess('trying to send', length, sendBytes)));
+    return length <= sendBytes;
+  }
+
   #flush(): void {
     const frames = this.#unsent;
     if (frames === undefined) return;
@@ -132,7 +146,11 @@ export class GrpcCall {
     if (this.#isEnded) return;
     const messages = this.#reader.read(typeof chunk === 'string' ? Buffer.from(chunk, BYTES_AS_TEXT) : chunk);
     if (messages === undefined) return this.finish(this.#status?.code ? this.#status : INVALID_FRAMING);
-    for (const message of messages) this.#listener?.message(message);
+    const max = this.#limits?.receiveBytes ?? Number.POSITIVE_INFINITY;
+    for (const message of messages) {
+      if (message.length > max) return this.finish(describeExcess('grpc: received', message.length, max));
+      this.#listener?.message(message);
+    }
   }
 
   #onEnd(): void {
@@ -164,6 +182,11 @@ export class GrpcCall {
       stream.resume();
     });
   }
+}
+
+/** Returns the status of grpc-go for a message above a limit. */
+function describeExcess(action: string, length: number, max: number): Status {
+  return { code: GrpcCode.ResourceExhausted, message: `${action} message larger than max (${length} vs. ${max})` };
 }
 
 function ignore(): void {}

@@ -5,12 +5,14 @@
  *
  * A socket error, a missed ping and `destroy()` lead to `destroyed` from both other states.
  */
+
 import type { ClientHttp2Session, OutgoingHttpHeaders } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { INTERNAL_METADATA } from '../../wire/request-hints.js';
+import type { MessageLimits } from '../connect-options.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import { Keepalive } from './keepalive.js';
 import type { Dialed } from './network.js';
@@ -38,6 +40,7 @@ export interface ConnectionSettings {
   readonly clock: Clock;
   readonly authority: string;
   readonly isInternal?: boolean | undefined;
+  readonly messageLimits?: MessageLimits | undefined;
   readonly pingIntervalMs: number;
   /** Called if the server closes the connection because the pings are too frequent. */
   onTooManyPings(): void;
@@ -95,7 +98,7 @@ export class Connection implements CallOwner {
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
       headers['grpc-timeout'] = formatTimeout(timeoutMs);
     const stream = openStream(this.#session, headers);
-    const call = new GrpcCall(stream, this, listener);
+    const call = new GrpcCall(stream, this, listener, this.#settings.messageLimits);
     this.#calls.add(call);
     if (this.#calls.size === 1) this.#keepalive.setHasCalls(true);
     if ((stream.id ?? 0) >= STREAM_ID_MAX) this.drain();

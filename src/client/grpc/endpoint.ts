@@ -5,9 +5,10 @@
  * failed its calls is therefore replaced, and the next one prefers another address. The name is resolved at every
  * attempt, because the servers may have moved.
  */
+
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
-import type { InternalConnectOptions } from '../connect-options.js';
+import type { InternalConnectOptions, MessageLimits } from '../connect-options.js';
 import { orAborted, Scope } from '../scope.js';
 import { parseAddress, type Target } from './address.js';
 import { Connection } from './connection.js';
@@ -30,6 +31,7 @@ export class Endpoint {
   readonly address: string;
   readonly #network: Network;
   readonly #route: Route;
+  readonly #messageLimits: MessageLimits | undefined;
   readonly #authority: string;
   readonly #check: InternalConnectOptions['checkEndpoint'];
   /** Includes the connections that are draining. The oldest is first. */
@@ -44,11 +46,12 @@ export class Endpoint {
   #pingIntervalMs = PING_INTERVAL_MS;
 
   /** Opens nothing. Throws a TypeError for an invalid address, certificate or key. */
-  constructor(text: string, { tls, checkEndpoint }: InternalConnectOptions, network: Network) {
+  constructor(text: string, { tls, checkEndpoint, messageLimits }: InternalConnectOptions, network: Network) {
     const address = parseAddress(text);
     const isSecure = address.isSecure ?? tls !== undefined;
     this.address = text;
     this.#network = network;
+    this.#messageLimits = messageLimits;
     this.#check = checkEndpoint;
     this.#route = { address, tls: isSecure ? tlsConnectionOptions(address, tls ?? {}) : undefined };
     this.#authority = tls?.serverName || address.authority;
@@ -113,6 +116,7 @@ export class Endpoint {
         clock,
         authority: this.#authority,
         isInternal: this.#network.isInternal,
+        messageLimits: this.#messageLimits,
         pingIntervalMs: this.#pingIntervalMs,
         onTooManyPings: () => {
           this.#pingIntervalMs = Math.min(2 * this.#pingIntervalMs, TIMER_MS_MAX);
