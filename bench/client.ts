@@ -1,7 +1,7 @@
 /**
  * Compares kvorum's client with npm's etcd3: throughput, the client's CPU time, and the size of a bundle.
  *
- *     node dist/bench/client.js [--pairs 5] [--seconds 2] [--server kvorum|etcd-3.5] [--only TEXT]
+ *     node dist/bench/client.js [--pairs 5] [--seconds 2] [--server kvorum|etcd] [--only TEXT]
  *
  * The server is a separate process with three members. Each measurement runs in a new client process, after a warm-up,
  * and the libraries alternate. CPU time is that of the whole client process, including its garbage collector. Prints a
@@ -145,7 +145,7 @@ async function measure(library: Library, { unit, callers, run }: Scenario): Prom
 async function compare(): Promise<void> {
   const { server, only } = flags;
   const names = Object.keys(SCENARIOS).filter(name => name.includes(only));
-  if (server !== 'kvorum' && server !== 'etcd-3.5') throw new Error(`--server must be kvorum or etcd-3.5: ${server}`);
+  if (server !== 'kvorum' && server !== 'etcd') throw new Error(`--server must be kvorum or etcd: ${server}`);
   if (names.length === 0) throw new Error(`--only must be a part of one of: ${Object.keys(SCENARIOS).join('; ')}`);
   if (!(Number(flags.pairs) >= 1 && Number(flags.seconds) > 0))
     throw new Error('--pairs and --seconds must be positive');

@@ -37,8 +37,8 @@ if (tests > 0) await measureResets();
 console.log(`load average ${loadavg()[0]?.toFixed(1)}`);
 
 async function measureStarts(apiServer: string): Promise<void> {
-  const etcd = await findEtcd('3.5');
-  if (etcd === undefined) throw new Error(`etcd 3.5 is not installed; ${PEERS_HINT}`);
+  const etcd = await findEtcd();
+  if (etcd === undefined) throw new Error(`etcd is not installed; ${PEERS_HINT}`);
   const kvorum = (extra: object) => [
     '--input-type=module',
     '-e',

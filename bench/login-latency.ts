@@ -1,5 +1,5 @@
 /**
- * Compares the duration of logins with etcd 3.5's, while other processes keep every core busy. The two servers take
+ * Compares the duration of logins with etcd's, while other processes keep every core busy. The two servers take
  * turns, because the machine's speed drifts. A burst is timed until its last login completes.
  *
  * Run: node dist/bench/login-latency.js [rounds] [busy processes]
@@ -41,7 +41,7 @@ async function measure(times: Histogram, operation: () => Promise<unknown>): Pro
 }
 
 const [rounds = 15, busyCount = 2 * availableParallelism()] = process.argv.slice(2).map(Number);
-const servers = [await startServer('kvorum'), await startServer('etcd-3.5')];
+const servers = [await startServer('kvorum'), await startServer('etcd')];
 const busy = Array.from({ length: busyCount }, () => spawn(process.execPath, ['-e', BUSY_LOOP]));
 for (const { title, logins, hasPuts } of SCENARIOS) {
   const runs = servers.map(server => ({ ...server, loginTimes: new Histogram(), putTimes: new Histogram() }));

@@ -3,7 +3,7 @@
  * phases: alone, with continuous logins, and with a neighbor process. The neighbor burns as much CPU as the logins did,
  * in slices of 1 ms, which shows the cost of that CPU time alone. Auth is enabled, so the puts carry a token.
  *
- * Run: node dist/bench/logins.js [rounds] [seconds per phase] [puts outstanding] [logins outstanding] [kvorum|etcd-3.5]
+ * Run: node dist/bench/logins.js [rounds] [seconds per phase] [puts outstanding] [logins outstanding] [kvorum|etcd]
  *
  * A login is a bcrypt comparison of cost 10, and the next one starts as soon as one completes. Single rounds are noisy,
  * so there are two results: the ratio of the pooled p99 to that of the puts alone, and the median of the per-round

@@ -6,7 +6,8 @@
  * | What                                      | From                     | Into                           |
  * | ----------------------------------------- | ------------------------ | ------------------------------ |
  * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                     |
- * | etcd 3.5                                  | a newer Debian suite     | node_modules/.cache/etcd-3.5   |
+ * | etcd 3.7, etcdctl, etcdutl, the Go client | Go, by peers/go.mod      | node_modules/.cache/etcd       |
+ * | Python clients, and Ruff                  | pip, by peers/*.txt      | node_modules/.cache/python     |
  * | nginx                                     | apt, only unpacked       | node_modules/.cache/nginx      |
  * | Node.js 26, the newest supported release  | micromamba (conda-forge) | node_modules/.cache/node26     |
  * | Docker Compose, without an engine         | micromamba (conda-forge) | node_modules/.cache/compose    |
@@ -23,6 +24,7 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const CACHE = join(ROOT, 'node_modules', '.cache');
+const MANIFESTS = join(ROOT, 'scripts', 'peers');
 const APT = [...(process.getuid?.() === 0 ? [] : ['sudo']), 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
 
 /** Each group is installed unless all of its shell `checks` succeed. */
@@ -37,7 +39,7 @@ const DEBIAN_GROUPS = [
       'command -v g++',
       'command -v chromium',
       'command -v javac',
-      "/usr/bin/python3 -c 'import etcd3, etcd3gw'",
+      "python3 -c 'import ensurepip'",
     ],
     flags: [],
     packages: [
@@ -48,16 +50,10 @@ const DEBIAN_GROUPS = [
       'gcc',
       'g++',
       'libc6-dev',
-      'python3-etcd3',
-      'python3-etcd3gw',
+      'python3-venv',
       'chromium',
       'default-jdk-headless',
     ],
-  },
-  {
-    checks: ['command -v go', 'test -d /usr/share/gocode/src/go.etcd.io/etcd'],
-    flags: ['--no-install-recommends'],
-    packages: ['golang-go', 'golang-etcd-server-dev'],
   },
   {
     // Without the preloader, Linux sometimes places a new process's heap on an address that Wine needs, and the start
@@ -99,11 +95,20 @@ function installDebianPackages() {
   for (const { flags, packages } of missing) run([...APT, 'install', '-y', '-qq', ...flags, ...packages]);
 }
 
-function fetchEtcd35() {
-  const target = join(CACHE, 'etcd-3.5');
-  if (existsSync(join(target, 'usr', 'bin', 'etcd'))) return;
-  checkApt();
-  run(['sh', join(ROOT, 'scripts', 'fetch-etcd-35.sh'), target]);
+/** Builds etcd's programs from their published modules. Go skips a program that is up to date. */
+function buildEtcd() {
+  if (!succeeds('go version')) throw new Error('Go is not installed; etcd needs Go 1.26 or later');
+  for (const [program, name] of Object.entries({ etcd: 'server', etcdctl: 'etcdctl', etcdutl: 'etcdutl' })) {
+    const output = join(CACHE, 'etcd', 'bin', program);
+    run(['go', 'build', '-buildvcs=false', '-ldflags=-s', '-o', output, `go.etcd.io/etcd/${name}/v3`], MANIFESTS);
+  }
+}
+
+function installPythonClients() {
+  const target = join(CACHE, 'python');
+  const pip = join(target, 'bin', 'pip');
+  if (!existsSync(pip)) run(['python3', '-m', 'venv', target]);
+  run([pip, 'install', '--quiet', '--disable-pip-version-check', '-r', join(MANIFESTS, 'requirements.txt')]);
 }
 
 /** Unpacks nginx, because installing the package would start a system service on port 80. */
@@ -146,7 +151,8 @@ function fetchFromConda(folder, spec, program) {
 
 const STEPS = {
   'Debian packages': installDebianPackages,
-  'etcd 3.5': fetchEtcd35,
+  'etcd 3.7': buildEtcd,
+  'Python clients': installPythonClients,
   nginx: fetchNginx,
   'Node.js 26': () => fetchFromConda('node26', 'nodejs=26', 'node'),
   'Docker Compose': () => fetchFromConda('compose', 'docker-compose', 'docker-compose'),

@@ -1,7 +1,10 @@
 # test_lock.py: kvorum exec --lab -- python3 -m unittest test_lock
-import os, unittest
+import os
+import unittest
 from urllib.parse import urlparse
-import etcd3, requests
+
+import etcd3
+import requests
 
 lab = os.environ['KVORUM_LAB'] + '/lab'
 

@@ -1,12 +1,9 @@
 /**
  * Runs the same random auth programs on a real etcd and on kvorum. Compares every response, including header and auth
  * revisions, and finally the stored state.
- *
- *   KVORUM_AUTH_FAMILIES   the servers to compare, with the reference first (default etcd-3.5,kvorum)
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { describeMessage } from '../support/messages.js';
 import { hasFixedSeeds, seeds } from '../support/seeds.js';
@@ -15,7 +12,6 @@ import { ServerGroup } from './server-group.js';
 import { signingKeys } from './signing-keys.js';
 
 const SEEDS = seeds(2, 8);
-const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
 const KEEPER_IS_ROOT = { user: 'keeper', role: 'root' };
 
 /** This many programs must produce every expected result. Otherwise the generator could silently lose coverage. */
@@ -53,15 +49,14 @@ async function compareSignedTokens(t: TestContext): Promise<void> {
 }
 
 async function compare(t: TestContext, flags: string[], extra: string[]): Promise<void> {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  await using servers = await ServerGroup.start(FAMILIES, flags);
+  if ((await requireEtcd(t)) === undefined) return;
+  await using servers = await ServerGroup.start(flags);
   for (const [call, request] of [
     ['UserAdd', { name: 'keeper', password: 'keeper' }],
     ['UserGrantRole', KEEPER_IS_ROOT],
   ] as const) {
     await servers.send('', call, request);
   }
-  servers.administrator = ['keeper', 'keeper'];
   servers.setTokens('forger', 'no.token.of.these');
   for (const seed of SEEDS) {
     const program = generateProgram(seed);
@@ -86,12 +81,9 @@ async function compare(t: TestContext, flags: string[], extra: string[]): Promis
 }
 
 async function runStep(servers: ServerGroup, { identity, call, request }: Step): Promise<void> {
-  // Unauthenticated lease grants and revocations are the only changes that older releases apply without a check.
-  const unchecked = (call === 'LeaseGrant' || call === 'LeaseRevoke') && servers.tokensOf(identity)[0] === undefined;
-  if (unchecked) return void (await servers.send('forger', call, request));
   if (call === 'Authenticate') return servers.login(String(request.name), String(request.password), identity);
-  // etcd 3.5 can keep reading a user that was changed and deleted in one backend batch. Hash commits the batch.
-  if (call === 'UserDelete') await servers.sendUncompared(identity, 'Hash', {});
+  // etcd can keep reading a user that was changed and deleted in one backend batch. Hash commits the batch.
+  if (call === 'UserDelete') await servers.send(identity, 'Hash', {});
   await servers.send(identity, call, request);
   // While auth is disabled, the role root can be deleted, which also revokes it from `keeper`.
   if (call === 'RoleDelete' && request.role === 'root') await servers.send('', 'UserGrantRole', KEEPER_IS_ROOT);

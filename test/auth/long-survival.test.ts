@@ -11,13 +11,13 @@ import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { comparable } from '../support/comparable.js';
 import type { Family, Outcome } from '../support/differential.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { ETCD_RELEASES, requireEtcd, startEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import type { Message } from '../support/messages.js';
 import { startRestartableCluster } from '../support/restartable-cluster.js';
 import { signingKeys } from './signing-keys.js';
 
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 const AS_ROOT = ['--user', 'root:root'];
 
 /** Creates users of every kind and a key for each permission, and enables auth. */
@@ -74,7 +74,7 @@ async function prepare(endpoint: string): Promise<void> {
   client.close();
 }
 
-for (const release of ['3.4', '3.5'] as const) {
+for (const release of ETCD_RELEASES) {
   test(`users and roles survive a snapshot round trip from etcd ${release} to kvorum and back`, async t => {
     const binaries = await requireEtcd(t, release);
     if (binaries === undefined) return;
@@ -128,7 +128,7 @@ test('users, roles and passwords survive a cluster restart, and simple tokens do
 });
 
 test('tokens behave as in etcd after a member is killed and restarted', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const keys = await signingKeys();
   t.after(keys.remove);
   for (const authToken of ['simple', keys.authToken]) {

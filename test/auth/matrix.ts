@@ -142,7 +142,7 @@ export type LeaderKeys = ReadonlyMap<string, readonly Message[]>;
 export async function resetData(servers: ServerGroup): Promise<LeaderKeys> {
   await servers.send('root', 'DeleteRange', { key: RANGE_TO_END, range_end: RANGE_TO_END });
   for (const ID of [...Object.values(LEASES), ...Object.values(ELECTIONS)]) {
-    await servers.sendUncompared('root', 'LeaseRevoke', { ID });
+    await servers.send('root', 'LeaseRevoke', { ID });
     await servers.send('root', 'LeaseGrant', { ID, TTL: 9000n });
   }
   for (const [key, lease = 0n] of KEYS) {
@@ -213,6 +213,7 @@ function readProbes([from, end]: readonly [string, string?]): Probe[] {
   const other = { request_range: { key: bytes('exact') } };
   return [
     ['Range', range],
+    ['RangeStream', range],
     ['Range', { ...range, serializable: true, count_only: true }],
     ['Range', { ...range, revision: 1n << 40n }],
     ['Watch', { create_request: range }],
@@ -247,7 +248,7 @@ function writeProbes([from, end]: readonly [string, string?]): Probe[] {
     ['Put', { key, ignore_value: true }],
     ['Put', { key, value, ignore_lease: true }],
     ['Txn', { success: [{ request_put: { key, value } }] }],
-    // These branches never run. Older releases would apply them unchecked, and the stores would diverge.
+    // A branch that does not run needs its permissions too.
     ['Txn', { failure: [{ request_put: { key, value, prev_kv: true } }] }],
     ['Txn', { failure: [{ request_put: { key, value, lease: LEASES.foreign } }] }],
     ['Txn', { failure: [{ request_put: { key, value, lease: LEASES.free } }] }],
@@ -309,8 +310,8 @@ const SERVER_PROBES: readonly Probe[] = [
   ['Compact', { revision: 1n << 40n }],
 ];
 
-/** Sent only by root users. Older releases let any user compact, and the stores would diverge. */
-export const ROOT_ONLY_PROBES: readonly Probe[] = [
+/** The second one fails for root too. */
+export const COMPACTION_PROBES: readonly Probe[] = [
   ['Compact', { revision: 2n }],
   ['Compact', { revision: 2n }],
 ];

@@ -99,7 +99,7 @@ class Generator {
     if (roll < 20) return ['UserChangePassword', { name: user, password: this.#password(user) }];
     if (roll < 35) return ['UserGrantRole', this.#membership('user')];
     if (roll < 44) return ['UserRevokeRole', this.#membership('name')];
-    if (roll < 50) return ['RoleAdd', { name: this.#chance(0.05) ? '' : role }];
+    if (roll < 50) return ['RoleAdd', { name: this.#chance(0.25) ? '' : role }];
     if (roll < 54) return ['RoleDelete', { role }];
     if (roll < 70) return ['RoleGrantPermission', this.#grant()];
     if (roll < 76) return ['RoleRevokePermission', { role, ...this.#range() }];
@@ -167,14 +167,10 @@ class Generator {
     return { key: bytes(this.#pick(KEYS)), value: bytes('v'), lease, prev_kv: this.#chance(0.3) };
   }
 
-  /**
-   * A branch that runs must not contain writes that older releases fail to check (nested transactions, prev_kv,
-   * leases): they would apply them, and the stores would diverge. Such writes go into a branch that is never taken.
-   */
   #txn(): Message {
     const compare = Array.from({ length: this.#prng.nextBelow(2) }, () => this.#compare());
     if (this.#chance(0.5)) return { compare, success: this.#branch(), failure: this.#branch() };
-    return { success: this.#reads(), failure: [...this.#reads(), this.#unchecked(0)] };
+    return { compare, success: [...this.#reads(), this.#nested(0)], failure: this.#reads() };
   }
 
   #compare(): Message {
@@ -188,15 +184,15 @@ class Generator {
   /** Returns at most one write, because duplicate keys are rejected before permissions are checked. */
   #branch(): Message[] {
     const roll = this.#prng.nextBelow(10);
-    if (roll < 4) return [...this.#reads(), { request_put: { ...this.#put(), prev_kv: false, lease: 0n } }];
+    if (roll < 4) return [...this.#reads(), { request_put: this.#put() }];
     const range = { ...this.#range(), prev_kv: this.#chance(0.5) };
     return roll < 7 ? [{ request_delete_range: range }, ...this.#reads()] : this.#reads();
   }
 
-  #unchecked(depth: number): Message {
+  #nested(depth: number): Message {
     if (depth === 2 || this.#chance(0.4)) return { request_put: this.#put() };
     const compare = this.#chance(0.5) ? [this.#compare()] : [];
-    const branch = this.#chance(0.5) ? this.#branch() : [this.#unchecked(depth + 1)];
+    const branch = this.#chance(0.5) ? this.#branch() : [this.#nested(depth + 1)];
     return { request_txn: this.#chance(0.5) ? { compare, success: branch } : { compare, failure: branch } };
   }
 

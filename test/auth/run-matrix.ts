@@ -1,35 +1,31 @@
 /**
  * The permission matrix: users × ranges × every call (matrix.ts), run against a real etcd and kvorum. Every response
  * must have the same code and message, or be a known difference.
- *
- *   KVORUM_AUTH_FAMILIES   the servers to compare, with the reference first (default etcd-3.5,kvorum)
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type CallName, calls } from '../support/calls.js';
-import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { singleSeed } from '../support/seeds.js';
 import {
   ACTORS,
+  COMPACTION_PROBES,
   createUsersAndRoles,
   DISRUPTIVE_PROBES,
   type Probe,
   probesFor,
-  ROOT_ONLY_PROBES,
   resetData,
 } from './matrix.js';
 import { type Request, ServerGroup } from './server-group.js';
 
-const FAMILIES = (process.env.KVORUM_AUTH_FAMILIES ?? 'etcd-3.5,kvorum').split(',') as Family[];
 const ADMINISTRATORS = ['root', 'deputy'];
 const REPORTED_DIFFERENCES_MAX = 40;
 
 /** Makes the calls of each of `actors`, and fails with the differences. */
 export async function runMatrix(t: TestContext, actors: readonly string[]): Promise<void> {
   const seed = singleSeed(t);
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  await using servers = await ServerGroup.start(FAMILIES);
+  if ((await requireEtcd(t)) === undefined) return;
+  await using servers = await ServerGroup.start();
   await createUsersAndRoles(servers);
   // With auth disabled, no call is checked, even with an invalid token.
   servers.setTokens('anybody', 'XXXXXXXXXXXXXXXX.7');
@@ -42,7 +38,7 @@ export async function runMatrix(t: TestContext, actors: readonly string[]): Prom
     await servers.login('root');
     const leaderKeys = await resetData(servers);
     await ACTORS[name]!(servers);
-    const extraProbes = ADMINISTRATORS.includes(name) ? ROOT_ONLY_PROBES : DISRUPTIVE_PROBES;
+    const extraProbes = [...COMPACTION_PROBES, ...(ADMINISTRATORS.includes(name) ? [] : DISRUPTIVE_PROBES)];
     const last: Probe = ['AuthDisable', {}];
     for (const [call, request] of [...probesFor(name, leaderKeys, seed), ...extraProbes, last]) {
       covered.add(call);

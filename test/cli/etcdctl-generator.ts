@@ -122,6 +122,7 @@ export class CommandGenerator {
       get: [
         () => boolean(this.#pick(['prefix', 'from-key', 'keys-only'])),
         () => text('limit', [...INTEGERS, ...LIMITS]),
+        () => text(this.#pick(['max-mod-rev', 'min-create-rev']), INTEGERS),
         () => text('order', ['ascend', 'DESCEND', 'NONE', '']),
       ],
     }[verb];
@@ -129,7 +130,8 @@ export class CommandGenerator {
     for (const flag of this.#repeat(0, this.#pick([0, 1, 2]), () => this.#pick(flags)())) {
       parts.splice(this.#random.nextBelow(parts.length + 1), 0, flag);
     }
-    return [verb, ...parts.flat()];
+    // Without --range, etcdctl waits two seconds before it deletes a range.
+    return [verb, ...(verb === 'del' ? ['--range'] : []), ...parts.flat()];
   }
 
   #comparison(): string {

@@ -6,7 +6,7 @@ import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.
 import { bench, countFigures, SMALL } from './bench-support.js';
 
 test('bench compare measures a real API server over TLS', NEEDS_KUBERNETES, async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const args = ['compare', 'kubernetes', '--tls', '--vs', etcd.server, ...SMALL];
   const { code, stdout, report } = await bench(t, args, KUBERNETES_ENVIRONMENT);

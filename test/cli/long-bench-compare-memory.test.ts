@@ -5,7 +5,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { compareGroups } from './bench-support.js';
 
 test('bench compare measures the groups memory, processes and sizes', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const { report } = await compareGroups(t, etcd.server, { memory: 2, processes: 2, sizes: 5 });
   assert.deepEqual(report.groups?.find(({ name }) => name === 'processes')?.sides, ['processes', report.sides[1]]);

@@ -5,7 +5,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { compareGroups } from './bench-support.js';
 
 test('bench compare tls uses TLS in every second row, and kubernetes is skipped without an API server', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const { stdout, stderr, report } = await compareGroups(t, etcd.server, { tls: 10, kubernetes: 0 });
   assert.match(stdout, /^Skipped kubernetes: cannot find kube-apiserver/m);

@@ -4,7 +4,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { compareGroups } from './bench-support.js';
 
 test('bench compare measures the group watch', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   await compareGroups(t, etcd.server, { watch: 3 });
 });

@@ -9,7 +9,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { bench, countFigures, SMALL } from './bench-support.js';
 
 test('bench compare keeps the other results if a scenario fails, and exits with code 1', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   // An etcd without etcdctl.
   const directory = temporaryDirectory(t);
@@ -21,7 +21,7 @@ test('bench compare keeps the other results if a scenario fails, and exits with 
 });
 
 test('bench compare measures bulk work over TLS', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const { code, stdout, report } = await bench(t, ['compare', 'bulk', '--tls', '--vs', etcd.server, ...SMALL]);
   assert.deepEqual([code, countFigures(report)], [0, { bulk: 9 }], stdout);

@@ -61,7 +61,7 @@ test('bench leaves no file of an in-process cluster after SIGKILL', READS_PROC, 
 });
 
 test('bench compare leaves no process or file of kvorum or etcd after SIGKILL', READS_PROC, async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   await checkEnd(t, ['compare', 'calls', '--vs', etcd.server], 4, 'SIGKILL');
 });

@@ -9,7 +9,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { runBench } from './bench-support.js';
 
 test('bench matrix compares every value size with a real etcd, warm and cold', async context => {
-  const etcd = await requireEtcd(context, '3.4');
+  const etcd = await requireEtcd(context);
   if (etcd === undefined) return;
   const directory = temporaryDirectory(context);
   const json = join(directory, 'matrix.json');
@@ -27,12 +27,12 @@ test('bench matrix compares every value size with a real etcd, warm and cold', a
       ...[1, 8].map(clients => ['256 B, new cluster, first 0.1 seconds', clients]),
     ].map(cell => [...cell, 1, sides]),
   );
-  assert.match(stdout, /^\| puts, kvorum : etcd 3\.4\.\d+ +\| 1 in flight +\| 8 +\| 100 +\| 1,000 +\|$/m);
+  assert.match(stdout, /^\| puts, kvorum : etcd 3\.7\.\d+ +\| 1 in flight +\| 8 +\| 100 +\| 1,000 +\|$/m);
   assert.equal(stdout.match(/^\| 1 MB +\| \S+ /gm)?.length, 3);
 });
 
 test('bench compare prints a Markdown table of kvorum and a real etcd over TLS', async context => {
-  const etcd = await requireEtcd(context, '3.5');
+  const etcd = await requireEtcd(context);
   if (etcd === undefined) return;
   const flags = [
     '--tls',
@@ -48,7 +48,7 @@ test('bench compare prints a Markdown table of kvorum and a real etcd over TLS',
     '100',
   ];
   const stdout = await runBench('compare', 'lease', '--vs', etcd.server, ...flags);
-  assert.match(stdout, /^\| lease +\| kvorum +\| etcd 3\.5\.\d+ +\| ratio +\| ahead +\| p99, ms +\|$/m);
+  assert.match(stdout, /^\| lease +\| kvorum +\| etcd 3\.7\.\d+ +\| ratio +\| ahead +\| p99, ms +\|$/m);
   assert.equal(stdout.match(/^\| [^|]+(\| [\d,.]+\/s +){2}\| \d+\.\d+ +\|/gm)?.length, 3);
   assert.equal(stdout.match(/3 members, started for the run, TLS, fsync/g)?.length, 2);
 });

@@ -158,9 +158,9 @@ test('bench stops before the quota of kvorum, and --compact frees the space', as
   await assertStaysBelowQuota(client, cluster.endpoints.join());
 });
 
-test('bench stops before the quota of etcd 3.5, which only its metrics report', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const etcd = await startEtcd({ version: '3.5', members: 1, flags: ['--quota-backend-bytes', String(QUOTA_BYTES)] });
+test('bench stops before the quota of etcd, which only its metrics report', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const etcd = await startEtcd({ members: 1, flags: ['--quota-backend-bytes', String(QUOTA_BYTES)] });
   t.after(() => etcd.stop());
   using client = connect({ endpoints: etcd.endpoints });
   await assertStaysBelowQuota(client, etcd.endpoints.join());

@@ -10,12 +10,12 @@ import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
 import { KVORUM, readOutput, runKvorum, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { ETCD_RELEASES, requireEtcd, startEtcd } from '../support/etcd.js';
 import { requirePeer } from '../support/peers.js';
 import { needsLinux } from '../support/platform.js';
 import { singleSeed } from '../support/seeds.js';
 
-for (const version of ['3.4', '3.5'] as const) {
+for (const version of ETCD_RELEASES) {
   test(`export and import work with etcd ${version}: TLS, a user with one prefix, and low limits`, async t => {
     const binaries = await requireEtcd(t, version);
     if (binaries === undefined) return;

@@ -34,7 +34,7 @@ async function resetStore(client: EtcdClient): Promise<void> {
 }
 
 test('kvorum and etcdctl do the same with generated arguments and transactions', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const start = async () => {
     const cluster = await startTestCluster(t, { members: 1 });

@@ -15,12 +15,11 @@ import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { fillQuota, LARGE_VALUE, QUOTA_BYTES } from './space-support.js';
 
 test('reclaim recovers every member of etcd from one endpoint, with TLS and users', async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const { ca, of } = await certificates();
   const etcd = await startEtcd({
     members: 3,
-    version: '3.5',
     flags: [`--quota-backend-bytes=${QUOTA_BYTES}`, '--bcrypt-cost=4'],
     tls: [`--cert-file=${of.server.certFile}`, `--key-file=${of.server.keyFile}`],
   });
@@ -43,8 +42,13 @@ test('reclaim recovers every member of etcd from one endpoint, with TLS and user
     const [name, ...rest] = [...line.split(' '), ...args, ...ETCDCTL_TIMEOUT_FLAGS];
     const ours = await runSubcommand(controlCommand(name as ControlName), ...rest);
     const theirs = await runCommand(binaries.control, [name as string, ...rest]);
-    // etcd lists the alarms of its members in any order.
-    assert.deepEqual([ours.code, ours.out.split('\n').sort()], [theirs.code, theirs.stdout.split('\n').sort()], line);
+    // etcd lists the alarms of its members in any order, and etcdctl's spaces vary from build to build.
+    const toLines = (text: string) =>
+      text
+        .split('\n')
+        .map(each => each.trim().replace(/ +/g, ' '))
+        .sort();
+    assert.deepEqual([ours.code, toLines(ours.out)], [theirs.code, toLines(theirs.stdout)], line);
   }
   await assert.rejects(runSubcommand(reclaimCommand, ...anonymous), {
     code: 'KVORUM_COMMAND_FAILED',

@@ -123,8 +123,7 @@ test('start leaves the lab closed with --no-lab, TLS or users, unless --lab is g
   const { shell, start } = createFolder(t);
   const hasLab = async (dataDir: string, ...flags: string[]): Promise<boolean> => {
     const session = await start(dataDir, '--members', '1', ...flags);
-    for (const label of ['write', 'read'])
-      assert.equal((await shell(session.command(label), { ...TIMEOUTS, ETCDCTL_API: '3' })).code, 0);
+    for (const label of ['write', 'read']) assert.equal((await shell(session.command(label), { ...TIMEOUTS })).code, 0);
     if (flags.includes('--no-lab')) {
       assert.match((await shell('kvorum lab state')).output, /has no lab/);
       assert.equal((await shell(session.command('read').replace('get greeting', 'user add ann:secret'))).code, 0);

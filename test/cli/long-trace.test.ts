@@ -137,15 +137,15 @@ for (const flags of [[], ['--lab']]) {
 }
 
 test('trace reports that etcd has no trace', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const etcd = await startEtcd({ members: 1, version: '3.5' });
+  if ((await requireEtcd(t)) === undefined) return;
+  const etcd = await startEtcd({ members: 1 });
   t.after(() => etcd.stop());
   await assert.rejects(runSubcommand(traceCommand, '--endpoints', etcd.endpoints.join(',')), /has no request trace/);
 });
 
 test('status finds all members of an etcd from one endpoint, and reports the loss of its quorum', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const etcd = await startEtcd({ members: 3, version: '3.4' });
+  if ((await requireEtcd(t)) === undefined) return;
+  const etcd = await startEtcd({ members: 3 });
   t.after(() => etcd.stop());
   const args = ['--endpoints', etcd.endpoints[0] as string];
   const { members } = await untilStatus(args, ({ level }) => level === 'healthy');

@@ -1,46 +1,22 @@
 /** The client against etcd, in the cases that need a server of their own. `npm test` runs most of them against kvorum. */
+
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { type TestContext, test } from 'node:test';
 import { GrpcCode, type TlsOptions } from 'kvorum';
-import { freePorts } from '../../src/host/endpoint/ports.js';
 import { certificates } from '../support/certificates.js';
-import { temporaryDirectory } from '../support/directory.js';
+import { ETCD_RELEASES, startEtcdWithLearner } from '../support/etcd.js';
 import { startRelay } from '../support/relay.js';
-import { startServer } from '../support/server.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { runAuthCases } from './auth-cases.js';
 import { runDownloadCases } from './download-cases.js';
-import { runLearnerCases, type ServerWithLearner } from './learner-cases.js';
+import { runLearnerCases } from './learner-cases.js';
 import { assertConnectionFails, connectTestClient, startTestEtcd } from './servers.js';
 import { type RestorableServer, runContinuityCases } from './watch-continuity-cases.js';
 import { runSharingCases, STREAMS_MAX } from './watch-sharing-cases.js';
 
-async function startEtcdWithLearner(t: TestContext): Promise<ServerWithLearner | undefined> {
-  const etcd = await startTestEtcd(t, { version: '3.5', members: 1 });
-  if (etcd === undefined) return undefined;
-  const voter = etcd.endpoints[0]!;
-  const client = connectTestClient(t, voter);
-  const [first] = await client.memberList();
-  const [clientUrl, peerUrl] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`) as [string, string];
-  await client.memberAdd([peerUrl], { learner: true });
-  const flags = Object.entries({
-    name: 'learner',
-    'data-dir': temporaryDirectory(t),
-    logger: 'zap',
-    'listen-client-urls': clientUrl,
-    'advertise-client-urls': clientUrl,
-    'listen-peer-urls': peerUrl,
-    'initial-advertise-peer-urls': peerUrl,
-    'initial-cluster': `${first?.name}=${first?.peerUrls[0]},learner=${peerUrl}`,
-    'initial-cluster-state': 'existing',
-  }).map(([name, value]) => `--${name}=${value}`);
-  await startServer(t, etcd.binaries.server, flags, 'serving client traffic');
-  return { voter, learner: clientUrl };
-}
-
 async function startRestorableEtcd(t: TestContext): Promise<RestorableServer | undefined> {
-  const etcd = await startTestEtcd(t, { version: '3.5', members: 1 });
+  const etcd = await startTestEtcd(t, { members: 1 });
   if (etcd === undefined) return undefined;
   const rollBack = async (): Promise<void> => {
     await etcd.kill(0);
@@ -50,17 +26,17 @@ async function startRestorableEtcd(t: TestContext): Promise<RestorableServer | u
   return { endpoint: etcd.endpoints[0]!, rollBack };
 }
 
-test('etcd 3.5: client authentication', async t => {
-  const etcd = await startTestEtcd(t, { version: '3.5', members: 1, flags: ['--bcrypt-cost=4'] });
+test('etcd 3.7: client authentication', async t => {
+  const etcd = await startTestEtcd(t, { members: 1, flags: ['--bcrypt-cost=4'] });
   if (etcd !== undefined) await runAuthCases(t, etcd.endpoints);
 });
 
-test('etcd 3.5: a client with the endpoints of a learner and a voter', async t => {
+test('etcd 3.7: a client with the endpoints of a learner and a voter', async t => {
   const servers = await startEtcdWithLearner(t);
   if (servers !== undefined) await runLearnerCases(t, servers);
 });
 
-test('etcd 3.5: a watch that reconnects', async t => {
+test('etcd 3.7: a watch that reconnects', async t => {
   const [server, other] = await Promise.all([startRestorableEtcd(t), startRestorableEtcd(t)]);
   if (server !== undefined && other !== undefined) await runContinuityCases(t, server, other);
 });
@@ -70,7 +46,7 @@ test('etcd 3.4: downloads', async t => {
   if (etcd !== undefined) await runDownloadCases(t, `http://${etcd.endpoints[0]}`);
 });
 
-for (const version of ['3.4', '3.5'] as const) {
+for (const version of ETCD_RELEASES) {
   test(`etcd ${version}: a call that times out moves later calls to the next endpoint`, async t => {
     const etcd = await startTestEtcd(t, { version, members: 1 });
     if (etcd === undefined) return;
@@ -114,4 +90,21 @@ test('etcd 3.4: mutual TLS requires a trusted CA, a matching server name and a c
     assertConnectionFails(open({ cert, key, serverName }), untrusted),
     assertConnectionFails(open(undefined), untrusted),
   ]);
+});
+
+test('etcd 3.7: stream() completes if a role is added meanwhile', async t => {
+  const etcd = await startTestEtcd(t, { members: 1, flags: ['--bcrypt-cost=4', '--max-request-bytes=300000'] });
+  if (etcd === undefined) return;
+  const open = () => connectTestClient(t, etcd.endpoints, { username: 'root', password: 'secret' });
+  const admin = open();
+  // More than the client buffers, so that the server is still sending when the role is added.
+  const keys = Array.from({ length: 200 }, (_, at) => `k${100 + at}`);
+  await Promise.all(keys.map(key => admin.put(key, Buffer.alloc(200_000))));
+  await admin.user.add('root', 'secret');
+  await admin.user.grantRole('root', 'root');
+  await admin.auth.enable();
+  const received: string[] = [];
+  for await (const { key } of open().stream({ prefix: 'k' }))
+    if (received.push(key) === 1) await admin.role.add('other');
+  assert.deepEqual(received, keys);
 });

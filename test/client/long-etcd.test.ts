@@ -1,4 +1,4 @@
 /** The client's tests against etcd. */
 import { repeatClientTests } from './repeat-tests.js';
 
-await repeatClientTests({ 'etcd 3.4': { server: 'etcd 3.4' }, 'etcd 3.5': { server: 'etcd 3.5' } });
+await repeatClientTests({ 'etcd 3.4': { server: 'etcd 3.4' }, 'etcd 3.7': { server: 'etcd 3.7' } });

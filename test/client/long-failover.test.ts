@@ -31,7 +31,7 @@ const SERVERS: Readonly<Record<string, (t: TestContext) => Promise<ServerProcess
     });
     return { endpoint, pid };
   },
-  'etcd 3.5': async t => (await startTestEtcd(t, { version: '3.5', members: 1 }))?.members[0],
+  'etcd 3.7': async t => (await startTestEtcd(t, { members: 1 }))?.members[0],
 };
 
 /**
@@ -81,15 +81,17 @@ describe('failover with default timeouts', { concurrency: true }, () => {
       const [watching, idle] = [connectTestClient(t, relay.endpoint), connectTestClient(t, relay.endpoint)];
       const watch = watching.watch('k');
       await Promise.all([watch.created, idle.get('k')]);
+      // A client dials again while a handshake is slow, so there may have been more than two.
+      const { connections } = relay;
       await delay(FOUR_PINGS_MS);
       await idle.put('k', '1');
       assert.equal((await nextEvent(watch))?.kv.value, '1');
-      assert.equal(relay.connections, 2);
+      assert.equal(relay.connections, connections);
     });
   }
 
-  test('etcd 3.5: calls, a watch and a lock waiter leave a frozen member', async t => {
-    const etcd = await startTestEtcd(t, { version: '3.5', members: 3 });
+  test('etcd 3.7: calls, a watch and a lock waiter leave a frozen member', async t => {
+    const etcd = await startTestEtcd(t, { members: 3 });
     if (etcd === undefined) return;
     const others = connectTestClient(t, etcd.endpoints.slice(1));
     const client = connectTestClient(t, etcd.endpoints);

@@ -14,7 +14,7 @@ const CASES = 20;
 const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];
 
 test('the client takes the same route as etcdctl', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const prng = new Prng(singleSeed(t));
   const pick = (...choices: string[]): string => choices[prng.nextBelow(choices.length)]!;

@@ -121,7 +121,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const server of ['etcd 3.5', 'kvorum'] as const) {
+for (const server of ['etcd 3.7', 'kvorum'] as const) {
   test(`${server} behind nginx`, async t => {
     const program = requireNginx(t);
     const target = program && (await startTarget(t, { server }));

@@ -20,12 +20,10 @@ interface Reader {
   position: number;
 }
 
-for (const name of ['kvorum', 'etcd 3.5']) {
+for (const name of ['kvorum', 'etcd 3.7']) {
   test(`${name}: each watch receives exactly the puts of its key, and progress never passes one`, async t => {
     const server =
-      name === 'kvorum'
-        ? await startTestCluster(t, { members: 1 })
-        : await startTestEtcd(t, { version: '3.5', members: 1 });
+      name === 'kvorum' ? await startTestCluster(t, { members: 1 }) : await startTestEtcd(t, { members: 1 });
     if (server === undefined) return;
     const endpoint = server.endpoints[0]!;
     const writer = connectTestClient(t, endpoint);

@@ -4,6 +4,6 @@ import { repeatClientTests } from './repeat-tests.js';
 const nginx = ['keepalive_requests 7'];
 
 await repeatClientTests({
-  'etcd 3.5 through nginx': { server: 'etcd 3.5', tls: true, nginx },
+  'etcd 3.7 through nginx': { server: 'etcd 3.7', tls: true, nginx },
   'kvorum through nginx': { server: 'kvorum', tls: true, nginx },
 });

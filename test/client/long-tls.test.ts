@@ -2,6 +2,6 @@
 import { repeatClientTests } from './repeat-tests.js';
 
 await repeatClientTests({
-  'etcd 3.5 with TLS': { server: 'etcd 3.5', tls: true },
+  'etcd 3.7 with TLS': { server: 'etcd 3.7', tls: true },
   'kvorum with TLS': { server: 'kvorum', tls: true },
 });

@@ -14,7 +14,7 @@ function optionsFor(t: TestContext, program: string, flags: readonly string[] = 
   const seed = singleSeed(t);
   return {
     plan: root => planEtcd(root, program, flags),
-    // etcd 3.4 may never become ready again if the power is cut while it creates its directory.
+    // etcd may never become ready again if the power is cut while it creates its directory.
     moments: 'load',
     crash: 'power-cut',
     cycles: 8,
@@ -24,7 +24,7 @@ function optionsFor(t: TestContext, program: string, flags: readonly string[] = 
 }
 
 test('the crash harness accepts etcd under power cuts', async t => {
-  const etcd = await requireEtcd(t, '3.4');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   const totals = await runCycles(optionsFor(t, etcd.server));
   t.diagnostic(JSON.stringify(totals));
@@ -32,13 +32,13 @@ test('the crash harness accepts etcd under power cuts', async t => {
 });
 
 test('the crash harness detects etcd on a disk that ignores fsync', async t => {
-  const etcd = await requireEtcd(t, '3.4');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   t.diagnostic(await runUntilCaught({ ...optionsFor(t, etcd.server), lying: true, cycles: 25 }));
 });
 
 test('the crash harness detects etcd with --unsafe-no-fsync', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   t.diagnostic(await runUntilCaught({ ...optionsFor(t, etcd.server, ['--unsafe-no-fsync']), cycles: 25 }));
 });

@@ -2,13 +2,13 @@
  * Runs many crash cycles from the command line:
  *
  *   node dist/test/crash/run-cycles.js --cycles 5000 [--power-cut] [--members 1|3] [--seed N] [--lying]
- *                                      [--cycles-per-directory N] [--server kvorum|etcd-3.4|etcd-3.5] [-- server flags]
+ *                                      [--cycles-per-directory N] [--server kvorum|etcd] [-- server flags]
  *
  * Prints the seed and periodic totals. Exits with code 1 on the first violation.
  */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
-import { type EtcdVersion, findEtcd } from '../support/etcd.js';
+import { findEtcd } from '../support/etcd.js';
 import { type CycleTotals, runCycles } from './cycles.js';
 import { planEtcd, planKvorum, type ServerPlan } from './server-run.js';
 
@@ -27,8 +27,7 @@ const { values, positionals } = parseArgs({
 
 async function plan(root: string): Promise<ServerPlan> {
   if (values.server === 'kvorum') return planKvorum(root, Number(values.members), positionals);
-  const release = values.server.replace('etcd-', '') as EtcdVersion;
-  const etcd = await findEtcd(release);
+  const etcd = values.server === 'etcd' ? await findEtcd() : undefined;
   if (etcd === undefined) throw new Error(`${values.server} is not available`);
   return planEtcd(root, etcd.server, positionals);
 }

@@ -203,8 +203,8 @@ async function prepare(t: TestContext, block: Block, directory: string, ports: P
     return ports;
   }
   assert.equal(wanted, 'etcd', `${block.location} has an unknown with= value`);
-  if ((await requireEtcd(t, '3.4')) === undefined) return undefined;
-  const etcd = await startEtcd({ members: 1, version: '3.4' });
+  if ((await requireEtcd(t)) === undefined) return undefined;
+  const etcd = await startEtcd({ members: 1 });
   t.after(() => etcd.stop());
   return new Map([...ports, ['12379', Number((etcd.endpoints[0] as string).split(':')[1])]]);
 }

@@ -1,15 +1,14 @@
 /** The examples of docs/failures.md: each fails with its bug and passes when it is fixed, and chaos finds two of them. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { KVORUM, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
-import { requireFile, requirePeer, requirePython } from '../support/peers.js';
+import { createGoModule, requirePeer, requirePython } from '../support/peers.js';
 import { seeds } from '../support/seeds.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
-import { GO_SOURCES, GO_VARIABLES, withDebianImports } from './lab-examples.js';
 import { pages } from './pages.js';
 
 const EXAMPLES = join(packageRoot, 'examples', 'failures');
@@ -33,7 +32,7 @@ async function assertFailsUntilFixed(
   command: readonly string[],
   failure: RegExp,
   cwd: string,
-  variables: NodeJS.ProcessEnv,
+  variables: NodeJS.ProcessEnv = {},
 ): Promise<void> {
   const args = [KVORUM, 'exec', '--lab', '--', ...command];
   const buggy = await runNode('buggy', args, cwd, variables);
@@ -67,11 +66,12 @@ test("the four bugs fail their assertions with kvorum's client and etcd3, and th
 });
 
 test('the retried increment in Go is applied twice until it is fixed', async t => {
-  if (requirePeer(t, 'go') === undefined || !requireFile(t, `${GO_SOURCES}/src/go.etcd.io/etcd/clientv3`)) return;
+  if (requirePeer(t, 'go') === undefined) return;
   const directory = temporaryDirectory(t);
   const name = 'increment_test.go';
-  writeFileSync(join(directory, name), withDebianImports(readFileSync(join(EXAMPLES, name), 'utf8')));
-  await assertFailsUntilFixed(['go', 'test'], /the counter is 2, expected 1/, directory, GO_VARIABLES);
+  copyFileSync(join(EXAMPLES, name), join(directory, name));
+  createGoModule(directory);
+  await assertFailsUntilFixed(['go', 'test'], /the counter is 2, expected 1/, directory);
 });
 
 test('the read-modify-write race in Python loses a write until it is fixed', async t => {

@@ -1,9 +1,9 @@
-/** Compiles and runs the Go example in examples/lab with Debian's golang-go. The first compilation takes a minute. */
+/** Compiles and runs the Go example in examples/lab. */
 import { test } from 'node:test';
-import { requireFile, requirePeer } from '../support/peers.js';
-import { GO_SOURCES, GO_VARIABLES, runExample, withDebianImports } from './lab-examples.js';
+import { requirePeer } from '../support/peers.js';
+import { runExample } from './lab-examples.js';
 
 test('the Go example in examples/lab passes', async t => {
-  if (requirePeer(t, 'go') === undefined || !requireFile(t, `${GO_SOURCES}/src/go.etcd.io/etcd/clientv3`)) return;
-  await runExample(t, 'lock_test.go', { variables: GO_VARIABLES, edit: withDebianImports });
+  if (requirePeer(t, 'go') === undefined) return;
+  await runExample(t, 'lock_test.go');
 });

@@ -38,8 +38,8 @@ async function statusOverHttp2(endpoint: string, cookie: string): Promise<unknow
 }
 
 test('request heads of up to 1 MB are accepted, as in etcd', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const subjects = await startSubjects(['etcd-3.4', 'kvorum'], { members: 1 });
+  if ((await requireEtcd(t)) === undefined) return;
+  const subjects = await startSubjects(['etcd', 'kvorum'], { members: 1 });
   t.after(() => Promise.all(subjects.map(subject => subject.stop())));
   for (const { name, endpoints } of subjects) {
     const endpoint = endpoints[0] as string;
@@ -52,8 +52,8 @@ test('request heads of up to 1 MB are accepted, as in etcd', async t => {
 });
 
 test('a connection with an unknown protocol is closed without a response, as in etcd', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const subjects = await startSubjects(['etcd-3.4', 'kvorum'], { members: 1 });
+  if ((await requireEtcd(t)) === undefined) return;
+  const subjects = await startSubjects(['etcd', 'kvorum'], { members: 1 });
   t.after(() => Promise.all(subjects.map(subject => subject.stop())));
   for (const input of ['INVALID CONNECTION PREFACE\r\n\r\n', 'GET /version HTTP/2.0\r\n\r\n']) {
     for (const { name, endpoints } of subjects) {

@@ -13,8 +13,8 @@ import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 test('the data of a running or stopped etcd can be migrated with the command in the error message', async context => {
-  if ((await requireEtcd(context, '3.4')) === undefined) return;
-  const etcd = await startEtcd({ members: 1, version: '3.4' });
+  if ((await requireEtcd(context)) === undefined) return;
+  const etcd = await startEtcd({ members: 1 });
   context.after(() => etcd.stop());
   const own = temporaryDirectory(context);
   const [{ dataDirectory, endpoint }] = etcd.members as [(typeof etcd.members)[0]];

@@ -11,7 +11,7 @@ import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 import { setUp } from './restore-setup.js';
 
 test('three processes import their own directories, and reject one from another snapshot', async t => {
-  const setup = await setUp(t, '3.4', 3);
+  const setup = await setUp(t, '3.7', 3);
   if (setup === undefined) return;
   const { directory, urls, control, start, restore } = setup;
   const startAll = async (...members: number[]) => {
@@ -53,7 +53,7 @@ test('three processes import their own directories, and reject one from another 
 });
 
 test('a restore without member flags, or with --wal-dir, starts with the previous command line', async t => {
-  const setup = await setUp(t, '3.4');
+  const setup = await setUp(t, '3.7');
   if (setup === undefined) return;
   const { directory, urls, control, start, restore, restoreWithDefaults } = setup;
   const first = start(0);

@@ -1,15 +1,17 @@
 /** etcd's restore procedure with etcd's own tools: save, delete the data, restore, start with the same command line. */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, GrpcCode } from 'kvorum';
+import { ETCD_RELEASES } from '../support/etcd.js';
 import { treeOf } from '../support/etcd-restore.js';
 import { READY_MESSAGE, startServer } from '../support/server.js';
 import { setUp } from './restore-setup.js';
 
 const ROOT = { username: 'root', password: 'secret' };
 
-for (const release of ['3.4', '3.5'] as const) {
+for (const release of ETCD_RELEASES) {
   test(`kvorum-etcd serves a restore of etcd ${release} with the same ids, users and leases as etcd`, async t => {
     const setup = await setUp(t, release);
     if (setup === undefined) return;
@@ -63,7 +65,7 @@ for (const release of ['3.4', '3.5'] as const) {
 }
 
 test('an import keeps the revision and the compaction of etcdutl --bump-revision --mark-compacted', async t => {
-  const setup = await setUp(t, '3.5');
+  const setup = await setUp(t, '3.7');
   if (setup === undefined) return;
   const { urls, control, start, restore } = setup;
   const first = start(0);

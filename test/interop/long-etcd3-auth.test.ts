@@ -10,17 +10,17 @@ import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { RARE_ELECTIONS_FLAGS, startSubject, startSubjects } from '../support/subject.js';
 
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 
 test("npm's etcd3 behaves the same with etcd and kvorum when it logs in with a password", async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const [reference, ...others] = await Promise.all(FAMILIES.map(transcript));
   for (const one of others) assert.deepEqual(one, reference);
   assert.ok(reference!.includes('read after the token was invalidated "of ann"'));
 });
 
 test("npm's etcd3 behaves the same with etcd and kvorum when a client certificate names the user", async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const { ca, of } = await certificates();
   const tls = [
     '--cert-file',

@@ -13,7 +13,7 @@ import { type RestartableCluster, startRestartableCluster } from '../support/res
 import { FAST_ELECTIONS } from '../support/timeouts.js';
 import { eventually, eventuallyResolves, withDeadline } from '../support/wait.js';
 
-const FAMILIES: readonly Family[] = ['etcd-3.4', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 /** The client's default backoff grows to half a minute. */
 const FAST_BACKOFF = { duration: 50, next: () => FAST_BACKOFF };
 
@@ -23,7 +23,7 @@ after(() => Promise.all([...EventRecorder.active].map(watcher => watcher.cancel(
 test("npm's etcd3 runs the streaming scenarios of its manual against etcd and kvorum", {
   concurrency: true,
 }, async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   await Promise.all(FAMILIES.map(family => t.test(`on ${family}`, one => scenarios(one, family))));
 });
 

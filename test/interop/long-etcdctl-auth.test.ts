@@ -1,12 +1,9 @@
 /**
  * Compares etcdctl's auth, user and role commands, and its other commands for users with few permissions, between
  * kvorum and a real etcd.
- *
- * Changes in 3.6 are excluded (test/auth/differences.ts): the rejection of compactions and maintenance calls, and the
- * permissions of the root role. So is one change in 3.7: AuthStatus needs no permission.
  */
 import { test } from 'node:test';
-import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
+import { compareScenarios, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 
 const FORMATS = ['simple', 'json', 'fields', 'table'] as const;
 
@@ -178,4 +175,4 @@ async function asAdministrator(runner: ScenarioRunner): Promise<void> {
 }
 
 test('etcdctl auth, user and role print the same with kvorum as with etcd', t =>
-  compareReleases(t, ['etcd-3.5', 'kvorum'], { users, roles, enabled }, { members: 1, flags: ['--bcrypt-cost=4'] }));
+  compareScenarios(t, { users, roles, enabled }, { members: 1, flags: ['--bcrypt-cost=4'] }));

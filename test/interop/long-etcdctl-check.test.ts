@@ -10,13 +10,12 @@ import { requireEtcd } from '../support/etcd.js';
 import { ETCDCTL_TIMEOUT_FLAGS, SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 test('etcdctl check datascale passes', async t => {
-  const binaries = await requireEtcd(t, '3.4');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const cluster = await startTestCluster(t);
   const endpoints = `--endpoints=${new URL(cluster.endpoints[0] as string).host}`;
   const args = [endpoints, ...ETCDCTL_TIMEOUT_FLAGS, 'check', 'datascale', '--load=s'];
   const stdout = await readOutput(binaries.control, args, {
-    env: { ETCDCTL_API: '3' },
     timeoutMs: SLOW_STEP_TIMEOUT_MS,
   });
   assert.match(stdout, /^PASS: Approximate system memory used : [\d.]+ [KM]B\.$/m);

@@ -3,17 +3,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Family } from '../support/differential.js';
-import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
-
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
+import { compareScenarios, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 
 const scenarios = { leases, expiry, lock, lockOfLostLease, elect };
 const GRANTED = /lease ([0-9a-f]+) granted/;
 const LOCK_KEY = /mutex\/([0-9a-f]+)\n/;
 
-test('etcdctl lease, lock, elect print the same with kvorum as with etcd', t =>
-  compareReleases(t, FAMILIES, scenarios));
+test('etcdctl lease, lock, elect print the same with kvorum as with etcd', t => compareScenarios(t, scenarios));
 
 async function leases(runner: ScenarioRunner): Promise<void> {
   const FORMATS = ['simple', 'json', 'fields'];

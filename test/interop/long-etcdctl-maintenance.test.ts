@@ -1,21 +1,16 @@
 /**
- * etcdctl's alarm, defrag and move-leader print the same with kvorum as with a real etcd, and an active alarm rejects
- * the same commands. Alarms and downgrades are requested through the JSON gateway, because these etcdctl releases have
- * no commands for them.
+ * etcdctl's alarm, defrag, move-leader and downgrade print the same with kvorum as with etcd, and an active alarm rejects
+ * the same commands. Alarms are raised through the JSON gateway, because etcdctl has no command for that.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Family } from '../support/differential.js';
-import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
+import { compareScenarios, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 import { RARE_ELECTIONS_FLAGS } from '../support/subject.js';
-
-// 3.4 is excluded: its alarm responses have no header, and it does not support downgrades.
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
 
 const scenarios = { noSpace, corrupt, defragment, compactAndDefragment, moveLeader, downgrade };
 
-test(`etcdctl alarm, defrag, move-leader print the same with ${FAMILIES[1]} as with ${FAMILIES[0]}`, t =>
-  compareReleases(t, FAMILIES, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
+test('etcdctl alarm, defrag, move-leader and downgrade print the same with kvorum as with etcd', t =>
+  compareScenarios(t, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
 
 interface MemberInfo {
   readonly endpoint: string;
@@ -104,24 +99,11 @@ async function moveLeader(runner: ScenarioRunner): Promise<void> {
 }
 
 async function downgrade(runner: ScenarioRunner): Promise<void> {
-  const [, { endpoint }] = await findLeaderAndFollower(runner);
-  const { etcdcluster } = (await (await fetch(`http://${endpoint}/version`)).json()) as { etcdcluster: string };
-  const [major, minor] = etcdcluster.split('.').map(Number) as [number, number];
-  const requestDowngrade = async (action: string, version: string): Promise<void> => {
-    const { status, body } = await post(endpoint, 'downgrade', { action, version });
-    // The gateway of older releases repeats the message in `error`.
-    const { header: _, error: __, version: responseVersion, ...rest } = body;
-    const output = { ...rest, version: String(responseVersion).replace(/^\d+\.\d+(\.0)?$/, '<cluster version>') };
-    const shown = version.replace(`${major}.${minor - 1}`, '<target>').replace(`${major}.${minor}.0`, '<own>');
-    runner.results.push({ command: `downgrade ${action} ${shown}`, code: status, output, errors: [] });
-  };
-  const target = `${major}.${minor - 1}`;
-  const own = `${major}.${minor}.0`;
-  for (const version of ['', 'x', '3', '3.x', '9.8.7.6', '3.0', '2.9', own, target, `${target}.7-rc.1+build`]) {
-    await requestDowngrade('VALIDATE', version);
+  for (const version of ['x', '3', '3.x', '9.8.7.6', '3.0', '2.9', '3.7.0', '3.6', '3.6.7-rc.1+build']) {
+    await runner.run('downgrade', 'validate', version);
   }
-  // Only invalid versions: 3.5 never responds to a downgrade that it accepts, or to its cancellation.
-  for (const version of ['x', '3.0']) await requestDowngrade('ENABLE', version);
+  await runner.run('downgrade', 'cancel');
+  for (const version of ['x', '3.0', '3.6']) await runner.run('downgrade', 'enable', version);
 }
 
 /** Returns the current leader and one follower. */

@@ -2,15 +2,14 @@
  * Compares the output and the errors of etcdctl's member commands between kvorum and a real etcd.
  *
  * kvorum does not start the added members here, as etcd does not, because much of the output concerns unstarted
- * members. Adding a second member while a voter is unstarted is excluded: kvorum requires a connected quorum, as etcd
- * does since 3.6, whereas these releases require all voters to be connected.
+ * members.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { ControlSession } from '../support/control-session.js';
 import { requireEtcd } from '../support/etcd.js';
-import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
+import { compareScenarios, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 import { RARE_ELECTIONS_FLAGS, startSubject } from '../support/subject.js';
 import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
@@ -66,15 +65,14 @@ async function invalidCommands(runner: ScenarioRunner): Promise<void> {
 }
 
 test('etcdctl member prints the same with kvorum as with etcd', t =>
-  compareReleases(
+  compareScenarios(
     t,
-    ['etcd-3.5', 'kvorum'],
     { voters, learners, invalidCommands },
     { flags: RARE_ELECTIONS_FLAGS, kvorumFlags: ['--start-added-members=false'] },
   ));
 
 test('kvorum starts a member that etcdctl adds, and lists it as healthy with its endpoint', async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const subject = await startSubject('kvorum', { members: 1, flags: NO_ELECTIONS_FLAGS });
   const control = (...flags: string[]) =>

@@ -12,7 +12,7 @@ import { findEtcd, requireEtcd } from '../support/etcd.js';
 import { startRestartableCluster } from '../support/restartable-cluster.js';
 import { eventually } from '../support/wait.js';
 
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 
 /** Runs commands and watches with one etcdctl binary. */
 class Etcdctl {
@@ -62,10 +62,10 @@ async function endAll(watches: readonly ControlSession[]): Promise<void> {
 
 for (const family of FAMILIES) {
   test(`${family}: every etcdctl watch continues after the leader is killed`, async t => {
-    if ((await requireEtcd(t, '3.5')) === undefined) return;
+    if ((await requireEtcd(t)) === undefined) return;
     const cluster = await startRestartableCluster(family);
     t.after(() => cluster.stop());
-    const control = new Etcdctl((await findEtcd('3.5'))!.control, cluster.endpoints);
+    const control = new Etcdctl((await findEtcd())!.control, cluster.endpoints);
     const watches = [0, 1, 2, 0, 1, 2].map(first => control.watch(first));
     t.after(() => endAll(watches));
     await control.run('put', 'key', 'value-0');
@@ -80,9 +80,9 @@ for (const family of FAMILIES) {
   });
 
   test(`${family}: every authenticated etcdctl watch continues after a server restart`, async t => {
-    if ((await requireEtcd(t, '3.5')) === undefined) return;
+    if ((await requireEtcd(t)) === undefined) return;
     const server = await startRestartableServer(t, family);
-    const control = new Etcdctl((await findEtcd('3.5'))!.control, [server.endpoint]);
+    const control = new Etcdctl((await findEtcd())!.control, [server.endpoint]);
     await control.run('user', 'add', 'root:secret');
     await control.run('user', 'grant-role', 'root', 'root');
     await control.run('role', 'add', 'reader');
@@ -108,7 +108,7 @@ async function startRestartableServer(t: TestContext, family: Family) {
     family === 'kvorum'
       ? [process.execPath, [KVORUM, ...data]]
       : [
-          (await findEtcd('3.5'))!.server,
+          (await findEtcd())!.server,
           [
             ...data,
             '--advertise-client-urls',

@@ -6,12 +6,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Family } from '../support/differential.js';
-import { compareReleases, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
+import { compareScenarios, type ScenarioRunner } from '../support/etcdctl-scenarios.js';
 import { RARE_ELECTIONS_FLAGS } from '../support/subject.js';
 import { eventually } from '../support/wait.js';
-
-const FAMILIES: readonly Family[] = ['etcd-3.5', 'etcd-3.4', 'kvorum'];
 
 // etcdctl writes an event line by line, so these match the end of a final event in each format.
 const DELETION_END = /DELETE\nh\/one\n\n|"type":1.*\n|DELETE[\s\S]*"Lease" : \d+\n/;
@@ -20,7 +17,7 @@ const LAST_PUT_END = /\nlast\n|\n\\x6c\\x61\\x73\\x74\n|"bGFzdA==".*\n|"Value" :
 const scenarios = { history, live, interactive, typedTransactions, compacted, fromNowOn };
 
 test('etcdctl watch prints the same with kvorum as with etcd', t =>
-  compareReleases(t, FAMILIES, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
+  compareScenarios(t, scenarios, { flags: RARE_ELECTIONS_FLAGS }));
 
 /** Watches that begin in the past. */
 async function history(runner: ScenarioRunner): Promise<void> {

@@ -3,7 +3,6 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from '../support/etcdctl.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
@@ -101,29 +100,21 @@ const CLUSTER_COMMANDS: readonly ControlCommand[] = [
   run('alarm', 'list', '-w', 'json'),
 ];
 
-/** Intentional differences between the servers. */
-const KNOWN_DIFFERENCES: readonly { family: Family; command: string; reason: string }[] = [
-  { family: 'etcd-3.4', command: 'alarm list -w json', reason: 'the response has had a header since 3.5' },
-];
-
 const PROGRAMS = { basics: BASIC_COMMANDS, ranges: RANGE_COMMANDS, writes: WRITE_COMMANDS, cluster: CLUSTER_COMMANDS };
 
-for (const release of ['3.4', '3.5'] as const) {
-  test(`etcdctl ${release} prints the same with kvorum as with etcd ${release}`, async t => {
-    const binaries = await requireEtcd(t, release);
-    if (binaries === undefined) return;
-    const reference = `etcd-${release}` as const;
-    const subjects = await startSubjects([reference, 'kvorum'], { members: 3, flags: RARE_ELECTIONS_FLAGS });
-    t.after(() => Promise.all(subjects.map(subject => subject.stop())));
-    const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
-    const differing: string[] = [];
-    for (const [title, program] of Object.entries(PROGRAMS)) {
-      const [theirs = [], ours = []] = await Promise.all(clusters.map(one => transcript(one, program)));
-      differing.push(...findDifferences(reference, theirs, ours).map(text => `${title}:\n${text}`));
-    }
-    if (differing.length > 0) assert.fail(differing.join('\n\n'));
-  });
-}
+test('etcdctl prints the same with kvorum as with etcd', async t => {
+  const binaries = await requireEtcd(t);
+  if (binaries === undefined) return;
+  const subjects = await startSubjects(['etcd', 'kvorum'], { members: 3, flags: RARE_ELECTIONS_FLAGS });
+  t.after(() => Promise.all(subjects.map(subject => subject.stop())));
+  const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
+  const differing: string[] = [];
+  for (const [title, program] of Object.entries(PROGRAMS)) {
+    const [theirs = [], ours = []] = await Promise.all(clusters.map(one => transcript(one, program)));
+    differing.push(...findDifferences(theirs, ours).map(text => `${title}:\n${text}`));
+  }
+  if (differing.length > 0) assert.fail(differing.join('\n\n'));
+});
 
 function run(...flags: string[]): ControlCommand {
   return { flags };
@@ -139,14 +130,9 @@ async function transcript(one: ControlledCluster, program: readonly ControlComma
   return results;
 }
 
-/** Returns every command whose output differs unexpectedly, with both outputs. */
-function findDifferences(
-  family: Family,
-  expected: readonly ControlResult[],
-  actual: readonly ControlResult[],
-): string[] {
+/** Returns every command whose output differs, with both outputs. */
+function findDifferences(expected: readonly ControlResult[], actual: readonly ControlResult[]): string[] {
   return expected.flatMap((one, i) => {
-    if (KNOWN_DIFFERENCES.some(known => known.family === family && known.command === one.command)) return [];
     try {
       assert.deepEqual(actual[i], one);
       return [];

@@ -1,7 +1,4 @@
-/**
- * Compares the HTTP health endpoints with etcd 3.5 in three states: healthy, out of space, and without a leader. The
- * responses are identical except for the `non_learner` check, which etcd has since 3.6.
- */
+/** Compares the HTTP health endpoints with etcd in three states: healthy, out of space, and without a leader. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestCluster } from '../support/cluster.js';
@@ -44,7 +41,7 @@ async function collectResponses({ endpoints, kill }: Subject): Promise<string[]>
   const probe = async (state: string, targets: readonly string[]): Promise<void> => {
     for (const path of targets) {
       const response = await fetch(`${origin}${path}`);
-      const body = sortChecks((await response.text()).replace('[+]non_learner ok\n', ''));
+      const body = sortChecks(await response.text());
       lines.push(
         `${state} ${path}: ${response.status} ${response.headers.get('content-type')} ${JSON.stringify(body)}`,
       );
@@ -70,10 +67,10 @@ async function collectResponses({ endpoints, kill }: Subject): Promise<string[]>
   return lines;
 }
 
-test('health endpoints match etcd 3.5 when healthy, out of space and without a leader', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
+test('health endpoints match etcd when healthy, out of space and without a leader', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
   const flags = [`--election-timeout=${electionTimeoutMs}`, `--quota-backend-bytes=${quotaBackendBytes}`];
-  const etcd = await startEtcd({ members: 3, version: '3.5', flags });
+  const etcd = await startEtcd({ members: 3, flags });
   t.after(() => etcd.stop());
   const cluster = await startTestCluster(t, { electionTimeoutMs, quotaBackendBytes });
   const kvorum = {

@@ -1,4 +1,4 @@
-/** Compares plain HTTP behavior with both etcd releases: responses to the same requests, and idle connections. */
+/** Compares plain HTTP behavior with etcd: responses to the same requests, and idle connections. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
@@ -11,7 +11,7 @@ import { requireEtcd } from '../support/etcd.js';
 import { type Subject, startSubject } from '../support/subject.js';
 import { withDeadline } from '../support/wait.js';
 
-const FAMILIES: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 
 /** Longer than the default keep-alive timeout of node:http. */
 const IDLE_MS = 6_500;
@@ -22,9 +22,9 @@ interface Server {
   readonly metricsEndpoint: string;
 }
 
-/** Starts one member of each family with a metrics URL. Returns undefined if an etcd release is not installed. */
+/** Starts one member of each family with a metrics URL. Returns undefined if etcd is not installed. */
 async function start(t: TestContext): Promise<Server[] | undefined> {
-  for (const release of ['3.4', '3.5'] as const) if ((await requireEtcd(t, release)) === undefined) return undefined;
+  if ((await requireEtcd(t)) === undefined) return undefined;
   const ports = await freePorts(FAMILIES.length);
   const started: Subject[] = [];
   t.after(() => Promise.all(started.map(subject => subject.stop())));
@@ -132,13 +132,16 @@ async function compareResponses(subjects: readonly Server[]): Promise<void> {
       return lines;
     }),
   );
-  const [older, newer, ours] = summaries;
-  assert.deepEqual(newer, older);
-  assert.deepEqual(ours, newer);
+  const [theirs, ours] = summaries;
+  // etcd escapes the path of a redirect twice, and so redirects to another path.
+  assert.deepEqual(
+    ours,
+    theirs?.map(line => line.replaceAll('%253f', '%3F')),
+  );
 }
 
 async function compareVariableNames(subjects: readonly Server[]): Promise<void> {
-  const [, theirs, ours] = await Promise.all(
+  const [theirs, ours] = await Promise.all(
     subjects.map(async ({ endpoint }) => {
       const received = await fetch(`http://${endpoint}/debug/vars`);
       return (await received.json()) as Record<string, Record<string, unknown>>;

@@ -9,9 +9,9 @@ import { startSubject } from '../support/subject.js';
 
 const LOGINS = 150;
 
-for (const family of ['etcd-3.5', 'kvorum'] as const satisfies readonly Family[]) {
+for (const family of ['etcd', 'kvorum'] as const satisfies readonly Family[]) {
   test(`${family} accepts ${LOGINS} concurrent logins`, async t => {
-    if ((await requireEtcd(t, '3.5')) === undefined) return;
+    if ((await requireEtcd(t)) === undefined) return;
     const subject = await startSubject(family, { members: 1, flags: ['--bcrypt-cost=4'] });
     t.after(() => subject.stop());
     const client = await GrpcClient.connect(subject.endpoints[0] as string);

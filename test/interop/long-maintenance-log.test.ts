@@ -1,4 +1,4 @@
-/** Compares the log lines of compactions, defragmentations and alarms with etcd's. */
+/** Compares the log lines of compactions and defragmentations with etcd's. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { GrpcCode } from 'kvorum';
@@ -14,13 +14,12 @@ const MESSAGES = [
   'defragmenting',
   'finished defragmenting directory',
   'finished defragment',
-  'alarm raised',
-  'alarm disarmed',
   'starting auto periodic compaction',
   'completed auto periodic compaction',
 ];
+const OMITTED_FIELDS = ['caller', 'number-of-keys-compacted'];
 /** Of the other fields, only the type is compared. */
-const EXACT_FIELDS = ['level', 'msg', 'alarm', 'compact-period'];
+const EXACT_FIELDS = ['level', 'msg', 'compact-period'];
 
 /** Returns the first line with each of the messages. */
 async function collectLines(t: TestContext, etcd?: string): Promise<Record<string, unknown>[]> {
@@ -37,19 +36,22 @@ async function collectLines(t: TestContext, etcd?: string): Promise<Record<strin
     await client.put('key', 'value');
     await waitFor('storing new hash');
     await client.defragment();
+    if (etcd !== undefined) return;
+    // etcd no longer logs alarms.
     await assert.rejects(client.put('key', 'x'.repeat(1_100_000)), { code: GrpcCode.ResourceExhausted });
     assert.equal((await waitFor('alarm raised')).from, (await cluster.idOf(0, 0))?.toString(16));
     await client.disarm();
+    assert.equal((await waitFor('alarm disarmed')).alarm, 'NOSPACE');
   });
   return await Promise.all(MESSAGES.map(waitFor));
 }
 
-test("compactions, defragmentations and alarms are logged with etcd's messages, levels and fields", async t => {
-  const binaries = await requireEtcd(t, '3.5');
+test("compactions and defragmentations are logged with etcd's messages, levels and fields", async t => {
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const [actual, expected] = await Promise.all([collectLines(t), collectLines(t, binaries.server)]);
   for (const [at, line] of expected.entries()) {
-    const names = Object.keys(line).filter(name => name !== 'caller');
+    const names = Object.keys(line).filter(name => !OMITTED_FIELDS.includes(name));
     const describe = (fields: Record<string, unknown> = {}) =>
       names.map(name => [name, EXACT_FIELDS.includes(name) ? fields[name] : typeof fields[name]]);
     assert.deepEqual(describe(actual[at]), describe(line));

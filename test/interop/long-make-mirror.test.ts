@@ -13,18 +13,17 @@ import { decodeMessage, encodeMessage, type Message } from '../support/messages.
 import { startSubject } from '../support/subject.js';
 import { eventually } from '../support/wait.js';
 
-const DIRECTIONS: readonly { from: Family; to: Family; control: '3.4' | '3.5' }[] = [
-  { from: 'kvorum', to: 'etcd-3.4', control: '3.5' },
-  { from: 'etcd-3.5', to: 'kvorum', control: '3.4' },
+const DIRECTIONS: readonly { from: Family; to: Family }[] = [
+  { from: 'kvorum', to: 'etcd' },
+  { from: 'etcd', to: 'kvorum' },
 ];
 
 /** More than one page of the copy, and more than the 128 changes of one transaction. */
 const KEY_COUNT = 1_100;
 
-for (const { from, to, control } of DIRECTIONS) {
-  test(`etcdctl ${control} make-mirror from ${from} to ${to}`, async t => {
-    const binaries = await requireEtcd(t, control);
-    for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
+for (const { from, to } of DIRECTIONS) {
+  test(`etcdctl make-mirror from ${from} to ${to}`, async t => {
+    const binaries = await requireEtcd(t);
     if (binaries === undefined) return;
     const [source, target] = await Promise.all([startSubject(from, { members: 1 }), startSubject(to, { members: 1 })]);
     const clients = await Promise.all([source, target].map(subject => GrpcClient.connect(subject.endpoints[0]!)));

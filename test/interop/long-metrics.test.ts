@@ -4,14 +4,18 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { connect } from 'kvorum';
+import { Prng } from '../../src/base/prng.js';
+import { ask, type CallName, calls } from '../support/calls.js';
 import { runCommand } from '../support/command.js';
-import { type EtcdVersion, requireEtcd, startEtcd } from '../support/etcd.js';
+import { requireEtcd } from '../support/etcd.js';
 import { type Exposition, scrape } from '../support/exposition.js';
+import { GrpcClient } from '../support/grpc-client.js';
+import { encodeMessage } from '../support/messages.js';
 import { requirePeer } from '../support/peers.js';
-import { startSubject } from '../support/subject.js';
+import { startSubject, startSubjects } from '../support/subject.js';
 import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
-import { eventually } from '../support/wait.js';
+import { eventually, withDeadline } from '../support/wait.js';
+import { generateRequest, LEASE } from './random-requests.js';
 
 /** The metrics of etcd that kvorum does not export, with the reason. */
 const OMITTED_METRICS: readonly (readonly [names: RegExp, reason: string])[] = [
@@ -19,99 +23,91 @@ const OMITTED_METRICS: readonly (readonly [names: RegExp, reason: string])[] = [
   [/^promhttp_/, "the handler is not Go's; kvorum_scrape_duration_seconds measures the cost of a scrape"],
 ];
 
-/** The series whose values depend only on the workload. */
-const DETERMINISTIC_SERIES = [
-  'etcd_mvcc_put_total',
-  'etcd_mvcc_delete_total',
-  'etcd_debugging_mvcc_total_put_size_in_bytes',
-  'etcd_debugging_mvcc_keys_total',
-  'etcd_debugging_lease_granted_total',
-  'etcd_debugging_lease_revoked_total',
-  'etcd_server_has_leader',
-  'etcd_server_is_leader',
-  'etcd_server_leader_changes_seen_total',
-  'etcd_server_proposals_pending',
-  'etcd_server_proposals_failed_total',
-  ...['started', 'msg_received', 'msg_sent'].flatMap(what =>
-    ['Put', 'Range', 'DeleteRange', 'Txn'].map(
-      method => `grpc_server_${what}_total{grpc_method="${method}",grpc_service="etcdserverpb.KV",grpc_type="unary"}`,
-    ),
-  ),
-  ...['LeaseGrant', 'LeaseRevoke'].flatMap(method =>
-    ['OK', 'NotFound'].map(
-      code =>
-        `grpc_server_handled_total{grpc_code="${code}",grpc_method="${method}",grpc_service="etcdserverpb.Lease",grpc_type="unary"}`,
-    ),
-  ),
+/** The series whose values depend on more than the requests. All others must be equal. */
+const UNCOMPARED_SERIES: readonly (readonly [series: RegExp, reason: string])[] = [
+  [/seconds_(bucket|sum)/, 'durations'],
+  [/^(process|os)_/, 'resources of the process'],
+  [/^etcd_(server_(id|version|go_version)|network_known_peers)\{/, 'the labels identify the server'],
+  [/backend_commit|^etcd_disk_wal|^etcd_mvcc_db_|index_compaction_pause|hash_rev/, 'the storage engines differ'],
+  [/^etcd_debugging_store_/, 'there is no v2 store'],
+  [/^etcd_mvcc_(range|txn)_total|^etcd_server_range_duration/, 'etcd also counts its internal reads'],
+  [/^etcd_server_proposals_(applied|committed)/, 'kvorum rejects a MemberUpdate with invalid URLs without an entry'],
+  [/client_grpc_sent_bytes/, 'responses contain IDs, URLs and sizes'],
+  [/op="(unknown|AuthStatus)"/, 'etcd has no label for AuthStatus'],
+  [/learner_promote_failures/, "the label is the client's error, and in etcd an internal one"],
+  [
+    /^grpc_server_msg_sent.*"unary"|^grpc_server_msg_received.*"LeaseKeepAlive"/,
+    'etcd counts an error or the end of a stream as a message',
+  ],
 ];
 
-const PUTS = 20;
+/** `ask` cancels a stream at a moment that differs between servers. etcd's Campaign makes one more Range request. */
+const SKIPPED_CALLS: readonly CallName[] = ['Observe', 'Snapshot', 'Watch', 'Campaign'];
+const ROUNDS = 6;
 
-async function runProgram(endpoint: string): Promise<Exposition> {
-  const client = connect({ endpoints: endpoint });
-  for (let at = 0; at < PUTS; at += 1) await client.put(`key-${at}`, 'value');
-  await client.get('key-1');
-  await client.delete('key-2');
-  await client.delete('nothing');
-  await client.txn({
-    success: [
-      { put: 'key-3', value: 'a' },
-      { put: 'key-4', value: 'b' },
-    ],
-  });
-  const lease = await client.lease({ ttlSeconds: 60 });
-  await lease.revoke();
-  const response = await fetch(`http://${endpoint}/health`);
-  assert.equal(response.status, 200);
-  await response.text();
-  await client.close();
-  // kvorum updates its gauges within a tick.
-  const read = () => scrape(`http://${endpoint}`);
-  await eventually(
-    async () => valueIn(await read(), 'etcd_debugging_mvcc_keys_total'),
-    keys => keys === PUTS - 1,
+/** Makes random valid and invalid calls of every kind, raises and clears an alarm, and watches. */
+async function runProgram(t: TestContext, endpoint: string): Promise<void> {
+  const grpc = await GrpcClient.connect(endpoint);
+  t.after(() => grpc.close());
+  const prng = new Prng(1);
+  for (let round = 0; round < ROUNDS; round += 1) {
+    await ask(grpc, 'LeaseGrant', { ID: LEASE, TTL: 3600n });
+    for (let at = 0; at < 12; at += 1) await ask(grpc, 'Put', { key: Buffer.from(`k${at}`), value: Buffer.from('v') });
+    await ask(grpc, 'RangeStream', { key: Buffer.from('k'), range_end: Buffer.from('l') });
+    for (const call of calls.keys())
+      if (!SKIPPED_CALLS.includes(call)) await ask(grpc, call, generateRequest(prng, call));
+  }
+  for (const action of [1, 2]) await ask(grpc, 'Alarm', { action, memberID: 7n, alarm: 1 });
+  const watch = grpc.stream('/etcdserverpb.Watch/Watch');
+  watch.send(encodeMessage('WatchRequest', { create_request: { key: Buffer.from('k') } }));
+  await withDeadline(watch.next(), 'the creation of the watch');
+  await ask(grpc, 'Put', { key: Buffer.from('k') });
+  await withDeadline(watch.next(), 'the event');
+  for (const path of ['health', 'livez', 'readyz']) await (await fetch(`http://${endpoint}/${path}`)).text();
+  await ask(grpc, 'Alarm', { action: 1, memberID: 8n, alarm: 2 });
+}
+
+/** Returns the compared values of a family, by series with sorted labels. */
+function readValues(exposition: Exposition, name: string): Map<string, number> {
+  const sortLabels = (series: string) => series.replace(/(?<=\{).*(?=\})/, labels => labels.split(',').sort().join());
+  const all = [...(exposition.families.get(name)?.series ?? [])].map(
+    ([series, value]) => [sortLabels(series), value] as const,
   );
-  return await read();
+  return new Map(all.filter(([series]) => !UNCOMPARED_SERIES.some(([pattern]) => pattern.test(series))));
 }
 
-function valueIn(exposition: Exposition, series: string): number | undefined {
-  return exposition.families.get(series.split('{')[0] as string)?.series.get(series);
-}
-
-async function compare(t: TestContext, version: EtcdVersion): Promise<void> {
-  if ((await requireEtcd(t, version)) === undefined) return;
-  const etcd = await startEtcd({ members: 1, version, flags: ['--metrics', 'extensive'] });
-  t.after(() => etcd.stop());
-  const kvorum = await startSubject('kvorum', { members: 1, kvorumFlags: ['--metrics', 'extensive'] });
-  t.after(() => kvorum.stop());
-  const theirs = await runProgram(etcd.endpoints[0] as string);
-  const ours = await runProgram(kvorum.endpoints[0] as string);
-  const differences: string[] = [];
+function* findDifferences(theirs: Exposition, ours: Exposition): Generator<string> {
   for (const [name, { type }] of theirs.families) {
     if (OMITTED_METRICS.some(([names]) => names.test(name))) continue;
     const family = ours.families.get(name);
-    if (family === undefined) differences.push(`${name} is missing`);
-    else if (family.type !== type) differences.push(`${name} is a ${family.type}, not a ${type}`);
+    if (family?.type !== type) yield `${name} is a ${family?.type}, not a ${type}`;
     else if (family.series.size > 0 && ours.shape(name) !== theirs.shape(name)) {
-      differences.push(`${name} is labeled ${ours.shape(name)}, not ${theirs.shape(name)}`);
+      yield `${name} is labeled ${ours.shape(name)}, not ${theirs.shape(name)}`;
+    }
+    const expected = readValues(theirs, name);
+    const actual = readValues(ours, name);
+    for (const series of new Set([...expected.keys(), ...actual.keys()])) {
+      const value = expected.get(series) ?? 0;
+      if (actual.get(series) !== value) yield `${series} is ${actual.get(series)}, not ${value}`;
     }
   }
-  assert.deepEqual(differences, []);
-  for (const series of DETERMINISTIC_SERIES) {
-    const expected = valueIn(theirs, series);
-    // Some are newer than etcd 3.4.
-    if (expected !== undefined) assert.equal(valueIn(ours, series), expected, series);
-  }
-  const grpcSeries = (of: Exposition) => [...(of.families.get('grpc_server_handled_total')?.series.keys() ?? [])];
-  const known = new Set(grpcSeries(ours));
-  assert.deepEqual(
-    grpcSeries(theirs).filter(series => !known.has(series)),
-    [],
-  );
 }
 
-test('/metrics has every metric of etcd 3.4', t => compare(t, '3.4'));
-test('/metrics has every metric of etcd 3.5', t => compare(t, '3.5'));
+test('/metrics has the names, labels and values of etcd after the same requests', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const flags = [
+    '--metrics=extensive',
+    '--bcrypt-cost=4',
+    '--feature-gates=FastLeaseKeepAlive=false,PriorityRequest=true',
+  ];
+  const subjects = await startSubjects(['etcd', 'kvorum'], { members: 1, flags });
+  t.after(() => Promise.all(subjects.map(subject => subject.stop())));
+  const [etcd, kvorum] = subjects.map(({ endpoints }) => endpoints[0]) as [string, string];
+  await Promise.all([runProgram(t, etcd), runProgram(t, kvorum)]);
+  const compare = async () => [...findDifferences(await scrape(`http://${etcd}`), await scrape(`http://${kvorum}`))];
+  // kvorum updates its gauges within a tick.
+  await eventually(compare, ({ length }) => length === 0);
+});
 
 test("promtool reports no problems except in etcd's own metric names", async t => {
   const promtool = requirePeer(t, 'promtool');
@@ -121,7 +117,7 @@ test("promtool reports no problems except in etcd's own metric names", async t =
     kvorumFlags: ['--metrics', 'extensive', ...NO_ELECTIONS_FLAGS],
   });
   t.after(() => kvorum.stop());
-  await runProgram(kvorum.endpoints[0] as string);
+  await runProgram(t, kvorum.endpoints[0] as string);
   for (const endpoint of kvorum.endpoints) {
     const input: string = await (await fetch(`http://${endpoint}/metrics`)).text();
     const found: string[] = (await lint(promtool, input)).filter(line => !/^etcd_/.test(line));

@@ -164,7 +164,9 @@ class Operator {
     for (const at of [0, 1, 2]) cluster.peerUrls[at] = (cluster.peerUrls[at] as string).replace('http', 'https');
     for (const at of [0, 1, 2]) {
       cluster.removeData(at);
-      await this.#control('', 'snapshot', 'restore', 'backup.db', ...cluster.memberFlags(at));
+      await readOutput('etcdutl', ['snapshot', 'restore', 'backup.db', ...cluster.memberFlags(at)], {
+        cwd: cluster.directory,
+      });
     }
     await cluster.startAll([0, 1, 2], () => [
       `--peer-cert-file=${of.successor.certFile}`,
@@ -253,7 +255,7 @@ async function runProcedures(t: TestContext, etcdctl: string, etcd?: string) {
 }
 
 test("etcd's operating procedures give the same results with kvorum-etcd processes as with etcd", async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const { control, server } = binaries;
   const [etcd, kvorum] = await Promise.all([runProcedures(t, control, server), runProcedures(t, control)]);

@@ -51,7 +51,7 @@ test("etcdctl --cluster discovers the proxy's endpoints over TLS, and times out 
   const cluster = await startTestCluster(t, { tls: true });
   const proxy = await cluster.proxy('worker');
   const flags = [`--endpoints=${proxy.endpoints[0]}`, `--cacert=${cluster.tls?.files.ca}`, '--dial-timeout=60s'];
-  const run = (...args: string[]) => readOutput(etcdctl, [...flags, ...args], { env: { ETCDCTL_API: '3' } });
+  const run = (...args: string[]) => readOutput(etcdctl, [...flags, ...args]);
   const stdout = await run('endpoint', 'status', '--cluster', '--write-out=json', '--command-timeout=60s');
   const discovered = (JSON.parse(stdout) as { Endpoint: string }[]).map(({ Endpoint }) => Endpoint);
   assert.deepEqual(discovered.sort(), proxy.endpoints.sort());

@@ -1,7 +1,6 @@
 /**
- * Runs unmodified Python programs for etcd (test/interop/python): one uses Debian's python3-etcd3 (gRPC's C core), the
- * other python3-etcd3gw (the JSON gateway). Their output must be the same for every server. They print no ids, times or
- * sizes.
+ * Runs unmodified Python programs for etcd (test/interop/python): one uses the package etcd3 (gRPC's C core), the
+ * other etcd3gw (the JSON gateway). Their output must be the same for every server. They print no ids, times or sizes.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -13,13 +12,13 @@ import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
 import { startSubject } from '../support/subject.js';
 
-const REFERENCE: Family = 'etcd-3.4';
+const REFERENCE: Family = 'etcd';
 const COMPARED: readonly Family[] = ['kvorum'];
 
 test('Python programs print the same with every server', { concurrency: true }, async t => {
   const python = requirePython(t);
   if (python === undefined) return;
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const scripts = ['grpc_client.py', 'gateway_client.py'].map(script =>
     t.test(script, async () => {
       const transcripts = [REFERENCE, ...COMPARED].map(family => transcript(python, script, family));

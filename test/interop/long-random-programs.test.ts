@@ -1,8 +1,7 @@
 /**
  * Runs the same random key-value programs on two servers and compares every response (test/support/differential.ts).
  *
- * The harness is first validated on two etcd releases: every difference between them must be a known one, and a
- * falsified response must be detected. Then kvorum is compared with each release.
+ * The harness is validated too: it must detect a falsified response.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -17,8 +16,9 @@ import {
 } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
-import { isKnownDifference, knownDifferences } from '../support/known-differences.js';
-import { operation, type ProgramOptions } from '../support/programs.js';
+import { findKnownDifference } from '../support/known-differences.js';
+import type { Message } from '../support/messages.js';
+import type { ProgramOptions } from '../support/programs.js';
 import { hasFixedSeeds, seeds } from '../support/seeds.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 
@@ -29,6 +29,7 @@ const BIG_VALUE_INTERVAL = 10;
 const EXPECTED_ERRORS = [
   'etcdserver: key is not provided',
   'etcdserver: key not found',
+  'etcdserver: invalid sort option',
   'etcdserver: value is provided',
   'etcdserver: lease is provided',
   'etcdserver: too many operations in txn request',
@@ -45,31 +46,20 @@ const EXPECTED_ERRORS = [
 /** This many programs produce all expected errors. */
 const SEEDS_FOR_FULL_COVERAGE = 30;
 
-interface Pair {
-  readonly left: Family;
-  readonly right: Family;
-  readonly members: 1 | 3;
-  /** Whether the programs grant, use and revoke leases. */
-  readonly leases: boolean;
-  readonly seeds: readonly number[];
-}
+const RUNS = [
+  { members: 3, seeds: seeds(5, 10) },
+  { members: 1, seeds: seeds(5, 30) },
+] as const;
 
-const PAIRS: readonly Pair[] = [
-  { left: 'etcd-3.4', right: 'etcd-3.5', members: 1, leases: true, seeds: seeds(5, 10) },
-  { left: 'kvorum', right: 'etcd-3.5', members: 3, leases: true, seeds: seeds(5, 10) },
-  { left: 'kvorum', right: 'etcd-3.5', members: 1, leases: true, seeds: seeds(5, 30) },
-  { left: 'kvorum', right: 'etcd-3.4', members: 1, leases: true, seeds: seeds(5, 10) },
-];
-
-for (const { left, right, members, leases, seeds } of PAIRS) {
-  test(`${left} and ${right} with ${members} member(s) agree on ${seeds.length} random programs`, async t => {
-    if ((await requireEtcd(t, '3.4')) === undefined || (await requireEtcd(t, '3.5')) === undefined) return;
-    await using sides = await startSides(left, right, members);
+for (const { members, seeds } of RUNS) {
+  test(`kvorum and etcd with ${members} member(s) agree on ${seeds.length} random programs`, async t => {
+    if ((await requireEtcd(t)) === undefined) return;
+    await using sides = await startSides('kvorum', 'etcd', members);
     const met = new Map<string, number>();
     const rejected = new Map<string, number>();
     let operations = 0;
     for (const seed of seeds) {
-      const options = optionsOf(seed, members, leases);
+      const options = optionsOf(seed);
       const result = await runProgram(seed, sides.left, sides.right, options);
       operations += result.operations;
       addCounts(met, result.known);
@@ -93,8 +83,8 @@ for (const { left, right, members, leases, seeds } of PAIRS) {
 
 // Tests the harness itself.
 test('the harness detects a falsified response and shrinks it to the operation that shows it', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  await using sides = await startSides('etcd-3.5', 'etcd-3.5', 1);
+  if ((await requireEtcd(t)) === undefined) return;
+  await using sides = await startSides('etcd', 'etcd', 1);
   // A server whose deletes with prev_kv do not return the pairs.
   const faulty: Side = {
     ...sides.left,
@@ -107,9 +97,9 @@ test('the harness detects a falsified response and shrinks it to the operation t
   };
   for (let seed = 1; ; seed++) {
     assert.ok(seed <= SEEDS_FOR_FULL_COVERAGE, 'no program shows the falsified response');
-    const { divergence } = await runProgram(seed, faulty, sides.right, optionsOf(seed, 1, true));
+    const { divergence } = await runProgram(seed, faulty, sides.right, optionsOf(seed));
     if (divergence === undefined) continue;
-    const smallest = await shrink(divergence, faulty, sides.right, optionsOf(seed, 1, true));
+    const smallest = await shrink(divergence, faulty, sides.right, optionsOf(seed));
     assert.equal(smallest.operation.method, 'DeleteRange');
     assert.match(smallest.path, /^response\.prev_kvs/);
     const own = smallest.history.slice(SETUP_OPERATIONS);
@@ -122,19 +112,13 @@ test('the harness detects a falsified response and shrinks it to the operation t
   }
 });
 
-test('a known difference matches only the servers and responses that it names', () => {
-  const newest = sideNamed('kvorum');
-  const old = sideNamed('etcd-3.5');
-  const request = operation('Range', { key: Buffer.from('a'), sort_order: 3 });
-  const rejected: Outcome = { status: 3, text: 'etcdserver: invalid sort option', response: undefined };
-  const accepted: Outcome = { status: 0, text: '', response: {} };
-  const isKnown = (left: Side, leftOutcome: Outcome, right: Side, rightOutcome: Outcome) =>
-    isKnownDifference(request, { side: left, outcome: leftOutcome }, { side: right, outcome: rightOutcome });
-  assert.equal(isKnown(newest, rejected, old, accepted), 'undefined sort order');
-  assert.equal(isKnown(old, accepted, newest, rejected), 'undefined sort order');
-  assert.equal(isKnown(newest, accepted, old, rejected), undefined);
-  assert.equal(isKnown(newest, { ...rejected, text: 'invalid sort option' }, old, accepted), undefined);
-  for (const { name, reason } of knownDifferences) assert.ok(reason.length > 20, `${name} has a reason`);
+test('a known difference matches only the requests and responses that it names', () => {
+  const respond = (pair: Message): Outcome => ({ status: 0, text: '', response: { kvs: [pair] } });
+  const find = (request: Message, pair: Message) =>
+    findKnownDifference({ method: 'Range', request, etcd: respond({ version: 1n, lease: 0n }), kvorum: respond(pair) });
+  assert.equal(find({ keys_only: true }, { version: 1n, lease: 7n }), 'lease with keys_only');
+  assert.equal(find({}, { version: 1n, lease: 7n }), undefined);
+  assert.equal(find({ keys_only: true }, { version: 2n, lease: 7n }), undefined);
 });
 
 function addCounts(sums: Map<string, number>, counts: ReadonlyMap<string, number>): void {
@@ -144,18 +128,12 @@ function addCounts(sums: Map<string, number>, counts: ReadonlyMap<string, number
 /** Operations before the program itself: five lease revokes, delete, compact, two lease grants. */
 const SETUP_OPERATIONS = 9;
 
-function optionsOf(seed: number, members: 1 | 3, leases: boolean): ProgramOptions {
+function optionsOf(seed: number): ProgramOptions {
   return {
-    undefinedSortTargets: false,
-    leases,
-    revisionsInTxns: members === 1,
+    leases: true,
     bigValues: seed % BIG_VALUE_INTERVAL === 0,
     operationsMax: 60,
   };
-}
-
-function sideNamed(family: Family): Side {
-  return sideOf(family, family, []);
 }
 
 async function startSides(left: Family, right: Family, members: 1 | 3) {

@@ -1,13 +1,13 @@
 /**
  * Runs the same random watch programs on two servers. Every watcher must see the same events, and every control request
- * must get the same response (see test/support/watch-run.ts). The etcd releases are compared with each other first.
+ * must get the same response (see test/support/watch-run.ts).
  */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
+import { comparable } from '../support/comparable.js';
 import { align, type Family, firstDifference, sideOf } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
-import { comparableWatches, watchDifferences } from '../support/known-differences.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message, type Value } from '../support/messages.js';
 import { operation } from '../support/programs.js';
 import { hasFixedSeeds, seeds } from '../support/seeds.js';
@@ -27,45 +27,33 @@ const SEEDS_FOR_FULL_COVERAGE = 15;
 const SHRINK_TRIALS_MAX = 100;
 const HARNESS_SEEDS_MAX = 100;
 
-const PAIRS: readonly { left: Family; right: Family; members: 1 | 3 }[] = [
-  { left: 'etcd-3.4', right: 'etcd-3.5', members: 1 },
-  { left: 'kvorum', right: 'etcd-3.5', members: 3 },
-  { left: 'kvorum', right: 'etcd-3.4', members: 1 },
-];
-
 // Run concurrently, because the tests mostly wait for etcd's periodic sync of unsynced watchers.
-test(`watchers of ${SEEDS.length} random programs see the same events on two servers`, { concurrency: true }, t =>
-  Promise.all(
-    PAIRS.map(({ left, right, members }) =>
-      t.test(`${left} and ${right} with ${members} member(s)`, one => comparePair(one, left, right, members)),
-    ),
-  ).then(() => {}),
-);
+describe(`watchers of ${SEEDS.length} random programs see the same on kvorum and etcd`, { concurrency: true }, () => {
+  for (const members of [1, 3] as const) test(`with ${members} member(s)`, t => compareWithEtcd(t, members));
+});
 
-async function comparePair(t: TestContext, left: Family, right: Family, members: 1 | 3): Promise<void> {
-  for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
-  await using sides = await startSides([left, right], members);
-  const met = new Map<string, number>();
+async function compareWithEtcd(t: TestContext, members: 1 | 3): Promise<void> {
+  if ((await requireEtcd(t)) === undefined) return;
+  await using sides = await startSides(['kvorum', 'etcd'], members);
   const seen = { events: 0, controls: 0, cancelReasons: new Set<string>() };
   for (const seed of SEEDS) {
-    const result = await compareOnce(seed, sides.both, met);
+    const result = await compareOnce(seed, sides.both);
     if (result.difference !== undefined) assert.fail(await shrinkAndDescribe(seed, sides.both, result));
     for (const { controls, watchers } of result.observation.streams) {
       seen.controls += controls.length;
       for (const { events } of watchers) seen.events += events.length;
-      for (const { response } of controls) seen.cancelReasons.add(response.cancel_reason as string);
+      for (const response of controls) seen.cancelReasons.add(response.cancel_reason as string);
     }
   }
   t.diagnostic(
     `${seen.events} events of watchers, ${seen.controls} controls, cancel reasons: ${[...seen.cancelReasons]}`,
   );
-  for (const [name, count] of met) t.diagnostic(`known difference "${name}": ${count} times`);
   if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
   assert.ok(seen.events > 20 * SEEDS.length, 'the programs produce events');
 }
 
 test('every server fragments an oversized watch response in the same way when fragment is set', async t => {
-  for (const peer of ['3.4', '3.5'] as const) if ((await requireEtcd(t, peer)) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   // Two values fit into one request. Three, or two with their previous values, exceed one message.
   const put = (key: string) => ({ key: Buffer.from(key), value: Buffer.alloc(700 * 1024, key) });
   const write = (method: 'Put' | 'Txn', request: Message) =>
@@ -81,7 +69,7 @@ test('every server fragments an oversized watch response in the same way when fr
     write('Txn', { success: [{ request_put: put('a') }, { request_put: put('b') }] }),
     write('Put', put('c')),
   ];
-  const servers: readonly Family[] = ['kvorum', 'etcd-3.5', 'etcd-3.4'];
+  const servers: readonly Family[] = ['kvorum', 'etcd'];
   const observe = async (family: Family): Promise<WatchObservation> => {
     await using sides = await startSides([family], 1);
     return await runWatchProgram(sides.both[0], 1, program);
@@ -93,7 +81,7 @@ test('every server fragments an oversized watch response in the same way when fr
       if (family !== 'kvorum' && observation.complaints.length > 0) observation = await observe(family);
       assert.deepEqual(observation.complaints, []);
       assert.ok(observation.fragments > 0, `${family} fragments responses`);
-      return comparableWatches(observation, family, new Map());
+      return comparableWatches(observation);
     }),
   );
   for (const other of seen.slice(1)) assert.equal(firstDifference(seen[0], other), undefined);
@@ -110,7 +98,7 @@ test('the harness detects a falsified event and shrinks it to the steps that sho
   };
   for (let seed = 1; ; seed++) {
     assert.ok(seed <= HARNESS_SEEDS_MAX, 'no program shows the falsified event');
-    const result = await compareOnce(seed, [faulty, right], new Map());
+    const result = await compareOnce(seed, [faulty, right]);
     if (result.difference === undefined) continue;
     const text = await shrinkAndDescribe(seed, [faulty, right], result);
     assert.match(text, /\.prev_kv:/);
@@ -132,7 +120,7 @@ test('the harness detects an event that is delivered twice or out of order', asy
     const wrong: WatchSide = { ...left, openWatch: stream => withModifiedEvents(left.openWatch(stream), change) };
     let found: string | undefined;
     for (let seed = 1; found === undefined && seed <= SEEDS_FOR_FULL_COVERAGE; seed++) {
-      found = (await compareOnce(seed, [wrong, right], new Map())).difference;
+      found = (await compareOnce(seed, [wrong, right])).difference;
     }
     assert.ok(found !== undefined, name);
   }
@@ -161,9 +149,15 @@ function withoutPrevKvOnDelete(response: Message): Message {
   return { ...response, events };
 }
 
-test('every known watch difference has a reason', () => {
-  for (const { name, reason } of watchDifferences) assert.ok(reason.length > 20, `${name} has a reason`);
-});
+function comparableWatches({ writes, streams }: WatchObservation): Message {
+  return {
+    writes: writes.map(({ status, text, response }) => ({ status, text, response: response && comparable(response) })),
+    streams: streams.map(({ controls, watchers }) => ({
+      controls: controls.map(comparable),
+      watchers: watchers.map(log => log.events),
+    })),
+  };
+}
 
 interface Comparison {
   readonly difference: string | undefined;
@@ -175,7 +169,6 @@ interface Comparison {
 async function compareOnce(
   seed: number,
   sides: readonly [WatchSide, WatchSide],
-  met: Map<string, number>,
   keep?: ReadonlySet<number>,
 ): Promise<Comparison> {
   const options = optionsOf(seed);
@@ -188,13 +181,14 @@ async function compareOnce(
   const runs = await Promise.allSettled(sides.map(side => runWatchProgram(side, options.streams, program)));
   const [left, right] = runs.map(run => (run.status === 'fulfilled' ? run.value : undefined));
   const failed = runs.flatMap(run => (run.status === 'rejected' ? [String((run.reason as Error).stack)] : []));
-  const empty: WatchObservation = { family: 'kvorum', writes: [], streams: [], complaints: [], fragments: 0 };
+  const empty: WatchObservation = { writes: [], streams: [], complaints: [], fragments: 0 };
   if (left === undefined || right === undefined) {
     return { difference: failed.join('\n'), observation: empty, steps };
   }
   const complaints = [...left.complaints, ...right.complaints];
   if (complaints.length > 0) return { difference: complaints.join('\n'), observation: left, steps };
-  const [a, b] = [comparableWatches(left, right.family, met), comparableWatches(right, left.family, met)];
+  const a = comparableWatches(left);
+  const b = comparableWatches(right);
   const path = firstDifference(a, b);
   const difference = path === undefined ? undefined : `at ${path}:\n${valueAt(a, path)}\n${valueAt(b, path)}`;
   return { difference, observation: left, steps };
@@ -207,7 +201,6 @@ async function shrinkAndDescribe(
   found: Comparison,
 ): Promise<string> {
   const [left, right] = [sides[0].side, sides[1].side];
-  const alignment = { undefinedSortTargets: false, leases: true, revisionsInTxns: true };
   let smallest = found;
   let kept = generateWatchProgram(seed, 0n, optionsOf(seed)).map((_, index) => index);
   let trials = 0;
@@ -216,8 +209,8 @@ async function shrinkAndDescribe(
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let from = 0; from < kept.length && more(); trials++) {
       const candidate = [...kept.slice(0, from), ...kept.slice(from + size)];
-      await align(left, right, { ...alignment, bigValues: false, operationsMax: 1 });
-      const result = await compareOnce(seed, sides, new Map(), new Set(candidate));
+      await align(left, right);
+      const result = await compareOnce(seed, sides, new Set(candidate));
       if (result.difference === undefined) from += size;
       else {
         smallest = result;

@@ -1,4 +1,5 @@
 /** Moves data between kvorum and a real etcd in both directions with a snapshot file. */
+
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -9,12 +10,13 @@ import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { createSnapshotFixture, restoreAndRead, runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { startTestCluster } from '../support/cluster.js';
+import { readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { ETCD_RELEASES, requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { runRoundTrip } from './round-trip-steps.js';
 
-for (const release of ['3.4', '3.5'] as const) {
+for (const release of ETCD_RELEASES) {
   test(`a snapshot round trip from etcd ${release} through kvorum preserves keys, leases, auth and HashKV`, async t => {
     const fixture = await createSnapshotFixture(t, release);
     if (fixture === undefined) return;
@@ -41,7 +43,7 @@ for (const release of ['3.4', '3.5'] as const) {
     t.after(() => snapshot.close());
     assert.deepEqual(checkSnapshot(snapshot).problems, []);
     assert.equal(snapshot.verifyDigest(), true);
-    const status = await runEtcdctl(fixture.binaries, ['snapshot', 'status', file, '-w', 'json']);
+    const status = await readOutput(fixture.binaries.utility, ['snapshot', 'status', file, '-w', 'json']);
     const ours = snapshotStatus(snapshot);
     assert.equal(JSON.parse(status).hash, ours.hash);
     assert.equal(JSON.parse(status).revision, ours.revision);
@@ -55,16 +57,16 @@ for (const release of ['3.4', '3.5'] as const) {
 }
 
 test('20,000 keys survive a snapshot round trip from kvorum to etcd and back', async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const path = temporaryDirectory(t);
   await runRoundTrip({ binaries, directory: path, keys: 20_000, valueBytes: 300, log: line => t.diagnostic(line) });
 });
 
 test('client.snapshot() and kvorum snapshot save download the snapshot of a real etcd', async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
-  const cluster = await startEtcd({ members: 1, version: '3.5' });
+  const cluster = await startEtcd({ members: 1 });
   t.after(() => cluster.stop());
   using client = connect({ endpoints: cluster.endpoints });
   await client.put('greeting', 'hello');
@@ -79,6 +81,6 @@ test('client.snapshot() and kvorum snapshot save download the snapshot of a real
 
   const file = join(temporaryDirectory(t), 'etcd.db');
   const { out } = await runSubcommand(snapshotCommand, 'save', file, '--endpoints', cluster.endpoints[0] as string);
-  assert.equal(out, `Snapshot saved at ${file}\n`);
+  assert.equal(out, `Snapshot saved at ${file}\nServer version 3.7.0\n`);
   assert.match((await runSubcommand(snapshotCommand, 'check', file)).out, /whole; revision 2, .* digest verified/);
 });

@@ -1,4 +1,4 @@
-/** The same flags and environment variables start both etcd releases and kvorum, and etcdctl can reach each of them. */
+/** The same flags and environment variables start etcd and kvorum, and etcdctl can reach each of them. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -6,14 +6,8 @@ import { freePorts } from '../../src/host/endpoint/ports.js';
 import { runEtcdctl } from '../snapshot/etcd-fixture.js';
 import { KVORUM } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { type EtcdBinaries, type EtcdVersion, requireEtcd } from '../support/etcd.js';
+import { requireEtcd } from '../support/etcd.js';
 import { startServer } from '../support/server.js';
-
-interface Options {
-  /** The etcd releases that support the flags. Both releases of etcdctl are always used. */
-  readonly servers?: readonly EtcdVersion[];
-  readonly variables?: NodeJS.ProcessEnv;
-}
 
 interface Program {
   readonly name: string;
@@ -21,23 +15,17 @@ interface Program {
   readonly flags: readonly string[];
 }
 
-/** Starts each server with the same flags, and writes and reads a key at `endpointOf` with both etcdctl releases. */
+/** Starts each server with the same flags, and writes and reads a key at `endpointOf` with etcdctl. */
 async function checkStartup(
   t: TestContext,
   flagsOf: (directory: string, port: number) => readonly string[],
   endpointOf: (directory: string, port: number) => string,
-  { servers = ['3.4', '3.5'], variables = {} }: Options = {},
+  variables: NodeJS.ProcessEnv = {},
 ): Promise<void> {
-  const releases: EtcdBinaries[] = [];
-  for (const release of ['3.4', '3.5'] as const) {
-    const binaries = await requireEtcd(t, release);
-    if (binaries === undefined) return;
-    releases.push(binaries);
-  }
+  const binaries = await requireEtcd(t);
+  if (binaries === undefined) return;
   const programs: Program[] = [
-    ...releases
-      .filter(({ release }) => servers.includes(release))
-      .map(({ release, server }) => ({ name: `etcd ${release}`, program: server, flags: [] })),
+    { name: 'etcd', program: binaries.server, flags: [] },
     { name: 'kvorum', program: process.execPath, flags: [KVORUM, '--members', '1'] },
   ];
   for (const { name, program, flags } of programs) {
@@ -51,12 +39,10 @@ async function checkStartup(
     await startServer(t, program, serverFlags, /serving client traffic|ready to serve client requests/, {
       env: variables,
     });
-    for (const binaries of releases) {
-      const etcdctl = (...args: string[]) =>
-        runEtcdctl(binaries, ['--endpoints', endpointOf(directory, port), ...args]);
-      assert.equal(await etcdctl('put', 'greeting', name), 'OK\n', name);
-      assert.equal(await etcdctl('get', 'greeting'), `greeting\n${name}\n`, name);
-    }
+    const etcdctl = (...args: string[]): Promise<string> =>
+      runEtcdctl(binaries, ['--endpoints', endpointOf(directory, port), ...args]);
+    assert.equal(await etcdctl('put', 'greeting', name), 'OK\n', name);
+    assert.equal(await etcdctl('get', 'greeting'), `greeting\n${name}\n`, name);
   }
 }
 
@@ -70,7 +56,6 @@ test("etcd and kvorum listen on a Unix socket with the flags of Kubernetes' test
       'http://127.0.0.111:0',
     ],
     directory => `unix://${directory}/client.sock`,
-    { servers: ['3.5'] },
   ));
 
 test('etcd and kvorum treat localhost as 127.0.0.1 and ignore empty environment variables', t =>
@@ -83,5 +68,5 @@ test('etcd and kvorum treat localhost as 127.0.0.1 and ignore empty environment 
       `http://localhost:${port}`,
     ],
     (_directory, port) => `127.0.0.1:${port}`,
-    { variables: { ETCD_LOG_LEVEL: '', ETCD_SNAPSHOT_COUNT: '', ETCD_CERT_FILE: '' } },
+    { ETCD_LOG_LEVEL: '', ETCD_SNAPSHOT_COUNT: '', ETCD_CERT_FILE: '' },
   ));

@@ -1,5 +1,5 @@
 /**
- * Gives the same certificates to both etcd releases and to kvorum, and compares whether each accepts etcdctl.
+ * Gives the same certificates to etcd and to kvorum, and compares whether each accepts etcdctl.
  *
  * When etcdctl rejects a server's certificate, its message is compared exactly. When a server rejects etcdctl, only the
  * rejection and the exit code are compared, because the message varies even between runs against the same etcd: Go's
@@ -13,12 +13,12 @@ import { type TestContext, test } from 'node:test';
 import { Etcd3 } from 'etcd3';
 import { connect } from 'kvorum';
 import { issueRevocationList } from '../../src/tasks/certificates.js';
-import { type CertificateName, type Certificates, certificates } from '../support/certificates.js';
+import { type CertificateName, type Certificates, certificates, toDer } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runCommand } from '../support/command.js';
 import type { Family } from '../support/differential.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { type EtcdBinaries, requireEtcd } from '../support/etcd.js';
+import { requireEtcd } from '../support/etcd.js';
 import { type Subject, startSubject } from '../support/subject.js';
 import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 import { withDeadline } from '../support/wait.js';
@@ -29,19 +29,14 @@ interface Outcome {
 }
 
 const REJECTED: Outcome = { code: 1, output: 'rejected by the server' };
-const FAMILIES: readonly Family[] = ['etcd-3.4', 'etcd-3.5', 'kvorum'];
+const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 
 /** Runs etcdctl and returns its output, or the reason why the TLS connection failed. */
-async function control(program: string, endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
+async function control(endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
   const timeouts = ['--dial-timeout=5s', '--command-timeout=5s'];
   const args = ['--endpoints', endpoints.join(','), ...timeouts, ...flags];
-  const { code, stdout, stderr } = await runCommand(program, args, { env: { ETCDCTL_API: '3' } });
+  const { code, stdout, stderr } = await runCommand('etcdctl', args);
   return { code, output: code === 0 ? stdout.trim() : (/x509: [^"\\]*/.exec(stderr)?.[0] ?? REJECTED.output) };
-}
-
-async function requireBothReleases(t: TestContext): Promise<EtcdBinaries[] | undefined> {
-  const found = [await requireEtcd(t, '3.4'), await requireEtcd(t, '3.5')];
-  return found.every(one => one !== undefined) ? found : undefined;
 }
 
 async function startAll(t: TestContext, tls: readonly string[]): Promise<Subject[]> {
@@ -64,7 +59,6 @@ function serverFlags({ of }: Certificates, name: CertificateName = 'server'): st
 
 /** Runs each case against every server, and asserts that the outcomes agree. */
 async function compare(
-  programs: readonly EtcdBinaries[],
   subjects: readonly Subject[],
   cases: Readonly<Record<string, readonly string[]>>,
 ): Promise<Record<string, Outcome>> {
@@ -75,17 +69,11 @@ async function compare(
     if (one === undefined) return;
     const [name, flags] = one;
     const scheme = flags.includes('--insecure-transport=true') ? 'http' : 'https';
-    const runs = programs.flatMap(({ control: program }) =>
-      subjects.map(({ endpoints }) =>
-        control(program, [`${scheme}://${endpoints[0]}`], [...flags, 'put', 'greeting', 'hello']),
-      ),
+    const [theirs, ours] = await Promise.all(
+      subjects.map(({ endpoints }) => control([`${scheme}://${endpoints[0]}`], [...flags, 'put', 'greeting', 'hello'])),
     );
-    const outcomes = await Promise.all(runs);
-    // The older etcdctl reports no reason, so only its exit code is compared.
-    const newer = outcomes.slice(subjects.length);
-    for (const outcome of newer) assert.deepEqual(outcome, newer[0], name);
-    for (const outcome of outcomes) assert.equal(outcome.code, newer[0]?.code, name);
-    results[name] = newer[0] as Outcome;
+    assert.deepEqual(ours, theirs, name);
+    results[name] = ours as Outcome;
     await next();
   };
   // A rejected client retries idly until its timeout, so run several cases concurrently.
@@ -94,17 +82,18 @@ async function compare(
 }
 
 test('kvorum accepts and rejects the same client certificates as etcd', async t => {
-  const programs = await requireBothReleases(t);
-  if (programs === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const certs = await certificates();
   const { ca, otherCa, directory, of } = certs;
   // Serial numbers are unique only per issuer, so the CA's may equal that of a revoked client.
-  const crlFile = join(directory, 'revoked-and-authority.pem');
-  writeFileSync(crlFile, await issueRevocationList(ca, [of.other.cert, ca.cert]));
+  const crlFile = join(directory, 'revoked-and-authority.der');
+  const pem = await issueRevocationList(ca, [of.other.cert, ca.cert]);
+  // etcd reads only DER.
+  writeFileSync(crlFile, toDer(pem));
   const clientAuthFlags = ['--client-cert-auth', '--trusted-ca-file', ca.certFile, '--client-crl-file', crlFile];
   const subjects = await startAll(t, [...serverFlags(certs), ...clientAuthFlags]);
   const trustFlags = ['--cacert', ca.certFile];
-  const results = await compare(programs, subjects, {
+  const results = await compare(subjects, {
     good: [...trustFlags, ...as(certs, 'client')],
     'no key usage': [...trustFlags, ...as(certs, 'anyUsage')],
     'skipped server verification': ['--insecure-skip-tls-verify', ...as(certs, 'client')],
@@ -135,24 +124,21 @@ test('kvorum accepts and rejects the same client certificates as etcd', async t 
     plaintext: REJECTED,
   });
   // Use all three members, together and individually.
-  const { endpoints } = subjects[2] as Subject;
+  const { endpoints } = subjects[1] as Subject;
   const urls = endpoints.map(endpoint => `https://${endpoint}`);
   const flags = [...trustFlags, ...as(certs, 'client')];
-  for (const { control: program } of programs) {
-    for (const some of [urls, ...urls.map(url => [url])]) {
-      assert.deepEqual(await control(program, some, [...flags, 'get', 'greeting']), {
-        code: 0,
-        output: 'greeting\nhello',
-      });
-    }
-    const listed = await control(program, urls, [...flags, 'member', 'list']);
-    for (const url of urls) assert.ok(listed.output.includes(url), listed.output);
+  for (const some of [urls, ...urls.map(url => [url])]) {
+    assert.deepEqual(await control(some, [...flags, 'get', 'greeting']), {
+      code: 0,
+      output: 'greeting\nhello',
+    });
   }
+  const listed = await control(urls, [...flags, 'member', 'list']);
+  for (const url of urls) assert.ok(listed.output.includes(url), listed.output);
 });
 
 test('a trusted CA alone makes client certificates mandatory, and the server certificate is reloaded', async t => {
-  const programs = await requireBothReleases(t);
-  if (programs === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const certs = await certificates();
   const directory = temporaryDirectory(t);
   const [certFile, keyFile] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
@@ -165,14 +151,14 @@ test('a trusted CA alone makes client certificates mandatory, and the server cer
   const subjects = await startAll(t, files);
   const trustFlags = ['--cacert', certs.ca.certFile];
   const good = { good: [...trustFlags, ...as(certs, 'client')] };
-  const first = await compare(programs, subjects, { ...good, 'no certificate': trustFlags });
+  const first = await compare(subjects, { ...good, 'no certificate': trustFlags });
   assert.deepEqual(first, { good: { code: 0, output: 'OK' }, 'no certificate': REJECTED });
   serve('elsewhere');
-  const wrong = await compare(programs, subjects, good);
+  const wrong = await compare(subjects, good);
   assert.equal(wrong.good?.code, 1);
   assert.match(wrong.good?.output ?? '', /x509: cannot validate certificate for 127\.0\.0\.1/);
   serve('successor');
-  assert.deepEqual(await compare(programs, subjects, good), { good: { code: 0, output: 'OK' } });
+  assert.deepEqual(await compare(subjects, good), { good: { code: 0, output: 'OK' } });
 });
 
 test("npm's etcd3 and kvorum's client connect with a client certificate", async t => {
@@ -206,19 +192,16 @@ test("npm's etcd3 and kvorum's client connect with a client certificate", async 
 });
 
 test('a cluster serves http and https endpoints at the same time', async t => {
-  const programs = await requireBothReleases(t);
-  if (programs === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const { ca, of } = await certificates();
   const listenClientUrls = ['http://127.0.0.1:0', 'https://127.0.0.1:0', 'https://localhost:0'];
   const { certFile, keyFile } = of.server;
   const cluster = await startTestCluster(t, { listenClientUrls, tls: { certFile, keyFile } });
   const schemes = cluster.endpoints.map(url => url.split(':')[0]);
   assert.deepEqual(schemes, ['http', 'https', 'https']);
-  for (const { control: program } of programs) {
-    for (const url of cluster.endpoints) {
-      const written = await control(program, [url], ['--cacert', ca.certFile, 'put', 'from', url]);
-      assert.deepEqual(written, { code: 0, output: 'OK' }, url);
-    }
+  for (const url of cluster.endpoints) {
+    const written = await control([url], ['--cacert', ca.certFile, 'put', 'from', url]);
+    assert.deepEqual(written, { code: 0, output: 'OK' }, url);
   }
   using client = connect({ endpoints: cluster.endpoints, tls: { ca: ca.cert } });
   assert.equal((await client.get('from'))?.value.toString(), cluster.endpoints[2]);

@@ -41,8 +41,8 @@ async function responses(t: TestContext, family: Family): Promise<string[][]> {
 }
 
 test('a watch on a history of large values is split into the same responses as in etcd', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const [theirs, ours] = [await responses(t, 'etcd-3.5'), await responses(t, 'kvorum')];
+  if ((await requireEtcd(t)) === undefined) return;
+  const [theirs, ours] = [await responses(t, 'etcd'), await responses(t, 'kvorum')];
   assert.deepEqual(ours, theirs);
   assert.deepEqual(ours[0], [`${VALUE_COUNT}`], 'without fragment, all events are in one response');
 });

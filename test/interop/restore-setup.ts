@@ -1,6 +1,6 @@
 /** The command lines of etcd's restore procedure. */
-import { existsSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { KVORUM_ETCD, readOutput, startCommand } from '../support/command.js';
@@ -16,8 +16,6 @@ export async function setUp(t: TestContext, release: EtcdVersion, count = 1) {
   const urls = (await freePorts(2 * count)).map(port => `http://127.0.0.1:${port}`);
   const peers = urls.splice(count);
   const run = (program: string, args: readonly string[]) => readOutput(program, args, { cwd: directory });
-  const etcdutl = join(dirname(binaries.control), 'etcdutl');
-  const restorer = existsSync(etcdutl) ? etcdutl : binaries.control;
   const membership = (at: number) => [
     `--name=n${at}`,
     `--data-dir=${join(directory, `d${at}`)}`,
@@ -46,9 +44,16 @@ export async function setUp(t: TestContext, release: EtcdVersion, count = 1) {
     /** Restores with a token that the command line does not have, as etcd's documentation does. */
     async restore(at: number, file: string, ...more: string[]) {
       rmSync(join(directory, `d${at}`), { recursive: true, force: true });
-      await run(restorer, ['snapshot', 'restore', file, ...membership(at), '--initial-cluster-token=new', ...more]);
+      await run(binaries.utility, [
+        'snapshot',
+        'restore',
+        file,
+        ...membership(at),
+        '--initial-cluster-token=new',
+        ...more,
+      ]);
     },
     restoreWithDefaults: (file: string, dataDir: string) =>
-      run(restorer, ['snapshot', 'restore', file, '--data-dir', dataDir]),
+      run(binaries.utility, ['snapshot', 'restore', file, '--data-dir', dataDir]),
   };
 }

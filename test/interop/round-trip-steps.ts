@@ -1,7 +1,7 @@
 /**
  * Moves data of any size from kvorum through a snapshot to a real etcd and back, and compares it at every stage.
  *
- *     kvorum (filled) --etcdctl snapshot save--> etcdctl snapshot restore --> etcd
+ *     kvorum (filled) --etcdctl snapshot save--> etcdutl snapshot restore --> etcd
  *     etcd --etcdctl snapshot save--> kvorum snapshot restore --> kvorum
  *
  * It compares every key with its value, lease and revisions; the leases; an old revision that is still readable; one
@@ -186,7 +186,7 @@ async function restoreEtcd(trip: RoundTrip, file: string): Promise<Server> {
   const peer = `http://127.0.0.1:${peerPort}`;
   const client = `http://127.0.0.1:${clientPort}`;
   const names = ['--name', 'm1', '--initial-cluster', `m1=${peer}`, '--initial-advertise-peer-urls', peer];
-  await run(trip, 'etcdctl restore', binaries.control, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
+  await run(trip, 'etcdutl restore', binaries.utility, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
   const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
   const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls, ...QUOTA_FLAGS];
   const name = `etcd ${binaries.version}`;
@@ -210,7 +210,7 @@ function connectAndMonitor(trip: RoundTrip, name: string, server: RunningCommand
 /** Runs a command to completion and resolves with its output lines. */
 async function run(trip: RoundTrip, name: string, program: string, args: readonly string[]): Promise<string[]> {
   const startedMs = performance.now();
-  const command = startCommand(undefined, program, args, { ...STEP_OPTIONS, env: { ETCDCTL_API: '3' }, input: '' });
+  const command = startCommand(undefined, program, args, { ...STEP_OPTIONS, input: '' });
   const memory = watchMemory(command.pid);
   const { code, stdout, stderr } = await command.waitForExit();
   const lines = `${stdout}${stderr}`.split('\n');

@@ -1,7 +1,7 @@
 /**
  * Runs the snapshot round trip manually, at any size:
  *
- *   node dist/test/interop/round-trip.js [--keys 1000000] [--value-bytes 1024] [--releases 3.4,3.5] [--directory DIR]
+ *   node dist/test/interop/round-trip.js [--keys 1000000] [--value-bytes 1024] [--releases 3.4,3.7] [--directory DIR]
  *
  * Prints the durations and the peak memory of every process. Exits with code 1 at the first difference.
  */
@@ -14,7 +14,7 @@ const { values } = parseArgs({
   options: {
     keys: { type: 'string', default: '1000000' },
     'value-bytes': { type: 'string', default: '1024' },
-    releases: { type: 'string', default: '3.4,3.5' },
+    releases: { type: 'string', default: '3.4,3.7' },
     directory: { type: 'string' },
   },
 });

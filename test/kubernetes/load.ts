@@ -19,7 +19,6 @@ import { Ledger } from './ledger.js';
 import { Probes } from './probes.js';
 import { type KeyRange, prefixRange, type WatchEvent, type WatchRequest } from './records.js';
 import { Reflector } from './reflector.js';
-import type { Rules } from './validators.js';
 import { WatchClient } from './watch-client.js';
 
 export interface LoadOptions {
@@ -30,9 +29,8 @@ export interface LoadOptions {
   /** On a slow machine, the load continues after `durationMs` until this many writes are acknowledged. */
   readonly acknowledgedMin?: number;
   /** The server's known deviations. Clients do not rely on guarantees that it lacks. */
-  readonly rules: Rules;
   readonly compactEveryMs?: number;
-  /** Also compacts to arbitrary revisions at this interval and starts watches there. etcd 3.4 then loses deletions. */
+  /** Also compacts to arbitrary revisions at this interval and starts watches there. */
   readonly compactAnywhereEveryMs?: number;
   /** Deadline per call. The outcome of a call that exceeds it is unknown. */
   readonly callDeadlineMs?: number;
@@ -41,7 +39,7 @@ export interface LoadOptions {
 }
 
 /** Makes progress notifications frequent enough to interleave with everything else. */
-export const ETCD_FLAGS: readonly string[] = ['--experimental-watch-progress-notify-interval', '500ms'];
+export const ETCD_FLAGS: readonly string[] = ['--watch-progress-notify-interval', '500ms'];
 
 const EVERYTHING: KeyRange = { key: '\0', rangeEnd: '\0' };
 const REFERENCE_REQUEST: WatchRequest = {
@@ -141,7 +139,7 @@ class Run {
   }
 
   #createSite(at: number): Site {
-    const { endpoints, rules, callDeadlineMs: deadlineMs = DEFAULT_CALL_DEADLINE_MS } = this.#options;
+    const { endpoints, callDeadlineMs: deadlineMs = DEFAULT_CALL_DEADLINE_MS } = this.#options;
     const ledger = this.#ledger;
     const decoder = this.#decoder;
     /** A connection to every endpoint, the server's own first. */
@@ -159,7 +157,6 @@ class Run {
         decoder,
         ledger,
         requireLeader,
-        trustManualProgress: !rules.manualProgressMayOverrun,
       });
     const reflectorsByKind = new Map<string, Reflector>();
     const server = new ApiServer({

@@ -11,7 +11,7 @@ import { singleSeed } from '../support/seeds.js';
 import { checkRun, type Recording } from './checker.js';
 import { CALL_DEADLINE_MS, CLUSTER_OPTIONS, createFaultInjector } from './faults.js';
 import { ETCD_FLAGS, type LoadOptions, runLoad } from './load.js';
-import { ETCD34, STRICT } from './validators.js';
+import { ETCD, type Rules, STRICT } from './validators.js';
 
 const DURATION_MS = 30_000;
 /** Per server, of three. Slow readers and resumed watches are then overtaken sometimes, but not always. */
@@ -27,7 +27,11 @@ const MIN_COUNTS: Readonly<Record<string, number>> = {
   progress: 50,
 };
 
-async function runAndCheck(t: TestContext, options: Omit<LoadOptions, 'seed' | 'durationMs'>): Promise<Recording> {
+async function runAndCheck(
+  t: TestContext,
+  rules: Rules,
+  options: Omit<LoadOptions, 'seed' | 'durationMs'>,
+): Promise<Recording> {
   const seed = singleSeed(t);
   const recording = await runLoad({
     seed,
@@ -35,7 +39,7 @@ async function runAndCheck(t: TestContext, options: Omit<LoadOptions, 'seed' | '
     acknowledgedMin: MIN_COUNTS.acknowledged!,
     ...options,
   });
-  const report = checkRun(recording, options.rules);
+  const report = checkRun(recording, rules);
   t.diagnostic(JSON.stringify({ ...report.counts, ...report.failures }));
   assert.deepEqual(report.violations.slice(0, 20), []);
   for (const [name, min] of Object.entries(MIN_COUNTS))
@@ -44,17 +48,11 @@ async function runAndCheck(t: TestContext, options: Omit<LoadOptions, 'seed' | '
 }
 
 test('a three-member etcd under a Kubernetes load shows only its known watch violations', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const cluster = await startEtcd({ members: 3, version: '3.4', flags: ETCD_FLAGS });
+  if ((await requireEtcd(t)) === undefined) return;
+  const cluster = await startEtcd({ members: 3, flags: ETCD_FLAGS });
   try {
-    const recording = await runAndCheck(t, { endpoints: cluster.endpoints, rules: ETCD34 });
-    assert.deepEqual(checkRun(recording, ETCD34).failures, {});
-    // 3.4.23 responds to manual progress requests before it has sent the events, and before a future start revision.
-    // It skips compacted events only when it lacks CPU time, so that bug is neither required nor rejected.
-    const rules = { ...STRICT, compactedWatchMaySkipEvents: true };
-    const found = new Set(checkRun(recording, rules).violations.map(({ rule }) => rule));
-    assert.deepEqual([found.has('W6'), found.has('W12')], [true, true]);
-    for (const rule of found) assert.ok(['W6', 'W8', 'W12'].includes(rule), `unexpected violation of ${rule}`);
+    const recording = await runAndCheck(t, ETCD, { endpoints: cluster.endpoints });
+    assert.deepEqual(checkRun(recording, ETCD).failures, {});
   } finally {
     await cluster.stop();
   }
@@ -65,9 +63,8 @@ test('kvorum keeps all watch guarantees under a Kubernetes load while members ar
   const endpoints = cluster.endpoints.map(url => url.replace('http://', ''));
   const counts = { kills: 0, isolations: 0 };
   const faults = createFaultInjector(cluster, counts);
-  await runAndCheck(t, {
+  await runAndCheck(t, STRICT, {
     endpoints,
-    rules: STRICT,
     faults,
     callDeadlineMs: CALL_DEADLINE_MS,
     compactAnywhereEveryMs: COMPACT_ANYWHERE_EVERY_MS,

@@ -1,22 +1,21 @@
 /**
  * Runs the Kubernetes load manually, for minutes:
  *
- *   node dist/test/kubernetes/run.js [--minutes N] [--seed S] [--server kvorum|etcd-3.4|etcd-3.5] [--members 1|3]
- *       [--no-faults] [--compact-anywhere-ms N] [--target http://host:port,…] [--rules kvorum|etcd-3.4|etcd-3.5]
+ *   node dist/test/kubernetes/run.js [--minutes N] [--seed S] [--server kvorum|etcd] [--members 1|3]
+ *       [--no-faults] [--compact-anywhere-ms N] [--target http://host:port,…] [--rules kvorum|etcd]
  *
  * kvorum runs in this process, and its members are killed, restarted and isolated. No faults are injected into a real
- * etcd or external servers (--target, which must be empty). Compaction to arbitrary revisions exposes deletions that
- * etcd 3.4 loses, so it is off by default. Prints the seed first and the counts last, and exits with code 1 if there
- * was any violation.
+ * etcd or external servers (--target, which must be empty). Prints the seed first and the counts last, and exits with
+ * code 1 if there was any violation.
  */
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { startCluster } from 'kvorum';
-import { type EtcdVersion, startEtcd } from '../support/etcd.js';
+import { startEtcd } from '../support/etcd.js';
 import { checkRun, type Recording } from './checker.js';
 import { CALL_DEADLINE_MS, CLUSTER_OPTIONS, createFaultInjector } from './faults.js';
 import { ETCD_FLAGS, runLoad } from './load.js';
-import { ETCD34, ETCD35, STRICT } from './validators.js';
+import { ETCD, STRICT } from './validators.js';
 
 const { values } = parseArgs({
   options: {
@@ -38,22 +37,18 @@ const load = {
   durationMs: Number(values.minutes) * 60_000,
   ...(anywhere === undefined ? {} : { compactAnywhereEveryMs: Number(anywhere) }),
 };
-const rules = { kvorum: STRICT, 'etcd-3.4': ETCD34, 'etcd-3.5': ETCD35 }[values.rules ?? values.server] ?? STRICT;
+const rules = (values.rules ?? values.server) === 'etcd' ? ETCD : STRICT;
 const members = Number(values.members) as 1 | 3;
 
 async function runOnce(): Promise<Recording> {
   if (values.target !== undefined) {
     const endpoints = values.target.split(',').map(url => url.replace('http://', ''));
-    return runLoad({ ...load, endpoints, rules });
+    return runLoad({ ...load, endpoints });
   }
-  if (values.server.startsWith('etcd-')) {
-    const cluster = await startEtcd({
-      members,
-      version: values.server.replace('etcd-', '') as EtcdVersion,
-      flags: ETCD_FLAGS,
-    });
+  if (values.server === 'etcd') {
+    const cluster = await startEtcd({ members, flags: ETCD_FLAGS });
     try {
-      return await runLoad({ ...load, endpoints: cluster.endpoints, rules });
+      return await runLoad({ ...load, endpoints: cluster.endpoints });
     } finally {
       await cluster.stop();
     }
@@ -64,7 +59,7 @@ async function runOnce(): Promise<Recording> {
   const faults = values['no-faults']
     ? {}
     : { faults: createFaultInjector(cluster, counts), callDeadlineMs: CALL_DEADLINE_MS };
-  const recording = await runLoad({ ...load, endpoints, rules, ...faults });
+  const recording = await runLoad({ ...load, endpoints, ...faults });
   process.stdout.write(`${JSON.stringify(counts)}\n`);
   return recording;
 }

@@ -15,7 +15,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from './records.js';
-import { ETCD34, PREDICATES, STRICT, validateWatch } from './validators.js';
+import { ETCD, PREDICATES, STRICT, validateWatch } from './validators.js';
 
 /** The transactions of a small store. A non-empty value is a put, an empty one a deletion. */
 const SCRIPT: readonly (readonly [string, string][])[] = [
@@ -282,24 +282,11 @@ test('fragments of one revision pass, complete or truncated', () => {
   assert.deepEqual(validateWatch(cutOff, history, STRICT), []);
 });
 
-test('the etcd 3.4 rules allow its known deviations', () => {
-  const overrun = INVALID_WATCHES.W6!.find(([text]) => text.startsWith('progress of the stream'))![1];
-  const early = INVALID_WATCHES.W12!.find(([text]) => text.startsWith('progress'))![1];
+test('the rules for etcd allow a missing prev_kv after a cancel request', () => {
   const lacking = INVALID_WATCHES.W8!.find(([text]) => text.startsWith('prev_kv is missing'))![1];
-  for (const watch of [overrun, early, { ...lacking, cancelRequestedAt: 2 }]) {
-    assert.notDeepEqual(validateWatch(watch, history, STRICT), []);
-    assert.deepEqual(validateWatch(watch, history, ETCD34), []);
-  }
-});
-
-test('the etcd 3.4 rules allow skipped events only after a compaction that reached the watch', () => {
-  const skipping = (compactionRequested: number) => {
-    const { responses, ...rest } = changed(1, () => []);
-    return { ...rest, responses: responses.map(valid => ({ ...valid, compactionRequested })) };
-  };
-  assert.ok(rulesOf(validateWatch(skipping(2), history, STRICT)).includes('W5'));
-  assert.deepEqual(validateWatch(skipping(2), history, ETCD34), []);
-  assert.ok(rulesOf(validateWatch(skipping(1), history, ETCD34)).includes('W5'));
+  const watch = { ...lacking, cancelRequestedAt: 2 };
+  assert.notDeepEqual(validateWatch(watch, history, STRICT), []);
+  assert.deepEqual(validateWatch(watch, history, ETCD), []);
 });
 
 test('every predicate has a test case that violates it', () => {

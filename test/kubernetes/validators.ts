@@ -12,34 +12,19 @@
  * several.
  */
 import { describe, type History, sameChange, samePair } from './history.js';
-import { isProgress, isWanted, STREAM_WATCH_ID, type Violation, type WatchEvent, type WatchRecord } from './records.js';
+import { isProgress, isWanted, type Violation, type WatchEvent, type WatchRecord } from './records.js';
 
 /** The guarantees that the server under test is known to violate. */
 export interface Rules {
-  /** etcd before 3.4.25 and 3.5.8 responds to manual progress requests immediately, even if events are still unsent. */
-  readonly manualProgressMayOverrun: boolean;
-  /** etcd before 3.5.22 sends progress responses before a start revision that lies in the future. */
-  readonly progressMayPrecedeStart: boolean;
   /**
    * etcd records that a watch wants prev_kv only after creating it, and forgets this before it has sent the events that
    * precede the cancellation.
    */
   readonly prevKvMayBeMissingAtEnds: boolean;
-  /**
-   * etcd 3.4.23 cannot cancel a compacted watch while the stream's buffer is full, and continues it at a later revision
-   * instead (etcd #17529). It also loses a deletion at the compacted revision (etcd #19179).
-   */
-  readonly compactedWatchMaySkipEvents: boolean;
 }
 
-export const STRICT: Rules = {
-  manualProgressMayOverrun: false,
-  progressMayPrecedeStart: false,
-  prevKvMayBeMissingAtEnds: false,
-  compactedWatchMaySkipEvents: false,
-};
-export const ETCD35: Rules = { ...STRICT, progressMayPrecedeStart: true, prevKvMayBeMissingAtEnds: true };
-export const ETCD34: Rules = { ...ETCD35, manualProgressMayOverrun: true, compactedWatchMaySkipEvents: true };
+export const STRICT: Rules = { prevKvMayBeMissingAtEnds: false };
+export const ETCD: Rules = { prevKvMayBeMissingAtEnds: true };
 
 type Predicate = (watch: WatchRecord, history: History, rules: Rules) => Iterable<string>;
 
@@ -63,30 +48,15 @@ const VIOLATIONS_MAX = 3;
 
 /** Returns the violations of one watch, at most a few per predicate. */
 export function validateWatch(watch: WatchRecord, history: History, rules: Rules): Violation[] {
-  const checked = rules.compactedWatchMaySkipEvents ? truncateAtCompactedGap(watch, history) : watch;
   const violations: Violation[] = [];
   for (const [rule, predicate] of Object.entries(PREDICATES)) {
     let count = 0;
-    for (const text of predicate(checked, history, rules)) {
+    for (const text of predicate(watch, history, rules)) {
       violations.push({ rule, where: watch.name, text });
       if (++count === VIOLATIONS_MAX) break;
     }
   }
   return violations;
-}
-
-/** Drops the responses from the first one that skips events after a compaction had reached the watch. */
-function truncateAtCompactedGap(watch: WatchRecord, history: History): WatchRecord {
-  let next = startOf(watch);
-  for (const [at, response] of watch.responses.entries()) {
-    if (response.created || response.canceled || response.watchId === STREAM_WATCH_ID) continue;
-    const resumesAt = response.events[0]?.kv.modRevision ?? response.revision + 1;
-    const skipsEvents = [...history.between(next, resumesAt - 1)].some(change => isWanted(change, watch.request));
-    if (skipsEvents && next <= response.compactionRequested)
-      return { ...watch, responses: watch.responses.slice(0, at) };
-    next = Math.max(next, (response.events.at(-1)?.kv.modRevision ?? response.revision) + 1);
-  }
-  return watch;
 }
 
 function eventsOf(watch: WatchRecord): WatchEvent[] {
@@ -170,7 +140,7 @@ function* resumable(watch: WatchRecord, history: History): Generator<string> {
   }
 }
 
-function* bookmarkable(watch: WatchRecord, history: History, rules: Rules): Generator<string> {
+function* bookmarkable(watch: WatchRecord, history: History): Generator<string> {
   let bookmark = 0;
   let last = 0;
   let received = 0;
@@ -183,7 +153,6 @@ function* bookmarkable(watch: WatchRecord, history: History, rules: Rules): Gene
       received += 1;
     }
     if (!isProgress(response)) continue;
-    if (rules.manualProgressMayOverrun && response.watchId === STREAM_WATCH_ID) continue;
     if (response.revision < bookmark) yield `progress ${response.revision} after progress ${bookmark}`;
     if (response.revision < last) yield `progress ${response.revision} after an event of revision ${last}`;
     bookmark = Math.max(bookmark, response.revision);
@@ -259,12 +228,12 @@ function* transactionOrder(watch: WatchRecord, history: History): Generator<stri
   }
 }
 
-function* futureStart(watch: WatchRecord, _history: History, rules: Rules): Generator<string> {
+function* futureStart(watch: WatchRecord): Generator<string> {
   const { startRevision } = watch.request;
   for (const response of watch.responses) {
     const early = response.events.find(event => event.kv.modRevision < startRevision);
     if (early !== undefined) yield `${describe(early)} is before the start revision ${startRevision}`;
     if (!isProgress(response) || response.revision >= startRevision) continue;
-    if (!rules.progressMayPrecedeStart) yield `progress ${response.revision} before start revision ${startRevision}`;
+    yield `progress ${response.revision} before start revision ${startRevision}`;
   }
 }

@@ -41,8 +41,6 @@ export interface WatchClientOptions {
   readonly decoder: PairDecoder;
   readonly ledger: Ledger;
   readonly requireLeader: boolean;
-  /** Whether a response to a manual progress request counts as a bookmark. */
-  readonly trustManualProgress: boolean;
 }
 
 const REOPEN_MS = 20;
@@ -223,7 +221,6 @@ export class WatchClient {
 
   #onProgress(stream: OpenStream, response: WatchResponse): void {
     const isManual = response.watchId === STREAM_WATCH_ID;
-    if (isManual && !this.#options.trustManualProgress) return;
     const watchers = isManual ? [...stream.live.values()] : [stream.live.get(response.watchId)];
     for (const watcher of watchers) {
       if (watcher === undefined) continue;

@@ -10,7 +10,7 @@ import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 
 /** Runs etcdctl and resolves with its output. */
 export function runEtcdctl(binaries: EtcdBinaries, args: readonly string[], input?: string): Promise<string> {
-  return readOutput(binaries.control, [...ETCDCTL_TIMEOUT_FLAGS, ...args], { env: { ETCDCTL_API: '3' }, input });
+  return readOutput(binaries.control, [...ETCDCTL_TIMEOUT_FLAGS, ...args], { input });
 }
 
 /** Writes versions, deletions, a compaction, transactions, leases, users, roles and large values. */
@@ -87,7 +87,7 @@ async function readContent(binaries: EtcdBinaries, endpoint: string): Promise<{ 
   return { hashKv, values: values.join('\n').replace(/^"(ClusterID|MemberID|RaftTerm)" : .*$/gm, '') };
 }
 
-/** Restores a file with etcdctl, starts etcd on it, reads its content, and checks that it can write and defragment. */
+/** Restores a file with etcdutl, starts etcd on it, reads its content, and checks that it can write and defragment. */
 export async function restoreAndRead(t: TestContext, fixture: SnapshotFixture, file: string) {
   const { endpoint, database, end } = await restoreAndServe(t, fixture, file);
   const content = await readContent(fixture.binaries, endpoint);
@@ -96,7 +96,7 @@ export async function restoreAndRead(t: TestContext, fixture: SnapshotFixture, f
   return { ...content, database, end };
 }
 
-/** Restores a file with etcdctl and starts etcd on it. */
+/** Restores a file with etcdutl and starts etcd on it. */
 export async function restoreAndServe(
   t: TestContext,
   { binaries, directory }: Pick<SnapshotFixture, 'binaries' | 'directory'>,
@@ -107,7 +107,7 @@ export async function restoreAndServe(
   const peer = `http://127.0.0.1:${peerPort}`;
   const client = `http://127.0.0.1:${clientPort}`;
   const names = ['--name', 'm1', '--initial-cluster', `m1=${peer}`, '--initial-advertise-peer-urls', peer];
-  await runEtcdctl(binaries, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
+  await readOutput(binaries.utility, ['snapshot', 'restore', file, '--data-dir', data, ...names]);
   const urls = ['--listen-client-urls', client, '--advertise-client-urls', client, '--listen-peer-urls', peer];
   const flags = ['--data-dir', data, '--logger', 'zap', ...names, ...urls];
   const server = await startServer(t, binaries.server, flags, 'serving client traffic insecurely');

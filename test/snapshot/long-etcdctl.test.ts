@@ -1,4 +1,5 @@
 /** Compatibility with a real etcd: kvorum reads its snapshots, and it restores and serves those that kvorum writes. */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,12 +8,14 @@ import { Database } from '../../src/snapshot/bbolt/database.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { SnapshotFile, writeSnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
-import { runKvorum } from '../support/command.js';
+import { readOutput, runKvorum } from '../support/command.js';
+import { ETCD_RELEASES } from '../support/etcd.js';
+import { toAsciiTable } from '../support/etcdctl.js';
 import { KvSubject } from '../support/kv-subject.js';
 import { exportStore, importStore } from './conversion.js';
-import { createSnapshotFixture, restoreAndRead, runEtcdctl, type SnapshotFixture } from './etcd-fixture.js';
+import { createSnapshotFixture, restoreAndRead, type SnapshotFixture } from './etcd-fixture.js';
 
-for (const release of ['3.4', '3.5'] as const) {
+for (const release of ETCD_RELEASES) {
   test(`snapshot files are compatible with etcd ${release}`, async t => {
     const fixture = await createSnapshotFixture(t, release);
     if (fixture === undefined) return;
@@ -30,18 +33,10 @@ async function checkStatus(t: TestContext, { binaries, snapshot }: SnapshotFixtu
   const status = snapshotStatus(file);
   for (const format of STATUS_FORMATS) {
     const flags = ['snapshot', 'status', snapshot, '-w', format];
-    const theirs = toAsciiTable(await runEtcdctl(binaries, flags));
+    const theirs = toAsciiTable(await readOutput(binaries.utility, flags));
     assert.equal(formatStatus(status, format), theirs, format);
     if (format === 'table') assert.equal((await runKvorum(flags)).stdout, theirs);
   }
-}
-
-/** Replaces the box-drawing characters that some builds, and all since 3.7, use for tables. */
-function toAsciiTable(table: string): string {
-  return table
-    .replace(/[┌┬┐├┼┤└┴┘]/g, '+')
-    .replaceAll('─', '-')
-    .replaceAll('│', '|');
 }
 
 async function checkCopy(t: TestContext, fixture: SnapshotFixture): Promise<void> {
@@ -58,7 +53,7 @@ async function checkCopy(t: TestContext, fixture: SnapshotFixture): Promise<void
   const { hash, revision, totalKeys } = snapshotStatus(original);
   assert.deepEqual([written.hash, written.revision, written.totalKeys], [hash, revision, totalKeys]);
   assert.equal(
-    await runEtcdctl(fixture.binaries, ['snapshot', 'status', copy, '-w', 'json']),
+    await readOutput(fixture.binaries.utility, ['snapshot', 'status', copy, '-w', 'json']),
     formatStatus(written, 'json'),
   );
   const server = await restoreAndRead(t, fixture, copy);
@@ -83,7 +78,7 @@ async function checkRoundTrip(t: TestContext, fixture: SnapshotFixture): Promise
   assert.deepEqual([ours?.hash, ours?.compactRevision, ours?.revision], JSON.parse(fixture.hashKv));
   const path = join(fixture.directory, 'ours.db');
   writeSnapshotFile(path, writer => exportStore(store, writer));
-  const status = JSON.parse(await runEtcdctl(fixture.binaries, ['snapshot', 'status', path, '-w', 'json']));
+  const status = JSON.parse(await readOutput(fixture.binaries.utility, ['snapshot', 'status', path, '-w', 'json']));
   assert.equal(status.hash, snapshotStatus(open(t, path)).hash);
   const server = await restoreAndRead(t, fixture, path);
   assert.equal(server.hashKv, fixture.hashKv);

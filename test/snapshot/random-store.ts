@@ -29,8 +29,8 @@ export function stateOf(store: MemoryStateStore, tables: readonly StateTable[] =
 export function randomStore(seed: number): MemoryStateStore {
   const store = new MemoryStateStore();
   const subject = new KvSubject(store);
-  const options = { undefinedSortTargets: true, bigValues: false, operationsMax: 120, leases: false };
-  for (const { method, request, body, local } of generateProgram(seed, 1n, { ...options, revisionsInTxns: true })) {
+  const options = { bigValues: false, operationsMax: 120, leases: false };
+  for (const { method, request, body, local } of generateProgram(seed, 1n, options)) {
     const isKv = method === 'Put' || method === 'DeleteRange' || method === 'Txn' || method === 'Compact';
     if (isKv && request !== undefined && !local) subject.execute(method, body);
     if (seed % 2 === 0) subject.applier.background(3);

@@ -2,7 +2,7 @@
  * All etcd RPCs by name, with their paths and message types, and a uniform way to call them.
  *
  * Every RPC is sent one message. For a streaming RPC (Watch, Observe, Snapshot), the first response is returned and the
- * call is then canceled.
+ * call is then canceled. The responses of RangeStream are merged into one RangeResponse.
  */
 import type { Outcome } from './differential.js';
 import type { GrpcClient } from './grpc-client.js';
@@ -10,7 +10,7 @@ import { decodeMessage, encodeMessage, type Message } from './messages.js';
 import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 const services = {
-  'etcdserverpb.KV': ['Range', 'Put', 'DeleteRange', 'Txn', 'Compact'],
+  'etcdserverpb.KV': ['Range', 'RangeStream', 'Put', 'DeleteRange', 'Txn', 'Compact'],
   'etcdserverpb.Watch': ['Watch'],
   'etcdserverpb.Lease': ['LeaseGrant', 'LeaseRevoke', 'LeaseKeepAlive', 'LeaseTimeToLive', 'LeaseLeases'],
   'etcdserverpb.Cluster': ['MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberList', 'MemberPromote'],
@@ -58,18 +58,34 @@ interface Call {
 }
 
 /** RPCs whose message types are not named after them. */
-const MESSAGE_NAMES: Partial<Record<CallName, string>> = { Compact: 'Compaction', Observe: 'Leader' };
+const MESSAGE_NAMES: Partial<Record<CallName, string>> = {
+  Compact: 'Compaction',
+  Observe: 'Leader',
+  RangeStream: 'Range',
+};
 
 /** Every RPC. Tests use it to check that their tables are complete. */
 export const calls: ReadonlyMap<CallName, Call> = new Map(
   Object.entries(services).flatMap(([service, names]) => names.map(name => [name, callOf(service, name)] as const)),
 );
 
+export interface AskOptions {
+  /** Another encoding of the request. */
+  readonly body?: Buffer;
+  readonly metadata?: Readonly<Record<string, string>>;
+}
+
 /** Calls an RPC with `token`, or anonymously without one. An error status is returned, not thrown. */
-export async function ask(client: GrpcClient, name: CallName, request: Message, token?: string): Promise<Outcome> {
+export async function ask(
+  client: GrpcClient,
+  name: CallName,
+  request: Message,
+  token?: string,
+  options: AskOptions = {},
+): Promise<Outcome> {
   const call = calls.get(name)!;
-  const body = encodeMessage(call.request, request);
-  const metadata = token === undefined ? {} : { token };
+  const body = options.body ?? encodeMessage(call.request, request);
+  const metadata = { ...options.metadata, ...(token !== undefined && { token }) };
   if (call.isStreaming) return firstResponse(client, call, body, metadata);
   const { grpcStatus, grpcMessage, messages } = await client.unary(call.path, body, {
     metadata,
@@ -77,8 +93,16 @@ export async function ask(client: GrpcClient, name: CallName, request: Message, 
   });
   const [message] = messages;
   if (grpcStatus === 0 && message === undefined) throw new Error(`${name}: OK without a message`);
-  const response = grpcStatus === 0 ? decodeMessage(call.response, message!) : undefined;
+  if (grpcStatus !== 0) return { status: grpcStatus, text: grpcMessage, response: undefined };
+  const response = name === 'RangeStream' ? mergeChunks(messages) : decodeMessage(call.response, message!);
   return { status: grpcStatus, text: grpcMessage, response };
+}
+
+/** Returns the last chunk with the keys of all, and the number of keys in each. */
+function mergeChunks(messages: readonly Uint8Array[]): Message {
+  const chunks = messages.map(message => decodeMessage('RangeStreamResponse', message).range_response as Message);
+  const kvs = chunks.map(chunk => chunk.kvs as Message[]);
+  return { ...chunks.at(-1), kvs: kvs.flat(), chunkLengths: kvs.map(({ length }) => length) };
 }
 
 async function firstResponse(client: GrpcClient, call: Call, body: Buffer, metadata: Record<string, string>) {

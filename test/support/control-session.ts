@@ -20,7 +20,7 @@ export class ControlSession {
   constructor(control: string, endpoints: string, flags: readonly string[], input?: string | null) {
     this.flags = flags;
     const args = [...ETCDCTL_TIMEOUT_FLAGS, `--endpoints=${endpoints}`, ...flags];
-    const options = { env: { ETCDCTL_API: '3' }, input: input === null ? '' : input };
+    const options = { input: input === null ? '' : input };
     this.#command = startCommand(undefined, control, args, options);
     for (const stream of [this.#command.child.stdout, this.#command.child.stderr])
       stream.on('data', chunk => (this.#shown += chunk));

@@ -6,14 +6,14 @@
  *   frame out    hash of the whole store                                                (also compared)
  *
  * The comparison omits only server-specific values: cluster_id, member_id, raft_term and a lease's remaining TTL.
- * known-differences.ts lists the intended differences between releases. Anything else is a divergence. A divergence is
+ * known-differences.ts lists the intended differences. Anything else is a divergence. A divergence is
  * shrunk on the same two servers: `align` resets both to an empty state at the same revision, and smaller and smaller
  * subsets of the program are tried.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparable } from './comparable.js';
 import type { GrpcClient } from './grpc-client.js';
-import { isKnownDifference } from './known-differences.js';
+import { findKnownDifference } from './known-differences.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message, type Value } from './messages.js';
 import {
   EXTRA_LEASES,
@@ -27,7 +27,7 @@ import {
 import { HANG_TIMEOUT_MS } from './timeouts.js';
 
 /** The server implementation, which determines the known differences that apply. */
-export type Family = 'etcd-3.4' | 'etcd-3.5' | 'kvorum';
+export type Family = 'etcd' | 'kvorum';
 
 /** One of the two compared servers. */
 export interface Side {
@@ -98,7 +98,7 @@ export async function runProgram(
   keep?: ReadonlySet<number>,
 ): Promise<RunResult> {
   const run = new Run(seed, left, right);
-  await run.all(frameIn(options));
+  await run.all(frameIn());
   const now = await run.revision();
   await run.step(operation('Compact', { revision: now, physical: true }));
   if (options.leases) for (const id of PROGRAM_LEASES) await run.step(operation('LeaseGrant', { ID: id, TTL: 3600n }));
@@ -116,7 +116,7 @@ export async function shrink(found: Divergence, left: Side, right: Side, options
   for (let size = Math.ceil(kept.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let from = 0; from < kept.length && trials < SHRINK_TRIALS_MAX; trials++) {
       const candidate = [...kept.slice(0, from), ...kept.slice(from + size)];
-      await align(left, right, options);
+      await align(left, right);
       const { divergence } = await runProgram(found.seed, left, right, options, new Set(candidate));
       if (divergence === undefined) {
         from += size;
@@ -130,12 +130,12 @@ export async function shrink(found: Divergence, left: Side, right: Side, options
 }
 
 /** Resets two diverged servers to an empty key space, compacted at the same revision. */
-export async function align(left: Side, right: Side, options: ProgramOptions): Promise<void> {
+export async function align(left: Side, right: Side): Promise<void> {
   const sides = [left, right] as const;
   const padding = Buffer.from('padding');
   const put = operation('Put', { key: padding });
   const remove = operation('DeleteRange', { key: padding });
-  for (const request of frameIn(options)) await Promise.all(sides.map(side => side.call(request, 0)));
+  for (const request of frameIn()) await Promise.all(sides.map(side => side.call(request, 0)));
   const [leftRevision, rightRevision] = [await revisionOf(left), await revisionOf(right)];
   const behind = leftRevision < rightRevision ? left : right;
   const gap = leftRevision < rightRevision ? rightRevision - leftRevision : leftRevision - rightRevision;
@@ -179,10 +179,10 @@ function isComposite(value: Value): boolean {
   return typeof value === 'object' && !(value instanceof Uint8Array);
 }
 
-function frameIn(options: ProgramOptions): Operation[] {
+function frameIn(): Operation[] {
   const everything = Buffer.from([0]);
   return [
-    ...(options.leases ? ALL_LEASES.map(id => operation('LeaseRevoke', { ID: id })) : []),
+    ...ALL_LEASES.map(id => operation('LeaseRevoke', { ID: id })),
     operation('DeleteRange', { key: everything, range_end: everything }),
   ];
 }
@@ -252,7 +252,8 @@ class Run {
     const [a, b] = [plain(left), plain(right)];
     const path = firstDifference(a, b);
     if (path === undefined) return;
-    const known = isKnownDifference(item, { side: this.#left, outcome: left }, { side: this.#right, outcome: right });
+    const [etcd, kvorum] = this.#left.family === 'etcd' ? [left, right] : [right, left];
+    const known = findKnownDifference({ method: item.method, request: item.request, etcd, kvorum });
     if (known !== undefined) {
       count(this.#known, known);
       return;

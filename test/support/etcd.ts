@@ -1,32 +1,34 @@
 /**
  * Real etcd servers for the tests and benchmarks.
  *
- * Two releases are used. 3.4 is what the machine's package manager installs (Debian: etcd-server, etcd-client) and is
- * looked up on the PATH. 3.5 is looked up in node_modules/.cache, where `npm run peers` puts it, and then on the PATH.
- * This module downloads nothing. `requireEtcd` fails a test whose peer is missing under CI, and skips it with a notice
- * elsewhere.
+ * etcd 3.7 is the reference of every comparison. 3.4, the oldest release that kvorum's client supports, is used only for
+ * the client's contract and for snapshots. Both are looked up on the PATH, to which peers.ts adds the programs that
+ * `npm run peers` has built.
  *
  * A cluster started here is removed when `stop()` resolves or when this process exits.
  */
 import { existsSync } from 'node:fs';
-import { access, constants } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { readOutput } from './command.js';
 import { removeDirectory, temporaryDirectory } from './directory.js';
-import { packageRoot } from './package-root.js';
 import { assertPeersAllowed, missingPeer, PEERS_HINT } from './peers.js';
 import { startServer } from './server.js';
+import { ETCDCTL_TIMEOUT_FLAGS } from './timeouts.js';
 
-export type EtcdVersion = '3.4' | '3.5';
+export const ETCD_RELEASES = ['3.4', '3.7'] as const;
+export type EtcdVersion = (typeof ETCD_RELEASES)[number];
+const REFERENCE_RELEASE = '3.7';
 
-/** The two binaries of an etcd release, and their exact version, e.g. `3.4.23`. */
+/** The binaries of an etcd release, and their exact version, e.g. `3.4.23`. */
 export interface EtcdBinaries {
   readonly release: EtcdVersion;
   readonly version: string;
   readonly server: string;
   readonly control: string;
+  /** The program for snapshot files: etcdutl, or the etcdctl of 3.4. */
+  readonly utility: string;
 }
 
 export interface EtcdMember {
@@ -51,7 +53,8 @@ export interface EtcdCluster {
 
 export interface StartEtcdOptions {
   readonly members: 1 | 3;
-  readonly version: EtcdVersion;
+  /** Default: the reference release. */
+  readonly version?: EtcdVersion;
   /** Parent of the data directories. Default: the system's temporary directory. */
   readonly parentDirectory?: string;
   /** Additional server flags for every member. */
@@ -67,11 +70,11 @@ const START_ATTEMPTS_MAX = 5;
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
 
 /** Finds the programs of a release. Resolves to undefined if they are not installed. */
-export function findEtcd(release: EtcdVersion): Promise<EtcdBinaries | undefined> {
+export function findEtcd(release: EtcdVersion = REFERENCE_RELEASE): Promise<EtcdBinaries | undefined> {
   assertPeersAllowed();
   let binaries = found.get(release);
   if (binaries === undefined) {
-    binaries = release === '3.4' ? findOnPath(release) : findRelease35();
+    binaries = findOnPath(release);
     found.set(release, binaries);
   }
   return binaries;
@@ -81,7 +84,10 @@ export function findEtcd(release: EtcdVersion): Promise<EtcdBinaries | undefined
  * Returns the binaries of a release for a test. If they are missing, throws in CI (`process.env.CI`). Elsewhere it
  * skips the test, prints a warning and returns undefined.
  */
-export async function requireEtcd(test: TestContext, release: EtcdVersion): Promise<EtcdBinaries | undefined> {
+export async function requireEtcd(
+  test: TestContext,
+  release: EtcdVersion = REFERENCE_RELEASE,
+): Promise<EtcdBinaries | undefined> {
   const binaries = await findEtcd(release);
   if (binaries === undefined) missingPeer(test, `etcd ${release}`);
   return binaries;
@@ -89,8 +95,9 @@ export async function requireEtcd(test: TestContext, release: EtcdVersion): Prom
 
 /** Starts a cluster and resolves when every member serves clients. Throws when the release is not available. */
 export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster> {
-  const binaries = await findEtcd(options.version);
-  if (binaries === undefined) throw new Error(`etcd ${options.version} is not available; ${PEERS_HINT}`);
+  const { version = REFERENCE_RELEASE } = options;
+  const binaries = await findEtcd(version);
+  if (binaries === undefined) throw new Error(`etcd ${version} is not available; ${PEERS_HINT}`);
   for (let attempt = 1; ; attempt++) {
     try {
       return await startOnce(binaries, options);
@@ -99,6 +106,22 @@ export async function startEtcd(options: StartEtcdOptions): Promise<EtcdCluster>
       if (attempt === START_ATTEMPTS_MAX || !String(error).includes('address already in use')) throw error;
     }
   }
+}
+
+/** Starts a voter and a learner for one test, and returns their endpoints; undefined if the test was skipped. */
+export async function startEtcdWithLearner(t: TestContext): Promise<{ voter: string; learner: string } | undefined> {
+  if ((await requireEtcd(t)) === undefined) return undefined;
+  const { binaries, endpoints, stop } = await startEtcd({ members: 1 });
+  t.after(stop);
+  const voter = endpoints[0] as string;
+  const [endpoint, peer] = (await freePorts(2)).map(port => `127.0.0.1:${port}`) as [string, string];
+  const plan = { name: 'learner', endpoint, peerUrl: `http://${peer}`, dataDirectory: temporaryDirectory(t) };
+  const add = ['member', 'add', plan.name, '--learner', `--peer-urls=${plan.peerUrl}`];
+  const added = await readOutput(binaries.control, [`--endpoints=${voter}`, ...ETCDCTL_TIMEOUT_FLAGS, ...add]);
+  const initialCluster = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)?.[1] as string;
+  const flags = serverFlags(plan, initialCluster, { members: 1, flags: ['--initial-cluster-state=existing'] });
+  await startServer(t, binaries.server, flags, READY_PATTERN);
+  return { voter, learner: `http://${endpoint}` };
 }
 
 interface MemberPlan {
@@ -175,36 +198,15 @@ function serverFlags(plan: MemberPlan, initialCluster: string, { flags = [], tls
   ];
 }
 
+/** Checks the version that each etcd reports, because the PATH has several releases. */
 async function findOnPath(release: EtcdVersion): Promise<EtcdBinaries | undefined> {
-  const server = await onPath('etcd');
-  const control = await onPath('etcdctl');
-  if (server === undefined || control === undefined) return undefined;
-  return describeBinaries(release, server, control);
-}
-
-/** Prefers the copy that `npm run peers` has downloaded. */
-function findRelease35(): Promise<EtcdBinaries | undefined> {
-  const folder = join(packageRoot, 'node_modules', '.cache', 'etcd-3.5', 'usr', 'bin');
-  const server = join(folder, 'etcd');
-  return existsSync(server) ? describeBinaries('3.5', server, join(folder, 'etcdctl')) : findOnPath('3.5');
-}
-
-/** Checks the version that the binary reports, because the PATH may contain another release. */
-async function describeBinaries(release: EtcdVersion, server: string, control: string) {
-  const stdout = await readOutput(server, ['--version']);
-  const version = /etcd Version: (\S+)/.exec(stdout)?.[1];
-  return version?.startsWith(`${release}.`) ? { release, version, server, control } : undefined;
-}
-
-async function onPath(program: string): Promise<string | undefined> {
   for (const directory of (process.env.PATH ?? '').split(delimiter)) {
-    const candidate = join(directory, program);
-    try {
-      await access(candidate, constants.X_OK);
-      return candidate;
-    } catch {
-      // Not in this directory.
-    }
+    const server = join(directory, 'etcd');
+    const control = join(directory, 'etcdctl');
+    const utility = release === '3.4' ? control : join(directory, 'etcdutl');
+    if (![server, control, utility].every(existsSync)) continue;
+    const version = /etcd Version: (\S+)/.exec(await readOutput(server, ['--version']))?.[1];
+    if (version?.startsWith(`${release}.`)) return { release, version, server, control, utility };
   }
   return undefined;
 }

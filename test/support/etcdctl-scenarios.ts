@@ -8,8 +8,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { CommandResult } from './command.js';
 import type { ControlSession } from './control-session.js';
-import type { Family } from './differential.js';
-import { type EtcdVersion, requireEtcd } from './etcd.js';
+import { requireEtcd } from './etcd.js';
 import { type ControlCommand, ControlledCluster, type ControlResult } from './etcdctl.js';
 import { type SubjectOptions, startSubjects } from './subject.js';
 import { eventually } from './wait.js';
@@ -124,36 +123,15 @@ export class ScenarioRunner {
   }
 }
 
-/**
- * Runs the scenarios with etcdctl 3.4 and 3.5 against kvorum and one etcd: of the same release if `families` has it,
- * and otherwise the first family.
- * The releases run concurrently, because most of the time is spent waiting for leases to expire.
- */
-export async function compareReleases(
+/** Runs each scenario on etcd and kvorum at once, and fails with a list of all differences. */
+export async function compareScenarios(
   t: TestContext,
-  families: readonly Family[],
   scenarios: Readonly<Record<string, Scenario>>,
   options: ExtraOptions = {},
 ): Promise<void> {
-  const releases = ['3.4', '3.5'] as const;
-  for (const peer of releases) if ((await requireEtcd(t, peer)) === undefined) return;
-  const compare = (release: EtcdVersion) => {
-    const reference = families.find(family => family === `etcd-${release}`) ?? families[0]!;
-    return compareScenarios(t, release, [reference, 'kvorum'], scenarios, options);
-  };
-  await Promise.all(releases.map(compare));
-}
-
-/** Runs each scenario on all families at once, and fails with a list of all differences. */
-async function compareScenarios(
-  t: TestContext,
-  release: EtcdVersion,
-  families: readonly Family[],
-  scenarios: Readonly<Record<string, Scenario>>,
-  options: ExtraOptions,
-): Promise<void> {
-  const binaries = await requireEtcd(t, release);
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
+  const families = ['etcd', 'kvorum'] as const;
   const subjects = await startSubjects(families, { members: 3, ...options });
   try {
     const clusters = await Promise.all(subjects.map(subject => ControlledCluster.of(subject, binaries.control)));
@@ -164,7 +142,7 @@ async function compareScenarios(
       await Promise.all(runners.map(runner => runner.close()));
       for (const [i, family] of families.entries()) {
         const outcome = played[i]!;
-        const where = `etcdctl ${release}, ${title}, ${family}`;
+        const where = `${title}, ${family}`;
         if (outcome.status === 'rejected') differing.push(`${where}: ${outcome.reason}`);
         const differences = differencesOf(runners[0]!.results, runners[i]!.results);
         differing.push(...differences.map(text => `${where} and ${families[0]}:\n${text}`));

@@ -122,7 +122,7 @@ export class ControlledCluster {
     }
     const lines = labelled.split('\n').map(withMembersSorted);
     if (flags[0] === 'endpoint' && flags[1] === 'status') return lines.map(withoutVolatileColumns);
-    return many ? lines.map(withoutTimes).sort() : lines;
+    return many ? lines.map(withoutTimes).sort() : lines.map(withoutTimes);
   }
 
   /** Replaces strings by labels and volatile numbers by placeholders in a parsed JSON value. */
@@ -139,7 +139,8 @@ export class ControlledCluster {
   }
 
   #label(output: string): string {
-    let labelled = output;
+    // Go's protobuf library varies the spaces in the text of a message from build to build.
+    let labelled = output.replaceAll(/ +(alarm:\w+) ?/g, ' $1');
     for (const [from, to] of this.#labels) {
       labelled = labelled.replaceAll(new RegExp(`(?<![\\w.])${from.replaceAll('.', '\\.')}(?![\\w.])`, 'g'), to);
     }
@@ -164,9 +165,18 @@ const VOLATILE_JSON = new Set([
 ]);
 const VOLATILE_FIELDS = /^("(?:RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse|Took)") : .*$/;
 const VERSION_FIELD = /^"Version" : "?\d+\.\d+\.\d+"?$/;
-const VOLATILE_HEADS = new Set(['VERSION', 'DB SIZE', 'RAFT TERM', 'RAFT INDEX', 'RAFT APPLIED INDEX', 'TOOK']);
-/** Positions of version, size, term and indexes in `endpoint status`. */
-const VOLATILE_COLUMNS = new Set([2, 3, 6, 7, 8]);
+const VOLATILE_HEADS = new Set([
+  'VERSION',
+  'DB SIZE',
+  'IN USE',
+  'PERCENTAGE NOT IN USE',
+  'RAFT TERM',
+  'RAFT INDEX',
+  'RAFT APPLIED INDEX',
+  'TOOK',
+]);
+/** Positions of version, sizes, term and indexes in `endpoint status`. */
+const VOLATILE_COLUMNS = new Set([2, 4, 5, 6, 10, 11, 12]);
 
 function runControl(control: string, endpoints: string, flags: readonly string[]): Promise<CommandResult> {
   return new ControlSession(control, endpoints, flags, null).ended();
@@ -197,7 +207,7 @@ function sortByText(items: unknown[]): unknown[] {
 }
 
 function withoutTimes(line: string): string {
-  return line.replace(/took = [\d.]+(?:µs|ms|s)/, 'took = <time>');
+  return line.replace(/(took (?:= )?)[\d.]+(?:µs|ms|s)/, '$1<time>');
 }
 
 /** Masks the remaining seconds and sorts the keys in the output of `lease timetolive`. */
@@ -229,15 +239,15 @@ function withMembersSorted(line: string): string {
   return `${name}="${members.slice(0, -1).split(',').sort().join(',')}"`;
 }
 
-/** Parses a table into objects keyed by column header. Accepts both border styles. */
+/** Parses a table into objects keyed by column header. */
 function tableCells(output: string): unknown {
   const rows = output
     .split('\n')
-    .filter(line => /^[|│]/.test(line))
+    .filter(line => line.startsWith('│'))
     .map(line =>
       line
         .slice(1, -1)
-        .split(/[|│]/)
+        .split('│')
         .map(cell => cell.trim()),
     );
   const [heads = [], ...cells] = rows;
@@ -245,4 +255,12 @@ function tableCells(output: string): unknown {
     Object.fromEntries(heads.map((head, i) => [head, VOLATILE_HEADS.has(head) ? kindOf(head) : row[i]])),
   );
   return { heads, rows: sortByText(objects) };
+}
+
+/** Replaces the box-drawing characters that some builds, and all since 3.7, use for tables. */
+export function toAsciiTable(table: string): string {
+  return table
+    .replace(/[┌┬┐├┼┤└┴┘]/g, '+')
+    .replaceAll('─', '-')
+    .replaceAll('│', '|');
 }

@@ -14,7 +14,7 @@ export interface Message {
   readonly [field: string]: Value;
 }
 
-interface Field {
+export interface Field {
   readonly number: number;
   readonly name: string;
   /** A scalar type or the name of another message. */
@@ -154,7 +154,7 @@ const blanks = new Map<string, Message>();
 const SHORT_BYTES_MAX = 128;
 
 /** The fields of a message in ascending number. */
-function fieldsOf(name: string): readonly Field[] {
+export function fieldsOf(name: string): readonly Field[] {
   const fields = messages.get(name);
   if (fields === undefined) throw new Error(`unknown message ${name}`);
   return fields;

@@ -6,14 +6,19 @@
  * says what to install.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { readOutput } from './command.js';
 import { packageRoot } from './package-root.js';
 import { npmCommand } from './platform.js';
 import { isInDefaultFile } from './suite.js';
 import { SLOW_STEP_TIMEOUT_MS } from './timeouts.js';
+
+const CACHE = join(packageRoot, 'node_modules', '.cache');
+
+// Tests, and the scripts that they run, must find the reference release of etcd before the system's.
+if (!isInDefaultFile) process.env.PATH = [join(CACHE, 'etcd', 'bin'), process.env.PATH].join(delimiter);
 
 /** The remedy in messages about a missing peer. */
 export const PEERS_HINT = 'run `npm run peers` to install the real peers';
@@ -49,16 +54,17 @@ export function requirePeer(t: TestContext, command: string): string | undefined
   }
 }
 
-/** The system's Python with Debian's two etcd clients, or undefined after the test has been skipped. Throws in CI. */
+/** Returns a Python with the clients etcd3 and etcd3gw, or undefined after the test has been skipped. Throws in CI. */
 export function requirePython(t: TestContext): string | undefined {
   assertPeersAllowed();
-  const python = '/usr/bin/python3';
-  try {
-    execFileSync(python, ['-c', 'import etcd3, etcd3gw'], { stdio: 'ignore' });
-    return python;
-  } catch {
-    return skipOrFail(t, `${python} lacks python3-etcd3 or python3-etcd3gw; ${PEERS_HINT}`);
-  }
+  const python = join(CACHE, 'python', 'bin', 'python3');
+  return existsSync(python) ? python : missingPeer(t, 'Python with the etcd clients');
+}
+
+/** Makes a directory a Go module that depends on etcd's client, in the version that `npm run peers` has compiled. */
+export function createGoModule(directory: string): void {
+  for (const name of ['go.mod', 'go.sum'])
+    copyFileSync(join(packageRoot, 'scripts', 'peers', name), join(directory, name));
 }
 
 /**
@@ -73,7 +79,7 @@ export async function requirePackage(
 ): Promise<string | undefined> {
   assertPeersAllowed();
   const name = packageName(spec);
-  const cache = join(packageRoot, 'node_modules', '.cache', 'peers', [spec, ...companions].join('+'));
+  const cache = join(CACHE, 'peers', [spec, ...companions].join('+'));
   const path = join(cache, 'node_modules', name, program);
   if (existsSync(path)) return path;
   // Test files run in parallel. The rename keeps them from using or overwriting an installation that is in progress.
@@ -127,7 +133,7 @@ export function requireRecentNode(t: TestContext): string | undefined {
   assertPeersAllowed();
   if (Number.parseInt(process.versions.node, 10) >= 22) return process.execPath;
   if (process.env.RECENT_NODE) return process.env.RECENT_NODE;
-  const downloaded = join(packageRoot, 'node_modules', '.cache', 'node26', 'bin', 'node');
+  const downloaded = join(CACHE, 'node26', 'bin', 'node');
   if (existsSync(downloaded)) return downloaded;
   return skipOrFail(t, `Node 22 or later is not available; set RECENT_NODE to its path, or ${PEERS_HINT}`);
 }

@@ -60,16 +60,8 @@ export interface Operation {
 }
 
 export interface ProgramOptions {
-  /** Sort targets outside the enumeration: releases before 3.6 crash on them. */
-  readonly undefinedSortTargets: boolean;
   /** Enables granted leases and Lease RPCs. Otherwise every lease in a put is unknown. */
   readonly leases: boolean;
-  /**
-   * Lets ranges inside transactions specify revisions. Disable it for multi-member etcd: up to 3.4.34 and 3.5.16,
-   * members without a waiting client drop a transaction's ranges. They then apply a transaction that failed because of
-   * a range's revision on the member that received it, and the members' data diverge permanently.
-   */
-  readonly revisionsInTxns: boolean;
   /** Values around the request limits, megabytes each. */
   readonly bigValues: boolean;
   readonly operationsMax: number;
@@ -273,10 +265,7 @@ class Generator {
   #requestOp(depth: number, unused: Buffer[], readOnly: boolean): Message {
     const dice = this.below(100);
     if (dice < 12 && depth < 3) return { request_txn: this.#txn(depth + 1) };
-    if (dice < 45 || readOnly) {
-      const range = this.#range(this.below(3), this.below(5));
-      return { request_range: this.#options.revisionsInTxns ? range : { ...range, revision: 0n } };
-    }
+    if (dice < 45 || readOnly) return { request_range: this.#range(this.#sortOrder(), this.#sortTarget()) };
     if (dice < 60) return { request_delete_range: this.#deleteRange() };
     if (dice < 61) return {};
     const key = this.#chance(0.9) ? unused.splice(this.below(unused.length), 1)[0] : this.#key();
@@ -345,8 +334,7 @@ class Generator {
   }
 
   #sortTarget(): number {
-    const undefinedOne = this.#chance(0.02) && this.#options.undefinedSortTargets;
-    return undefinedOne ? this.#pick([5, 23, -1]) : this.below(5);
+    return this.#chance(0.02) ? this.#pick([5, 23, -1]) : this.below(5);
   }
 
   /** Changes, truncates, extends or repeats the request's bytes. The result may or may not be a valid message. */
@@ -358,18 +346,9 @@ class Generator {
     } catch {
       // The body is no longer a valid message, so the servers reject it.
     }
-    if (request !== undefined && (crashesEtcd(request) || this.#splitsMembers(request))) return valid;
+    if (request !== undefined && crashesEtcd(request)) return valid;
     // The request may now be a serializable read, so it must go to an up-to-date member.
     return { ...valid, body, request, local: true };
-  }
-
-  /** See ProgramOptions.revisionsInTxns. */
-  #splitsMembers(request: Message): boolean {
-    let found = false;
-    visit(request, (name, value) => {
-      if (name === 'request_range') found ||= (value as Message).revision !== 0n;
-    });
-    return found && !this.#options.revisionsInTxns;
   }
 
   #damagedBody(body: Buffer): Buffer {
@@ -384,7 +363,9 @@ class Generator {
       default: {
         const changed = Buffer.from(body);
         if (place < body.length) changed[place] = this.below(256);
-        return changed;
+        // kvorum drops the excess bits in the tenth byte of a varint, and etcd rejects them.
+        const isTenthByte = place >= 9 && body.subarray(place - 9, place).every(byte => byte >= 0x80);
+        return isTenthByte ? body : changed;
       }
     }
   }
@@ -399,20 +380,16 @@ class Generator {
 }
 
 /**
- * Returns whether a request would crash etcd:
- * - an undefined sort target, before 3.6 (an undefined order is drawn on purpose elsewhere, where it is harmless);
- * - a transaction that deletes "from this key on" and then keeps the value or lease of a key it deleted: that overlap
- *   passes etcd's check for duplicate keys, and finding the key gone while executing is a panic on every member.
+ * Returns whether a request may crash etcd: a transaction that deletes "from this key on" and then keeps the value or
+ * lease of a deleted key. That overlap passes etcd's check for duplicate keys, and every member then panics.
  */
 function crashesEtcd(message: Message): boolean {
-  const found = { sort: false, fromKeyDelete: false, ignore: false };
+  const found = { fromKeyDelete: false, ignore: false };
   visit(message, (name, value, owner) => {
-    if (name === 'sort_order') found.sort ||= typeof value === 'number' && (value < 0 || value > 2);
-    if (name === 'sort_target') found.sort ||= typeof value === 'number' && (value < 0 || value > 4);
     if (name === 'ignore_value' || name === 'ignore_lease') found.ignore ||= value === true;
     if (name === 'range_end' && 'prev_kv' in owner) found.fromKeyDelete ||= fromKey.equals(value as Buffer);
   });
-  return found.sort || (found.fromKeyDelete && found.ignore);
+  return found.fromKeyDelete && found.ignore;
 }
 
 /** Calls `see` for every field of a message, recursively. */

@@ -30,7 +30,7 @@ export async function startRestartableCluster(family: Family, auth: AuthSettings
       ...(bcryptCost === undefined ? [] : [`--bcrypt-cost=${bcryptCost}`]),
       ...(authToken === undefined ? [] : ['--auth-token', authToken]),
     ];
-    return startEtcd({ members: 3, version: family === 'etcd-3.4' ? '3.4' : '3.5', flags });
+    return startEtcd({ members: 3, flags });
   }
   const cluster = await startCluster({ logLevel: 'silent', ...auth });
   return {

@@ -15,7 +15,7 @@ const [, from, to = from] = /^(\d+)(?:-(\d*))?$/.exec(wanted) ?? [];
 if (from === undefined && !['', 'many'].includes(wanted))
   throw new Error(`SEEDS must be many, a number or a range such as 1-99 or 100-, got ${wanted}`);
 
-/** True in the integration suite and in the soak, which use more seeds and add etcd 3.4. */
+/** True in the integration suite and in the soak, which use more seeds. */
 export const isThorough = wanted === 'many' || to === '';
 
 /** Whether the seeds are the fixed ones. Only then may a test assert that its seeds reach every case. */

@@ -42,7 +42,7 @@ export const RARE_ELECTIONS_FLAGS = ['--election-timeout=5000'];
 /** Starts a cluster and resolves when it serves clients. */
 export async function startSubject(family: Family, options: SubjectOptions): Promise<Subject> {
   if (family === 'kvorum') return startKvorumSubject(options);
-  const cluster = await startEtcd({ ...options, version: family === 'etcd-3.4' ? '3.4' : '3.5' });
+  const cluster = await startEtcd(options);
   return {
     family,
     name: `etcd ${cluster.binaries.version}`,

@@ -116,11 +116,10 @@ class Generator {
     };
   }
 
-  /** Never negative: older releases accept that (etcd pull request 20693), and other watchers then miss events. */
   #start(): bigint {
     const dice = this.below(100);
     if (dice < 35) return 0n;
-    if (dice < 40) return this.#pick([1n, 2n ** 62n]);
+    if (dice < 40) return this.#pick([-1n, 1n, 2n ** 62n]);
     return this.#base + BigInt(this.below(this.#written + 5) - 1);
   }
 

@@ -12,7 +12,7 @@
  * The grouping of events into responses is not compared, but checked: each watcher gets its events in order and exactly
  * once, a revision is not split unless fragments were requested, and the header's revision is never below the events'.
  */
-import type { Family, Outcome, Side } from './differential.js';
+import type { Outcome, Side } from './differential.js';
 import type { GrpcStream } from './grpc-client.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message } from './messages.js';
 import { operation, PROGRAM_LEASES } from './programs.js';
@@ -39,20 +39,10 @@ export interface WatcherLog {
   readonly events: Message[];
 }
 
-/** A watch response without events. */
-export interface Control {
-  readonly response: Message;
-  /** Set for a progress response that newer releases withhold. */
-  readonly early: Early | undefined;
-}
-
-/** Why progress is withheld: a watcher was canceled by a compaction, or starts at a future revision. */
-export type Early = 'overtaken' | 'future';
-
 export interface WatchObservation {
-  readonly family: Family;
   readonly writes: readonly Outcome[];
-  readonly streams: readonly { readonly controls: readonly Control[]; readonly watchers: readonly WatcherLog[] }[];
+  /** `controls` are the responses without events. */
+  readonly streams: readonly { readonly controls: readonly Message[]; readonly watchers: readonly WatcherLog[] }[];
   /** Violations of the watch guarantees, independent of any comparison. */
   readonly complaints: readonly string[];
   /** Number of responses that were fragments. */
@@ -111,7 +101,6 @@ class WatchRun {
     await this.#settle();
     await this.#probe();
     return {
-      family: this.#side.family,
       writes: this.#writes,
       streams: this.#streams.map(({ controls, watchers }) => ({ controls, watchers })),
       complaints: this.#streams.flatMap(({ complaints }) => complaints),
@@ -135,7 +124,7 @@ class WatchRun {
     if (step.kind === 'cancel') return stream.cancel(step.id);
     if (step.kind === 'progress') {
       await this.#probe();
-      return stream.progress(this.#newest, this.#side.family);
+      return stream.progress(this.#newest);
     }
     await stream.create(step.request, this.#newest, this.#compacted);
   }
@@ -158,7 +147,7 @@ class WatchRun {
   /** Waits until every stream has received all expected events. */
   async #settle(): Promise<void> {
     const revision = this.#newest;
-    await Promise.all(this.#streams.map(stream => stream.settled(revision, this.#side.family !== 'etcd-3.4')));
+    await Promise.all(this.#streams.map(stream => stream.settled(revision)));
   }
 
   /** Waits until the server has synced all watchers. See the comment at the top. */
@@ -185,7 +174,7 @@ class WatchRun {
 
 /** One watch stream, with the received and expected events of its watchers. */
 class WatchedStream {
-  readonly controls: Control[] = [];
+  readonly controls: Message[] = [];
   readonly watchers: WatcherLog[] = [];
   readonly complaints: string[] = [];
   fragments = 0;
@@ -200,7 +189,6 @@ class WatchedStream {
   newest = 0n;
   readonly #history: Message[] = [];
   #creating: { request: Message; revision: bigint; compacted: bigint } | undefined;
-  #early: Early | undefined;
   #probed = 0n;
   #over = false;
   #changed: () => void = () => {};
@@ -228,15 +216,14 @@ class WatchedStream {
     if (known) await this.#until(() => !this.#active.has(id), `the cancel response for ${id}`);
   }
 
-  async progress(revision: bigint, family: Family): Promise<void> {
-    const watchers = [...this.#active.values()];
-    const overtaken = watchers.some(log => this.#canceled.has(log));
-    const future = watchers.some(log => startOf(log.request) > revision);
-    this.#early = overtaken ? 'overtaken' : future ? 'future' : undefined;
+  async progress(revision: bigint): Promise<void> {
+    // A server ignores the request if a watcher was canceled by a compaction, or starts at a future revision.
+    const isIgnored = [...this.#active.values()].some(
+      log => this.#canceled.has(log) || startOf(log.request) > revision,
+    );
     const count = this.controls.length;
     this.#send({ progress_request: {} });
-    const answers = this.#early === undefined || answersEarly(family, this.#early);
-    if (answers) await this.#until(() => this.controls.length > count, 'a progress response');
+    if (!isIgnored) await this.#until(() => this.controls.length > count, 'a progress response');
   }
 
   async probe(revision: bigint): Promise<void> {
@@ -247,12 +234,12 @@ class WatchedStream {
   }
 
   /** Resolves when the history is known up to `revision` and every watcher has received its events. */
-  async settled(revision: bigint, keepsTombstones: boolean): Promise<void> {
+  async settled(revision: bigint): Promise<void> {
     await this.#until(() => this.newest >= revision, `the recorder at ${revision}`);
     for (const log of this.#active.values()) {
       if (isOvertaken(log)) await this.#until(() => this.#canceled.has(log), `the cancel of overtaken ${log.id}`);
       else {
-        const due = this.#history.filter(event => isDue(log, event, keepsTombstones)).length;
+        const due = this.#history.filter(event => isDue(log, event)).length;
         await this.#until(() => log.events.length >= due, `${due} events of watcher ${log.id}`);
       }
     }
@@ -304,8 +291,7 @@ class WatchedStream {
       if (log !== undefined && response.compact_revision !== 0n) this.#canceled.add(log);
       else this.#active.delete(id);
     }
-    const progress = id === -1n && !response.created && !response.canceled;
-    if (id !== RECORDER_ID) this.controls.push({ response, early: progress ? this.#early : undefined });
+    if (id !== RECORDER_ID) this.controls.push(response);
   }
 
   #takeEvents(response: Message, events: readonly Message[], bytes: number): void {
@@ -350,11 +336,6 @@ class WatchedStream {
 /** The response size at which servers start to fragment: the request limit plus 512 KiB. */
 const FRAGMENT_BYTES_MAX = 1_572_864 + 512 * 1024;
 
-/** Returns whether a release responds to a progress request that newer releases ignore. */
-export function answersEarly(family: Family, early: Early): boolean {
-  return family === 'etcd-3.4' || (family === 'etcd-3.5' && early === 'future');
-}
-
 function startOf(request: Message): bigint {
   return (request.start_revision as bigint | undefined) ?? 0n;
 }
@@ -365,11 +346,10 @@ function isOvertaken(log: WatcherLog): boolean {
 }
 
 /** Returns whether a watcher should receive an event of the history. */
-function isDue({ request, start, compacted }: WatcherLog, event: Message, keepsTombstones: boolean): boolean {
+function isDue({ request, start }: WatcherLog, event: Message): boolean {
   const { key, mod_revision: revision } = event.kv as { key: Buffer; mod_revision: bigint };
   const filters = (request.filters ?? []) as readonly number[];
   if (revision < start || filters.includes(event.type === 0 ? NO_PUT : NO_DELETE)) return false;
-  if (revision === compacted && event.type === 1 && !keepsTombstones) return false;
   const first = (request.key as Buffer).length === 0 ? Buffer.from([0]) : (request.key as Buffer);
   const end = (request.range_end as Buffer | undefined) ?? Buffer.alloc(0);
   if (end.length === 0) return key.equals(first);

@@ -12,31 +12,29 @@ import { KVORUM_ETCD, runCommand, startCommand } from '../../support/command.js'
 import { temporaryDirectory } from '../../support/directory.js';
 import { requireEtcd } from '../../support/etcd.js';
 
-/** Flags that were removed or got another default after etcd 3.5. */
-const CHANGED_AFTER_3_5 = new Set([
-  'snapshot-count',
-  'enable-v2',
-  'v2-deprecation',
-  'discovery-fallback',
-  'initial-cluster',
-  'backend-bbolt-freelist-type',
+/** etcd's help lists these flags, but etcd rejects them. */
+const REMOVED_FLAGS = ['discovery', 'discovery-proxy'];
+/** The help spells the same default in another way. */
+const RESPELLED_DEFAULTS = [
   'backend-batch-interval',
+  'compact-hash-check-time',
+  'initial-cluster',
   'max-concurrent-streams',
-]);
-const REMOVED_AFTER_3_5 = /^(discovery|discovery-proxy|proxy.*|experimental-enable-v2v3)$/;
+  'watch-progress-notify-interval',
+];
 
 test('kvorum-etcd knows every flag of a real etcd, with the same default', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const path = temporaryDirectory(t);
   const help = await runCommand(etcd.server, ['--help'], { cwd: path });
   const rows = [...`${help.stdout}${help.stderr}`.matchAll(/^ {2}--([\w-]+)(?: '?([^'\n]*)'?)?$/gm)];
   assert.ok(rows.length > 90);
   for (const [, name = '', initial] of rows) {
-    if (REMOVED_AFTER_3_5.test(name)) continue;
+    if (REMOVED_FLAGS.includes(name)) continue;
     const flag = findFlag(name);
     assert.ok(flag, `--${name}`);
-    if (initial === undefined || CHANGED_AFTER_3_5.has(name) || name.startsWith('experimental-')) continue;
+    if (initial === undefined || RESPELLED_DEFAULTS.includes(name)) continue;
     assert.equal(flag.defaultText, initial, `--${name}`);
   }
 });
@@ -57,7 +55,7 @@ test('kvorum-etcd --help and --version print what scripts look for', async t => 
 });
 
 test('kvorum-etcd rejects an invalid command line with the message and exit code of a real etcd', async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const path = temporaryDirectory(t);
   // The real etcd leaves data behind.
@@ -67,6 +65,8 @@ test('kvorum-etcd rejects an invalid command line with the message and exit code
   const nowhere = [...elsewhere, '--listen-peer-urls', 'http://127.0.0.1:0'];
   const wrong: readonly (readonly [args: string[], variables?: NodeJS.ProcessEnv])[] = [
     [['--foo']],
+    [['--discovery=x']],
+    [['--discovery-proxy=x']],
     [['-foo=1']],
     [['--=x']],
     [['---x']],
@@ -140,7 +140,7 @@ async function readSettingsOfEtcd(
 }
 
 test("readConfigFile reads etcd's YAML as etcd does", async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const path = temporaryDirectory(t);
   const [peer, client] = (await freePorts(2)).map(port => `http://127.0.0.1:${port}`);

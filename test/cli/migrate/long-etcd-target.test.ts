@@ -12,7 +12,7 @@ import { certificates } from '../../support/certificates.js';
 import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { KVORUM, readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { type EtcdVersion, requireEtcd, startEtcd } from '../../support/etcd.js';
+import { ETCD_RELEASES, type EtcdVersion, requireEtcd, startEtcd } from '../../support/etcd.js';
 import { startServer } from '../../support/server.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { assertSameContent, connectFor, mirrorOnce, startMirror, startSingle } from './mirror-support.js';
@@ -26,7 +26,7 @@ async function startTarget(t: TestContext, version: EtcdVersion, ...flags: strin
   return connectFor(t, etcd.endpoints);
 }
 
-for (const version of ['3.4', '3.5'] as const) {
+for (const version of ETCD_RELEASES) {
   test(`etcd ${version} receives a value and a key just below the request limit`, async t => {
     const target = await startTarget(t, version);
     if (target === undefined) return;
@@ -88,7 +88,7 @@ test('listLeases has a new lease although the first endpoint is a partitioned me
 });
 
 test("the README's --live command runs unchanged with TLS and users, after the source has compacted", async t => {
-  const binaries = await requireEtcd(t, '3.4');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const path = temporaryDirectory(t);
   const { ca, of } = await certificates();

@@ -20,7 +20,7 @@ import { podCommand, unitCommand } from './mirror-support.js';
 const user = ['--user', 'root:secret'];
 
 test('migrate generates files that start three etcd members with every key, revision, lease and user', async t => {
-  const binaries = await requireEtcd(t, '3.4');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const path = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1, bcryptCost: 4 });
@@ -73,7 +73,7 @@ test('migrate generates files that start three etcd members with every key, revi
 });
 
 test("restore.sh creates readable directories under umask 027, and leaves another etcd's data alone", async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const path = temporaryDirectory(t);
   const source = await startTestCluster(t, { members: 1 });
   const [out, dataDir] = [join(path, 'out'), join(path, 'lib', 'etcd')];
@@ -91,9 +91,9 @@ test("restore.sh creates readable directories under umask 027, and leaves anothe
 });
 
 test('--from seeds a cluster from a running etcd, and a restart no longer needs that etcd', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const path = temporaryDirectory(t);
-  const etcd = await startEtcd({ members: 1, version: '3.4', parentDirectory: path });
+  const etcd = await startEtcd({ members: 1, parentDirectory: path });
   t.after(() => etcd.stop());
   const [endpoint] = etcd.endpoints as [string];
   const source = connect({ endpoints: endpoint });
@@ -108,7 +108,7 @@ test('--from seeds a cluster from a running etcd, and a restart no longer needs 
   const dataDir = join(path, 'data');
   const flags = ['--data-dir', dataDir, '--members', '1', '--port', '0', '--from', `http://${endpoint}`];
   const start = (env: NodeJS.ProcessEnv) => startKvorumServer(t, flags, { env });
-  await assert.rejects(start({}), /kvorum: cannot start from .*: auth: user name is empty/);
+  await assert.rejects(start({}), /kvorum: cannot start from .*: etcdserver: user name is empty/);
   const left = readdirSync(path).filter(name => name.startsWith('data'));
   assert.deepEqual(left, [], 'a failed start leaves no files');
 
@@ -153,6 +153,6 @@ async function startEtcdWith(t: TestContext, command: string): Promise<void> {
 
 async function hashOf({ control }: EtcdBinaries, endpoint: string): Promise<string> {
   const args = ['--endpoints', endpoint, ...user, ...ETCDCTL_TIMEOUT_FLAGS, 'endpoint', 'hashkv', '-w', 'fields'];
-  const stdout = await readOutput(control, args, { env: { ETCDCTL_API: '3' } });
+  const stdout = await readOutput(control, args);
   return /"Hash" : (\d+)/.exec(stdout)?.[1] as string;
 }

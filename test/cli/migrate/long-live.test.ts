@@ -17,10 +17,10 @@ import { assertSameContent, connectFor, mirrorOnce, startSingle } from './mirror
 const everything = { prefix: '' } as const;
 
 test('migrate --live loses no concurrent write when it is killed and when the target restarts', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const cluster = await startTestCluster(t);
   const source = cluster.client();
-  const etcd = await startEtcd({ members: 1, version: '3.4' });
+  const etcd = await startEtcd({ members: 1 });
   t.after(() => etcd.stop());
   const target = connect({ endpoints: etcd.endpoints });
   t.after(() => target.close());

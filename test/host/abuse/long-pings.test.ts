@@ -39,11 +39,11 @@ const flags: readonly (readonly string[])[] = [
 ];
 
 test('the ping limit matches etcd', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   await Promise.all(
     flags.map(async kvorumFlags => {
       const [etcd, kvorum] = await Promise.all([
-        startEtcd({ members: 1, version: '3.4', flags: kvorumFlags }),
+        startEtcd({ members: 1, flags: kvorumFlags }),
         startSubject('kvorum', { members: 1, kvorumFlags }),
       ]);
       try {
@@ -60,11 +60,11 @@ test('the ping limit matches etcd', async t => {
 });
 
 test('pings over TLS are unlimited, as in etcd', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
+  if ((await requireEtcd(t)) === undefined) return;
   const { server } = (await certificates()).of;
   const tls = [`--cert-file=${server.certFile}`, `--key-file=${server.keyFile}`];
   const outcomes: string[] = [];
-  for (const family of ['etcd-3.4', 'kvorum'] as const) {
+  for (const family of ['etcd', 'kvorum'] as const) {
     const subject = await startSubject(family, { members: 1, tls });
     try {
       for (const busy of [false, true]) outcomes.push(await pings(subject.endpoints[0] as string, 50, busy, true));

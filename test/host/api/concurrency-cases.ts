@@ -55,7 +55,7 @@ async function untilKeys(client: EtcdClient, prefix: string, count: number): Pro
 const unknown = (message: string) => ({ code: GrpcCode.Unknown, message });
 
 export interface Target {
-  readonly server: 'kvorum' | 'etcd 3.4';
+  readonly server: 'kvorum' | 'etcd';
   /** A client with a connection to the server. */
   readonly client: EtcdClient;
 }
@@ -120,9 +120,7 @@ export const CASES: Readonly<Record<string, (target: Target) => Promise<void>>> 
     await untilKeys(client, 'ended/', 2);
     await client.leaseRevoke(second);
     await client.delete(key);
-    // etcd before 3.5 does not check, and returns a lock that is not held.
-    if (target.server !== 'etcd 3.4') await assert.rejects(waiting, unknown('mutex: session is expired'));
-    else await waiting;
+    await assert.rejects(waiting, unknown('mutex: session is expired'));
   },
 
   'a canceled or timed-out waiter leaves no key': async target => {

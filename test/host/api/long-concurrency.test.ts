@@ -5,14 +5,14 @@ import { connect } from 'kvorum';
 import { requireEtcd, startEtcd } from '../../support/etcd.js';
 import { CASES } from './concurrency-cases.js';
 
-test("etcd 3.4's Lock and Election services", async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const etcd = await startEtcd({ members: 1, version: '3.4' });
+test("etcd's Lock and Election services", async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const etcd = await startEtcd({ members: 1 });
   t.after(() => etcd.stop());
   for (const [title, run] of Object.entries(CASES)) {
     await t.test(title, async () => {
       using client = connect({ endpoints: `http://${etcd.endpoints[0]}` });
-      await run({ server: 'etcd 3.4', client });
+      await run({ server: 'etcd', client });
     });
   }
 });

@@ -18,7 +18,7 @@ test('etcdctl authenticates and manages users', async t => {
   const endpoints = cluster.endpoints.join(',');
   const run = async (...args: string[]): Promise<string> => {
     const flags = ['--endpoints', endpoints, ...ETCDCTL_TIMEOUT_FLAGS, ...args];
-    const { code, stdout, stderr } = await runCommand(program, flags, { env: { ETCDCTL_API: '3' } });
+    const { code, stdout, stderr } = await runCommand(program, flags);
     return code === 0 ? stdout : (stderr.split('\n').findLast(line => line.startsWith('Error: ')) ?? stderr);
   };
   const root = ['--user', 'root:secret'];

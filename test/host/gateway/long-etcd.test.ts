@@ -1,14 +1,14 @@
 /**
  * Sends the same requests to the gateways of kvorum and etcd. Successes are compared by body, without IDs, terms and
- * sizes. Errors are compared by code and message, because gateway v1 and v2 differ in the rest.
+ * sizes. An error of kvorum repeats its message in `error`, for clients of older releases.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestCluster } from '../../support/cluster.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { startSubject } from '../../support/subject.js';
-import { type Json, key, lines, put, send } from './requests.js';
-import { firstFrames, noUser, unknownToken } from './websocket-auth.js';
+import { key, lines, put, send } from './requests.js';
+import { firstFrames, noUser } from './websocket-auth.js';
 
 const VOLATILE: ReadonlySet<string> = new Set([
   'cluster_id',
@@ -21,10 +21,7 @@ const VOLATILE: ReadonlySet<string> = new Set([
   'raftAppliedIndex',
   'dbSize',
   'dbSizeInUse',
-  'dbSizeQuota',
   'version',
-  'storageVersion',
-  'downgradeInfo',
   'hash',
   'peerURLs',
   'clientURLs',
@@ -93,9 +90,9 @@ const PROGRAM: readonly (readonly [path: string, body: unknown])[] = [
   ['/v3/lease/timetolive', { ID: 77 }],
 ];
 
-test('the gateway responds like that of etcd 3.4', async t => {
-  if ((await requireEtcd(t, '3.4')) === undefined) return;
-  const peer = await startSubject('etcd-3.4', { members: 1 });
+test('the gateway responds like that of etcd', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const peer = await startSubject('etcd', { members: 1 });
   t.after(() => peer.stop());
   const own = { endpoints: (await startTestCluster(t, { members: 1 })).endpoints.map(each => new URL(each).host) };
   for (const [path, request] of PROGRAM) {
@@ -106,10 +103,7 @@ test('the gateway responds like that of etcd 3.4', async t => {
     if (ours.status === 200) {
       assert.deepEqual(comparable(ours.body), comparable(theirs.body), step);
     } else {
-      const shape = ({ error, code, message }: Json) => ({ error, code, message });
-      assert.deepEqual(ours.body, shape(theirs.body), step);
-      // Gateway v1 used different HTTP statuses for these two.
-      if (![412, 408].includes(theirs.status)) assert.equal(ours.status, theirs.status, step);
+      assert.deepEqual(ours, { ...theirs, body: { ...theirs.body, error: theirs.body.message } }, step);
     }
   }
   const watch = `{"create_request":{"key":"${key('a')}","range_end":"${key('z')}","start_revision":"5","prev_kv":true}}`;
@@ -117,17 +111,12 @@ test('the gateway responds like that of etcd 3.4', async t => {
   assert.deepEqual(ours.map(comparable), theirs.map(comparable));
 });
 
-test('etcd 3.5 accepts no token in the subprotocols of a websocket', async t => {
-  if ((await requireEtcd(t, '3.5')) === undefined) return;
-  const etcd = await startSubject('etcd-3.5', { members: 1, flags: ['--bcrypt-cost=4'] });
+test('a websocket accepts the same tokens as in etcd, except for a cookie', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const etcd = await startSubject('etcd', { members: 1, flags: ['--bcrypt-cost=4'] });
   t.after(() => etcd.stop());
-  // etcd's gateway forwards `Bearer <token>` with its prefix, so no token is accepted this way. It also accepts a
-  // cookie as the token, which any cross-site page could send; kvorum does not.
-  assert.deepEqual(await firstFrames(etcd), {
-    'her own keys': unknownToken,
-    'other keys': unknownToken,
-    'no token': noUser,
-    'an unknown token': unknownToken,
-    'a cookie': unknownToken,
-  });
+  const { endpoints } = await startTestCluster(t, { members: 1, bcryptCost: 4 });
+  const ours = await firstFrames({ endpoints: endpoints.map(each => new URL(each).host) });
+  // Any cross-site page could send the cookie.
+  assert.deepEqual(ours, { ...(await firstFrames(etcd)), 'a cookie': noUser });
 });

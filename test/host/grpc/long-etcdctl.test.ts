@@ -70,11 +70,9 @@ async function start(t: TestContext): Promise<{ stub: Stub; endpoint: string } |
   return { stub, endpoint: `--endpoints=127.0.0.1:${port}` };
 }
 
-const OPTIONS = { env: { ETCDCTL_API: '3' } };
-
 /** Returns the standard error of an etcdctl command that must fail. */
 async function readFailure(args: readonly string[], input?: string): Promise<string> {
-  const { code, stderr } = await runCommand('etcdctl', [...ETCDCTL_TIMEOUT_FLAGS, ...args], { ...OPTIONS, input });
+  const { code, stderr } = await runCommand('etcdctl', [...ETCDCTL_TIMEOUT_FLAGS, ...args], { input });
   assert.notEqual(code, 0);
   return stderr;
 }
@@ -83,7 +81,7 @@ it('etcdctl put reaches the service with its deadline and API version', async t 
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
-  const stdout = await readOutput('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key', 'value'], OPTIONS);
+  const stdout = await readOutput('etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'put', 'key', 'value']);
   assert.equal(stdout, 'OK\n');
   const [put] = stub.seen;
   assert.equal(put!.path, '/etcdserverpb.KV/Put');
@@ -111,7 +109,7 @@ it('etcdctl watch receives events, and its exit cancels the call', async t => {
   const started = await start(t);
   if (started === undefined) return;
   const { stub, endpoint } = started;
-  const watcher = startCommand(t, 'etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'watch', 'k'], OPTIONS);
+  const watcher = startCommand(t, 'etcdctl', [endpoint, ...ETCDCTL_TIMEOUT_FLAGS, 'watch', 'k']);
   await watcher.waitForLine('v', 'stdout');
   assert.equal((await watcher.stop()).stdout, 'PUT\nk\nv\n');
   await eventually(

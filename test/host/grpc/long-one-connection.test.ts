@@ -16,9 +16,9 @@ const program = join(packageRoot, 'test', 'host', 'grpc', 'python', 'one_connect
 
 test('calls abandoned by a C core client do not affect its connection', async t => {
   const python = requirePython(t);
-  if (python === undefined || (await requireEtcd(t, '3.4')) === undefined) return;
+  if (python === undefined || (await requireEtcd(t)) === undefined) return;
   const outputs: string[] = [];
-  for (const family of ['etcd-3.4', 'kvorum'] as const) {
+  for (const family of ['etcd', 'kvorum'] as const) {
     const subject = await startSubject(family, { members: 1 });
     try {
       outputs.push(

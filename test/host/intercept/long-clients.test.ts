@@ -47,7 +47,7 @@ test("etcd3's watcher resumes after disconnect without losing the event", async 
 });
 
 test("etcdctl reports injected errors as etcd's, and its watch ends at an injected compaction", async t => {
-  const etcd = await requireEtcd(t, '3.5');
+  const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const run = (...flags: string[]) => new ControlSession(etcd.control, cluster.endpoints[0]!, flags, null).ended();
   cluster.inject({ method: 'Put', error: 'timeout', when: 'after' });

@@ -34,7 +34,7 @@ client = etcd3.client(host='${address.hostname}', port=${address.port})
 for response in client.leasestub.LeaseKeepAlive(requests()):
     print(response.TTL, flush=True)
 `;
-  const go = startCommand(t, etcdctl, keepAlive, { env: { ETCDCTL_API: '3' } });
+  const go = startCommand(t, etcdctl, keepAlive);
   const py = startCommand(t, python, ['-c', script]);
   await go.waitForLine('keepalived', 'stdout');
   assert.equal(await py.waitForLine(/./, 'stdout'), '400');

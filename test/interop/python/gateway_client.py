@@ -1,4 +1,4 @@
-"""A scenario of Debian's python3-etcd3gw (etcd's JSON gateway over HTTP/1.1), printed line by line.
+"""A scenario of the package etcd3gw (etcd's JSON gateway over HTTP/1.1), printed line by line.
 
 Ids, times and sizes are not printed, so that the transcripts of two servers can be compared as text.
 Usage: gateway_client.py HOST PORT
@@ -73,7 +73,7 @@ def keys_and_values(client):
     client.put("empty", "")
     show("empty", [pair(*one) for one in client.get("empty", metadata=True)])
     for i in range(5):
-        client.put("many/%d" % i, "value %d" % (9 - i))
+        client.put(f"many/{i}", f"value {9 - i}")
     show("prefix", [pair(*one) for one in client.get_prefix("many/")])
     show("sorted", [one[1]["key"] for one in client.get_prefix("many/", sort_order="ascend", sort_target="value")])
     show("descending", [one[1]["key"] for one in client.get_prefix("many/", "descend", "key")])
@@ -127,7 +127,8 @@ def watches(client):
         one.stop()
     client.put("w/once", "1")
     revision = int(client.get("w/once", metadata=True)[0][1]["mod_revision"])
-    show("once", tidy(client.watch_prefix_once("w/", timeout=WAIT_SECONDS, start_revision=revision)))
+    # watch_prefix_once encodes the end of its range twice.
+    show("once", tidy(client.watch_once("w/", range_end="w0", timeout=WAIT_SECONDS, start_revision=revision)))
     try:
         client.watch_once("w/quiet", timeout=0.2)
     except etcd3gw.exceptions.WatchTimedOut:

@@ -1,4 +1,4 @@
-"""A scenario of Debian's python3-etcd3 (gRPC's C core): what a program written for etcd does, printed line by line.
+"""A scenario of the package etcd3 (gRPC's C core): what a program written for etcd does, printed line by line.
 
 Ids, times and sizes are not printed, so that the transcripts of two servers can be compared as text.
 Usage: grpc_client.py HOST PORT
@@ -35,7 +35,7 @@ def print_error(title, call):
         show(title, "answered", call())
     except grpc.RpcError as error:
         show(title, error.code().name, error.details())
-    except Exception as error:  # what the library makes of a status
+    except exceptions.Etcd3Exception as error:  # what the library makes of a status
         show(title, type(error).__name__, str(error))
 
 
@@ -57,7 +57,7 @@ class Watched:
         """Removes and returns the first `count` events. A failure counts as an event."""
         with self.arrived:
             found = self.arrived.wait_for(lambda: len(self.flat()) >= count, WAIT_SECONDS)
-            assert found, "%s instead of %s events" % (len(self.flat()), count)
+            assert found, f"{len(self.flat())} instead of {count} events"
             flat, self.responses = self.flat(), []
             return flat
 
@@ -82,7 +82,7 @@ def keys_and_values(client):
     show("serializable", pair(*client.get("key", serializable=True)))
     show("none", pair(*client.get("none")))
     for i in range(5):
-        client.put("many/%d" % i, "value %d" % (9 - i))
+        client.put(f"many/{i}", f"value {9 - i}")
     show("prefix", [pair(*one) for one in client.get_prefix("many/")])
     show("descending", [m.key for _, m in client.get_prefix("many/", sort_order="descend", sort_target="key")])
     show("by value", [m.key for _, m in client.get_prefix("many/", sort_order="ascend", sort_target="value")])
@@ -182,7 +182,7 @@ def attempt(lock):
     that it then raises, counts as a failed attempt."""
     try:
         return lock.acquire(timeout=1)
-    except Exception:
+    except (grpc.RpcError, exceptions.Etcd3Exception):
         return False
 
 

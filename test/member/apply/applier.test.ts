@@ -109,11 +109,9 @@ test('an entry whose request cannot be decoded has no effect', () => {
 
 test('whether a client waits for the response does not affect the applied state (etcd #18667)', () => {
   const options = {
-    undefinedSortTargets: false,
     bigValues: false,
     operationsMax: 60,
     leases: true,
-    revisionsInTxns: true,
   };
   for (let seed = 1; seed <= 150; seed += 1) {
     const prng = new Prng(seed);
@@ -135,7 +133,7 @@ test('a transaction that fails at any of its operations changes nothing (etcd #1
     [put('new', 'v', { ignore_value: true, value: Buffer.alloc(0) }), 'KeyNotFound'],
     [put('new', 'v', { ignore_lease: true }), 'KeyNotFound'],
     [put('new', 'v', { lease: 77n }), 'LeaseNotFound'],
-    [put('new', '', { lease: 77n, ignore_value: true }), 'KeyNotFound'],
+    [put('new', '', { lease: 77n, ignore_value: true }), 'LeaseNotFound'],
     [range('a', { revision: 1n }), 'Compacted'],
     [range('a', { revision: -1n }), 'Compacted'],
     [range('a', { revision: 6n }), 'FutureRev'],
@@ -159,11 +157,11 @@ test('a transaction that fails at any of its operations changes nothing (etcd #1
   }
 });
 
-test('a standalone put checks its lease first, a put in a transaction its key', () => {
+test('a put checks its lease before its key, also in a transaction', () => {
   const subject = createSubject();
   const both = put('missing', '', { ignore_value: true, lease: 77n });
   assert.equal(run(subject, both), 'LeaseNotFound');
-  assert.equal(run(subject, txn([both])), 'KeyNotFound');
+  assert.equal(run(subject, txn([both])), 'LeaseNotFound');
 });
 
 test('ignore_lease preserves the lease of a key, and a put without a lease detaches it', () => {

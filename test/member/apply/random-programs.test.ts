@@ -18,11 +18,9 @@ import { seeds } from '../../support/seeds.js';
 
 const PROGRAM_SEEDS = seeds(25, 1_000);
 const PROGRAM_OPTIONS = {
-  undefinedSortTargets: true,
   bigValues: false,
   operationsMax: 60,
   leases: true,
-  revisionsInTxns: true,
 };
 const KV_METHODS = ['Range', 'Put', 'DeleteRange', 'Txn', 'Compact'] as const;
 type KvMethod = (typeof KV_METHODS)[number];

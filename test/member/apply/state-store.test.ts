@@ -21,11 +21,9 @@ import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { generateProgram } from '../../support/programs.js';
 
 const PROGRAM_OPTIONS = {
-  undefinedSortTargets: false,
   bigValues: false,
   operationsMax: 60,
   leases: false,
-  revisionsInTxns: true,
 };
 const directory = temporaryDirectory();
 let opened = 0;

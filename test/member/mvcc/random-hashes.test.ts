@@ -15,11 +15,9 @@ type Subject = KvSubject<MemoryStateStore>;
 
 const WRITE_METHODS = new Set(['Put', 'DeleteRange', 'Txn', 'Compact']);
 const PROGRAM_OPTIONS = {
-  undefinedSortTargets: true,
   bigValues: false,
   operationsMax: 60,
   leases: false,
-  revisionsInTxns: true,
 };
 
 /** The bodies of a program's writes that the model accepts, with the model that executed them. */

@@ -7,7 +7,7 @@ import { startServer } from '../../../support/server.js';
 import { planCluster } from './plan.js';
 
 test('kvorum and a real etcd in one --initial-cluster each log that they cannot be mixed', async t => {
-  const binaries = await requireEtcd(t, '3.5');
+  const binaries = await requireEtcd(t);
   if (binaries === undefined) return;
   const { path, member } = await planCluster(['a', 'b']);
   const options = { cwd: path };
@@ -20,7 +20,7 @@ test('kvorum and a real etcd in one --initial-cluster each log that they cannot 
   );
   const etcd = startCommand(t, binaries.server, member(1).flags, options);
   await server.waitForLine('rejected a request of etcd');
-  await server.waitForLine(`${member(1).peer} is etcd 3.5`);
+  await server.waitForLine(`${member(1).peer} is etcd`);
   await etcd.waitForLine('server version incompatibility');
   await etcd.stop();
   const joiner = [...member(1).flags, '--initial-cluster-state=existing', '--data-dir=joiner'];
