@@ -83,3 +83,9 @@ export function decodePrincipal(payload: Uint8Array): Principal {
 
 /** The server itself. */
 export const SERVER_PRINCIPAL: Principal = { kind: 'server', text: '', revision: 0 };
+
+/** Returns a principal for the same user that a change of the auth revision does not invalidate. */
+export function withoutAuthRevision(encoded: Uint8Array): Uint8Array {
+  const { kind, text } = decodePrincipal(encoded);
+  return kind === 'claims' ? encodeCommonNamePrincipal(text) : encoded;
+}

@@ -10,8 +10,10 @@
  * Invariant: all chunks are of one state. After a checkpoint was restored, the same revision has other contents, so the
  * stream fails as if that revision were compacted.
  */
+
 import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
 import { ProtoError } from '../../base/proto.js';
+import { withoutAuthRevision } from '../../transport/principal.js';
 import { EtcdErrorCode as ErrorCode, type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { SortTarget } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
@@ -50,7 +52,7 @@ class RangeStreamCall implements CallListener, Waiter {
   readonly source: number;
   readonly #call: StreamResponder;
   readonly #port: MemberPort;
-  readonly #context: CallContext;
+  #context: CallContext;
   /** The request for the next chunk; undefined until the client has sent its request. */
   #request: RangeRequest | undefined;
   /** The id of the current range at the member; -1 if there is none. */
@@ -137,6 +139,9 @@ class RangeStreamCall implements CallListener, Waiter {
   #begin({ header }: RangeChunk): void {
     this.#header = header.slice();
     this.#restores = this.#port.restores;
+    // Any change of a role outdates a JWT. Later chunks only need its user to still have the permission.
+    const { principal } = this.#context;
+    this.#context = { ...this.#context, principal: principal && withoutAuthRevision(principal) };
     const request = this.#request as RangeRequest;
     const { revision } = decode('etcdserverpb.ResponseHeader', header);
     this.#request = { ...request, serializable: true, revision: request.revision > 0n ? request.revision : revision };

@@ -1,10 +1,14 @@
 /**
  * KV.RangeStream behaves as in etcd 3.7: growing chunks at one revision, and the same order of validation.
  */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Cluster, startCluster } from 'kvorum';
+import { type Cluster, connect, GrpcCode, startCluster } from 'kvorum';
 import { nextChunkKeys } from '../../../src/host/api/range-stream.js';
+import { signingKeys } from '../../auth/signing-keys.js';
+import { ask } from '../../support/calls.js';
+import { startTestCluster } from '../../support/cluster.js';
 import { GrpcClient } from '../../support/grpc-client.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 
@@ -84,9 +88,11 @@ test('RangeStream sends growing chunks, with the header and count in the last', 
   const none = await rangeStream(client, { key: Buffer.from('nothing') });
   assert.deepEqual([none.chunks.length, none.chunks[0]?.count], [1, 0n]);
 
-  // The sort target is ignored without an order. etcd sorts each chunk separately and loses keys.
+  // Without an order, the result is that of Range. etcd sorts each chunk separately and loses keys.
+  await cluster.client().put(keys[0] as string, 'z');
   const byValue = await rangeStream(client, { ...EVERYTHING, sort_target: 4 });
-  assert.deepEqual(byValue.chunks.flatMap(keysOf), keys);
+  assert.deepEqual(byValue.chunks.map(keysOf), [[...keys.slice(1), keys[0]]]);
+  assert.deepEqual((await rangeStream(client, { ...EVERYTHING, limit: -1n })).chunks.map(keysOf), [keys]);
 });
 
 test('RangeStream reads all chunks at one revision despite concurrent writes', async context => {
@@ -154,4 +160,33 @@ test('nextChunkKeys doubles chunks up to about half the maximum request size', (
   assert.equal(nextChunkKeys(10, 800_000, 1_572_864), 10);
   assert.equal(nextChunkKeys(10, 10_485_760, 1_572_864), 5);
   assert.equal(nextChunkKeys(1, 10_485_760, 1_572_864), 1);
+});
+
+test('RangeStream with a JWT outlasts a change of roles, unless its user loses the permission', async t => {
+  const { authToken, remove } = await signingKeys();
+  t.after(remove);
+  const cluster = await startTestCluster(t, { members: 1, bcryptCost: 4, authToken });
+  const client = await GrpcClient.connect(cluster.endpoints[0]!);
+  t.after(() => client.close());
+  // More than the client's flow-control window, so that a paused stream cannot complete.
+  await fill(cluster, 2_500, 'v'.repeat(10_000));
+  using root = connect({ endpoints: cluster.endpoints, username: 'root', password: 'secret' });
+  for (const name of ['root', 'ann']) {
+    await root.user.add(name, 'secret');
+    await root.user.grantRole(name, 'root');
+  }
+  await root.auth.enable();
+  const streamDuring = async (change: () => Promise<unknown>): Promise<number> => {
+    const { response } = await ask(client, 'Authenticate', { name: 'ann', password: 'secret' });
+    const stream = client.stream(PATH, { metadata: { token: response?.token as string } });
+    stream.send(encodeMessage('RangeRequest', EVERYTHING));
+    stream.halfClose();
+    await stream.next();
+    stream.pause();
+    await change();
+    stream.resume();
+    return (await stream.status).grpcStatus;
+  };
+  assert.equal(await streamDuring(() => root.role.add('other')), GrpcCode.Ok);
+  assert.equal(await streamDuring(() => root.user.revokeRole('ann', 'root')), GrpcCode.PermissionDenied);
 });
