@@ -7,8 +7,8 @@
  */
 
 import { ProtoWriter } from '../src/base/proto.js';
-import { encodePut } from '../src/client/kv-requests.js';
-import { decodePutResult } from '../src/client/results.js';
+import { encodePut } from '../src/client/kv/requests.js';
+import { decodePutResult } from '../src/client/kv/results.js';
 import { ResponseHeaderTemplate } from '../src/wire/header.js';
 import {
   decodeInternalRequest,

@@ -4,13 +4,16 @@ import { optionRules } from '../runtime/option-rules.js';
 import { ID, NON_NEGATIVE_INTEGER } from '../runtime/value-rules.js';
 import { Method } from '../wire/methods.js';
 import { decode, encode, type Message } from '../wire/schema.js';
-import { type Alarm, disarmAll, listAlarms } from './alarms.js';
+import { type Alarm, disarmAll, listAlarms } from './admin/alarms.js';
+import { Auth, Roles, Users } from './admin/auth.js';
+import { checkPeerUrls, decodeStatus, type Member, type MemberStatus, toMember } from './admin/members.js';
+import { readSnapshot, type SnapshotChunk } from './admin/snapshot.js';
 import { CALL_RULES, checkArgument, invalidArgument } from './arguments.js';
-import { Auth, Roles, Users } from './auth.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from './call.js';
 import { type CallOptions, type Channel, clockOf } from './channel.js';
-import { Election } from './election.js';
-import { LeaseKeeper } from './keep-alive.js';
+import { Namespace } from './kv/namespace.js';
+import { type RangeStreamOptions, streamRange } from './kv/range-stream.js';
+import { type Bytes, type Range, toBytes } from './kv/ranges.js';
 import {
   DELETE_OPTIONS,
   type DeleteOptions,
@@ -26,7 +29,25 @@ import {
   type PutOptions,
   RANGE_OPTIONS,
   type RangeOptions,
-} from './kv-requests.js';
+} from './kv/requests.js';
+import {
+  type DeleteResult,
+  decodeDeleteResult,
+  decodePutResult,
+  decodeRangeResult,
+  type KeyValue,
+  type PutResult,
+  type RangeResult,
+} from './kv/results.js';
+import {
+  decodeTxnResult,
+  type ExactTransaction,
+  encodeTxn,
+  type Transaction,
+  type TxnResult,
+  type TxnResultOf,
+} from './kv/transaction.js';
+import { LeaseKeeper } from './lease/keep-alive.js';
 import {
   grantLease,
   Lease,
@@ -37,56 +58,35 @@ import {
   listLeases,
   revokeLease,
   type TimeToLiveOptions,
-} from './lease.js';
-import { Lock, type LockOptions } from './lock.js';
-import { checkPeerUrls, decodeStatus, type Member, type MemberStatus, toMember } from './members.js';
-import { Mirror } from './mirror.js';
-import { Namespace } from './namespace.js';
-import { QueueKeys } from './queue-keys.js';
-import { type RangeStreamOptions, streamRange } from './range-stream.js';
-import { type Bytes, type Range, toBytes } from './ranges.js';
-import {
-  type DeleteResult,
-  decodeDeleteResult,
-  decodePutResult,
-  decodeRangeResult,
-  type KeyValue,
-  type PutResult,
-  type RangeResult,
-} from './results.js';
-import type { QueueContext } from './session.js';
-import { readSnapshot, type SnapshotChunk } from './snapshot.js';
-import { runStm, type StmTransaction } from './stm.js';
-import {
-  decodeTxnResult,
-  type ExactTransaction,
-  encodeTxn,
-  type Transaction,
-  type TxnResult,
-  type TxnResultOf,
-} from './transaction.js';
-import { Watch, type WatchOptions } from './watch.js';
+} from './lease/lease.js';
+import { Election } from './recipes/election.js';
+import { Lock, type LockOptions } from './recipes/lock.js';
+import { Mirror } from './recipes/mirror.js';
+import { QueueKeys } from './recipes/queue-keys.js';
+import type { QueueContext } from './recipes/session.js';
+import { runStm, type StmTransaction } from './recipes/stm.js';
+import { Watch, type WatchOptions } from './watch/watch.js';
 
 export { GrpcCode } from '../wire/errors.js';
-export type { Alarm } from './alarms.js';
-export type { Auth, AuthStatus, Permission, PermissionType, Roles, Users } from './auth.js';
+export type { Alarm } from './admin/alarms.js';
+export type { Auth, AuthStatus, Permission, PermissionType, Roles, Users } from './admin/auth.js';
+export type { Member, MemberStatus } from './admin/members.js';
+export type { SnapshotChunk, SnapshotPiece } from './admin/snapshot.js';
 export { type CallOptions, type Channel, EtcdError } from './channel.js';
-export type { CampaignOptions, Election, Leadership } from './election.js';
 export { ClosedError, ClusterChangedError, CompactedError, LeaseLostError, UnknownOutcomeError } from './errors.js';
-export type { DeleteOptions, GetOptions, LeaseRef, PutOptions, RangeOptions } from './kv-requests.js';
-export type { Lease, LeaseGrant, LeaseOptions, LeaseTimeToLive, TimeToLiveOptions } from './lease.js';
-export type { Lock, LockOptions } from './lock.js';
-export type { Member, MemberStatus } from './members.js';
-export type { Mirror, MirrorChange } from './mirror.js';
-export { OwnershipLostError } from './ownership.js';
-export type { RangeStreamOptions } from './range-stream.js';
-export type { Bytes, Range } from './ranges.js';
-export { type DeleteResult, KeyValue, type PutResult, type RangeResult, type ResponseHeader } from './results.js';
-export type { SnapshotChunk, SnapshotPiece } from './snapshot.js';
-export type { StmPutOptions, StmTransaction } from './stm.js';
-export type { Comparison, Operation, OperationResult, Transaction, TxnResult, TxnResultOf } from './transaction.js';
-export type { Watch, WatchBatch, WatchOptions } from './watch.js';
-export type { WatchEvent } from './watch-messages.js';
+export type { RangeStreamOptions } from './kv/range-stream.js';
+export type { Bytes, Range } from './kv/ranges.js';
+export type { DeleteOptions, GetOptions, LeaseRef, PutOptions, RangeOptions } from './kv/requests.js';
+export { type DeleteResult, KeyValue, type PutResult, type RangeResult, type ResponseHeader } from './kv/results.js';
+export type { Comparison, Operation, OperationResult, Transaction, TxnResult, TxnResultOf } from './kv/transaction.js';
+export type { Lease, LeaseGrant, LeaseOptions, LeaseTimeToLive, TimeToLiveOptions } from './lease/lease.js';
+export type { CampaignOptions, Election, Leadership } from './recipes/election.js';
+export type { Lock, LockOptions } from './recipes/lock.js';
+export type { Mirror, MirrorChange } from './recipes/mirror.js';
+export { OwnershipLostError } from './recipes/ownership.js';
+export type { StmPutOptions, StmTransaction } from './recipes/stm.js';
+export type { WatchEvent } from './watch/messages.js';
+export type { Watch, WatchBatch, WatchOptions } from './watch/watch.js';
 
 /** The options of {@link EtcdClient.compact}. */
 export interface CompactOptions extends CallOptions {

@@ -2,7 +2,7 @@
 import { EtcdClient } from './client.js';
 import type { ConnectOptions } from './connect-options.js';
 import { nodeNetwork } from './grpc/network.js';
-import { RemoteChannel } from './remote.js';
+import { RemoteChannel } from './remote/channel.js';
 
 export type { ConnectOptions, TlsOptions } from './connect-options.js';
 

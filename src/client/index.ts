@@ -73,8 +73,8 @@ export {
   type WatchOptions,
 } from './client.js';
 export { type ConnectOptions, connect, type TlsOptions } from './connect.js';
-export type { DeleteSettings, GetSettings, PutSettings, RangeSettings } from './kv-requests.js';
-export type { LeaseSettings } from './lease.js';
-export type { Held, HoldOptions, Ownership, OwnershipOptions } from './ownership.js';
-export type { BranchResults, ExactElements, ExactTransaction, OperationResultOf } from './transaction.js';
-export type { WatchSettings } from './watch-messages.js';
+export type { DeleteSettings, GetSettings, PutSettings, RangeSettings } from './kv/requests.js';
+export type { BranchResults, ExactElements, ExactTransaction, OperationResultOf } from './kv/transaction.js';
+export type { LeaseSettings } from './lease/lease.js';
+export type { Held, HoldOptions, Ownership, OwnershipOptions } from './recipes/ownership.js';
+export type { WatchSettings } from './watch/messages.js';

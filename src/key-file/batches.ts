@@ -2,7 +2,7 @@
 import { type CallOptions, clockOf, EtcdError } from '../client/channel.js';
 import type { EtcdClient, KeyValue } from '../client/client.js';
 import { hasEtcdMessage } from '../client/errors.js';
-import { retryLimits, retryTransient } from '../client/retry.js';
+import { retryLimits, retryTransient } from '../client/retry/steps.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 
 /** The default of etcd's `--max-txn-ops`. */

@@ -7,7 +7,7 @@
  * first event of a transaction misses the others.
  */
 import type { EtcdClient } from '../client/client.js';
-import type { KeyValue } from '../client/results.js';
+import type { KeyValue } from '../client/kv/results.js';
 import type { StoredObject } from './controllers/objects.js';
 import { isServerLease, REGISTRY, readRestorableObjects } from './registry.js';
 import { toPlainJson } from './values/data.js';

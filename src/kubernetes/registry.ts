@@ -1,6 +1,6 @@
 /** The API server's keys in the store. */
 import type { EtcdClient } from '../client/client.js';
-import type { KeyValue } from '../client/results.js';
+import type { KeyValue } from '../client/kv/results.js';
 
 export const REGISTRY = '/registry/';
 

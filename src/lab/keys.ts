@@ -1,7 +1,7 @@
 /** Paginated key listings, searches and key history. The work for a page has a bound, whatever the number of keys. */
 import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
 import type { EtcdClient, KeyValue } from '../client/client.js';
-import { parseRange } from '../client/ranges.js';
+import { parseRange } from '../client/kv/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import type { KeyRevision } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';

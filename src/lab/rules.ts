@@ -5,7 +5,7 @@
 import { utf8Encode } from '../base/bytes.js';
 import { toRequestJson } from '../base/trace-json.js';
 import { EtcdError, GrpcCode } from '../client/client.js';
-import { parseRange } from '../client/ranges.js';
+import { parseRange } from '../client/kv/ranges.js';
 import type { ReadAccess } from '../host/auth/read-access.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { HeldRequest, Rule, RuleOptions } from '../host/intercept/types.js';

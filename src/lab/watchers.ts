@@ -1,7 +1,7 @@
 /** Lists the watchers of each member with their lag, and the leases with their attached keys. */
 import { compareBytes, equalBytes, isOpenEnded } from '../base/bytes.js';
 import type { EtcdClient } from '../client/client.js';
-import { parseRange } from '../client/ranges.js';
+import { parseRange } from '../client/kv/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { formatPeerAddress } from '../host/grpc/call.js';
 import type { WatcherView } from '../transport/control.js';

@@ -8,7 +8,7 @@ import { labCommand } from '../../src/cli/lab/command.js';
 import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { serveLab } from '../../src/cli/start/serve-lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
-import { disarmAll } from '../../src/client/alarms.js';
+import { disarmAll } from '../../src/client/admin/alarms.js';
 import { connect } from '../../src/client/connect.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { Method } from '../../src/wire/methods.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { EtcdError } from '../../src/client/channel.js';
 import { ClosedError } from '../../src/client/errors.js';
-import { LeaseKeeper } from '../../src/client/keep-alive.js';
+import { LeaseKeeper } from '../../src/client/lease/keep-alive.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { followGlobalTimers } from '../support/mock-clock.js';
 import { ScriptedChannel, type ScriptedStream } from './scripted-channel.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdError } from '../../src/client/channel.js';
 import { errorFromCode } from '../../src/client/errors.js';
-import { Login, NO_TOKEN } from '../../src/client/login.js';
+import { Login, NO_TOKEN } from '../../src/client/remote/login.js';
 import { EtcdErrorCode } from '../../src/wire/errors.js';
 
 /** Returns a Login whose attempts the test resolves or rejects. */

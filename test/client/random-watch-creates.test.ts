@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Decode, utf8Encode } from '../../src/base/bytes.js';
 import { Prng } from '../../src/base/prng.js';
-import { CreateRequests } from '../../src/client/watch-creates.js';
-import { decodeWatchResponse } from '../../src/client/watch-messages.js';
+import { CreateRequests } from '../../src/client/watch/creates.js';
+import { decodeWatchResponse } from '../../src/client/watch/messages.js';
 import { decode, encode, type MessageInput } from '../../src/wire/schema.js';
 import { seeds } from '../support/seeds.js';
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { utf8Encode } from '../../src/base/bytes.js';
 import { EtcdError } from '../../src/client/channel.js';
 import { ClosedError, CompactedError } from '../../src/client/errors.js';
-import { Watch } from '../../src/client/watch.js';
+import { Watch } from '../../src/client/watch/watch.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import type { MessageInput } from '../../src/wire/schema.js';
 import { followGlobalTimers } from '../support/mock-clock.js';

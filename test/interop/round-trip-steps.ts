@@ -14,7 +14,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type EtcdClient } from 'kvorum';
-import type { LeaseGrant } from '../../src/client/lease.js';
+import type { LeaseGrant } from '../../src/client/lease/lease.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { KVORUM, type RunningCommand, startCommand } from '../support/command.js';
 import type { EtcdBinaries } from '../support/etcd.js';

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { encodePut, encodeRange } from '../../src/client/kv-requests.js';
+import { encodePut, encodeRange } from '../../src/client/kv/requests.js';
 import { AlarmAction, AlarmType } from '../../src/member/apply/alarms.js';
 import { TURN_BYTES_MAX } from '../../src/member/calls/fair-reads.js';
 import { decodeMessage, MessageEncoder } from '../../src/member/raft/codec.js';

@@ -8,7 +8,7 @@ import { randomInt } from 'node:crypto';
 import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient, MemberStatus } from '../../client/client.js';
-import { Login } from '../../client/login.js';
+import { Login } from '../../client/remote/login.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
 import { GrpcCode } from '../../wire/errors.js';

@@ -3,7 +3,7 @@
  * lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.
  */
 import type { Lock } from '../../client/client.js';
-import { encodeRange } from '../../client/kv-requests.js';
+import { encodeRange } from '../../client/kv/requests.js';
 import { runUserCommand } from '../../runtime/user-command.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';

@@ -1,5 +1,5 @@
 /** Converts the words that several subcommands have: ranges and lease IDs. */
-import { parseRange } from '../../client/ranges.js';
+import { parseRange } from '../../client/kv/ranges.js';
 import { ControlError, ExitCode } from './errors.js';
 
 interface RangeFlags {

@@ -1,5 +1,5 @@
 /** Frees the space of a kvorum or etcd cluster: compacts, defragments each member, and clears NOSPACE. */
-import { disarmAll } from '../../client/alarms.js';
+import { disarmAll } from '../../client/admin/alarms.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { hasEtcdMessage } from '../../client/errors.js';
 import { EtcdErrorCode } from '../../wire/errors.js';

@@ -1,7 +1,7 @@
 /**
  * v3lockpb.Lock and v3electionpb.Election: the server runs the client library's recipes for clients that have none.
  *
- * They use the same calls of the member as any client; client/queue.ts explains the recipes. The services add this:
+ * They use the same calls of the member as any client; client/recipes/queue.ts explains the recipes. The services add this:
  *
  *   - Lease 0 means a new lease of 60 s that is not kept alive: the key is gone when it expires.
  *   - Every failure of an admitted call has the code Unknown. In etcd, too, errors of the inner calls lose their code.
@@ -13,7 +13,7 @@
 import { ProtoError } from '../../base/proto.js';
 import type { CallOptions, EtcdClient } from '../../client/client.js';
 import { EtcdError } from '../../client/client.js';
-import { type ObservedLeader, observeLeader } from '../../client/election.js';
+import { type ObservedLeader, observeLeader } from '../../client/recipes/election.js';
 import {
   enter,
   leave,
@@ -25,7 +25,7 @@ import {
   type WireHeader,
   type WireKeyValue,
   waitForOwnership,
-} from '../../client/queue.js';
+} from '../../client/recipes/queue.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
 import { decode, encode, type Message } from '../../wire/schema.js';

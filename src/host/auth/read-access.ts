@@ -1,6 +1,6 @@
 /** The keys that a user may read, for features that reveal keys without reading them. The latest member decides. */
 import { EtcdError } from '../../client/channel.js';
-import { parseRange } from '../../client/ranges.js';
+import { parseRange } from '../../client/kv/ranges.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { Cell, type KeySpan } from '../../transport/control.js';

@@ -1,6 +1,6 @@
 /** Decides whether a request satisfies the matchers of a rule or trace. Pure. */
 import { compareBytes, EMPTY_BYTES, isOpenEnded, utf8Encode } from '../../base/bytes.js';
-import { parseRange } from '../../client/ranges.js';
+import { parseRange } from '../../client/kv/ranges.js';
 import { proxyName } from './options.js';
 import type { RequestSummary } from './request.js';
 import type { RequestKey, RequestMatcher, RequestMethod } from './types.js';

@@ -1,6 +1,6 @@
 /** Keeps an object graph up to date with one watch on etcd, across leader changes and compactions. */
-import type { KeyValue } from '../../client/results.js';
-import type { Watch } from '../../client/watch.js';
+import type { KeyValue } from '../../client/kv/results.js';
+import type { Watch } from '../../client/watch/watch.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { ControlPlaneContext } from '../context.js';

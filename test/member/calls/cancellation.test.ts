@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { EMPTY_BYTES } from '../../../src/base/bytes.js';
-import { encodePut } from '../../../src/client/kv-requests.js';
+import { encodePut } from '../../../src/client/kv/requests.js';
 import { Member } from '../../../src/member/server/member.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { EnvelopeKind, FLAG_END, FLAG_INTERNAL } from '../../../src/transport/envelope.js';

@@ -1,7 +1,7 @@
 /** Each kind of invalid record of a remote peer is reported to the host and leaves the member's log as it was. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { encodePut } from '../../../src/client/kv-requests.js';
+import { encodePut } from '../../../src/client/kv/requests.js';
 import { encodeConfChange } from '../../../src/member/raft/conf-change-codec.js';
 import { ConfChangeType, type Entry, EntryType, type Message, MessageType } from '../../../src/member/raft/types.js';
 import { encodeSmallValue, smallKey } from '../../../src/member/store/tables.js';

@@ -1,6 +1,6 @@
 /** Every change of the store, from a watch that bypasses the simulated network. It is the reference of the checks. */
 import type { WatchEvent } from '../../../src/client/client.js';
-import { retryTransient } from '../../../src/client/retry.js';
+import { retryTransient } from '../../../src/client/retry/steps.js';
 import { sleep } from '../../../src/runtime/clock.js';
 import type { World } from './world.js';
 

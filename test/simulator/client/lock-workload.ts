@@ -1,8 +1,8 @@
 /** Leases, locks and elections, and their checks. */
 import { type EtcdClient, type Lease, LeaseLostError, type LockOptions } from '../../../src/client/client.js';
 import { isTimeout, isTransient } from '../../../src/client/errors.js';
-import type { Ownership } from '../../../src/client/ownership.js';
-import { retryTransient } from '../../../src/client/retry.js';
+import type { Ownership } from '../../../src/client/recipes/ownership.js';
+import { retryTransient } from '../../../src/client/retry/steps.js';
 import { type History, stateAt } from './history.js';
 import type { Check, World } from './world.js';
 

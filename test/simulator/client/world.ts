@@ -2,7 +2,7 @@
 import { Prng } from '../../../src/base/prng.js';
 import type { Channel } from '../../../src/client/channel.js';
 import { EtcdClient } from '../../../src/client/client.js';
-import { RemoteChannel } from '../../../src/client/remote.js';
+import { RemoteChannel } from '../../../src/client/remote/channel.js';
 import { inProcessClient } from '../../../src/host/endpoint/in-process.js';
 import { SERVER_CONTEXT } from '../../../src/host/member/call.js';
 import type { MemberPort } from '../../../src/host/member/port.js';

@@ -3,7 +3,7 @@
  * transactions and linearizable reads at all members in turn, while many watchers are idle and one receives the writes.
  */
 import type { EtcdClient } from '../../../client/client.js';
-import type { Watch } from '../../../client/watch.js';
+import type { Watch } from '../../../client/watch/watch.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { withTimeout } from '../../../runtime/retry.js';
 import { connectTo } from '../../connect/server.js';

@@ -5,7 +5,7 @@
  * deletions of its keys come from the source's history, so a wrong response about a lease cannot delete a key.
  */
 import { type EtcdClient, EtcdError, GrpcCode } from '../../../client/client.js';
-import { LeaseKeeper } from '../../../client/keep-alive.js';
+import { LeaseKeeper } from '../../../client/lease/keep-alive.js';
 import { foreignWriteError } from './errors.js';
 import { listLeases } from './lease-list.js';
 

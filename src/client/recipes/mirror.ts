@@ -1,0 +1,361 @@
+/**
+ * A local copy of a range.
+ *
+ *   load the range at a revision -> watch from the next one -> compaction, restore or a stalled watch -> load again
+ *
+ * Invariant: between two turns of the event loop, and in every listener, the map equals the range at `revision`. A
+ * revision is applied as a whole, and a load replaces the map only when it is complete.
+ */
+import { equalBytes } from '../../base/bytes.js';
+import type { Clock } from '../../runtime/clock.js';
+import { BYTES, mustBe } from '../../runtime/value-rules.js';
+import { GrpcCode } from '../../wire/errors.js';
+import { CALL_OPTIONS, checkArgument, checkOptions, invalidArgument } from '../arguments.js';
+import { withCallerStack } from '../call.js';
+import { type CallOptions, EtcdError } from '../channel.js';
+import { ClusterChangedError } from '../errors.js';
+import type { RangeStreamOptions } from '../kv/range-stream.js';
+import { type Bytes, copyRange, type Range } from '../kv/ranges.js';
+import type { RangeOptions } from '../kv/requests.js';
+import type { KeyValue, RangeResult } from '../kv/results.js';
+import { type RetryPolicy, retryLimits, retryTransient } from '../retry/steps.js';
+import { orAborted, Scope } from '../scope.js';
+import type { Watch, WatchBatch, WatchOptions } from '../watch/watch.js';
+import { KeyMap } from './key-map.js';
+
+/** The change of one key in a {@link Mirror}. */
+export interface MirrorChange {
+  /** The key, decoded as UTF-8. */
+  readonly key: string;
+  /** The new key-value pair, or undefined if the key was deleted. */
+  readonly current: KeyValue | undefined;
+  /** The pair that the mirror had before, or undefined if the key is new. */
+  readonly previous: KeyValue | undefined;
+}
+
+/** The part of EtcdClient that a mirror needs. */
+export interface MirrorClient {
+  getAll(range: Range, options: RangeOptions): Promise<RangeResult>;
+  stream(range: Range, options: RangeStreamOptions): AsyncIterable<KeyValue>;
+  watch(range: Range, options: WatchOptions): Watch;
+}
+
+/** How long `sync` waits for a watch that delivers nothing, before it loads the range from a server that responds. */
+const STALL_TIMEOUT_MS = 5_000;
+
+/**
+ * A read-only local map of a range, which follows the store. It always equals the range at {@link Mirror.revision},
+ * and loads the range again after a compaction or restore. It keeps the process alive until it is closed.
+ *
+ * @example
+ * using services = await client.mirror({ prefix: 'services/' });
+ * services.onChange(changes => console.log(changes.map(({ key }) => key)));
+ * await client.put('services/a', 'up');
+ * await services.sync();
+ * console.log(services.get('services/a')?.value); // up
+ */
+export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
+  readonly #client: MirrorClient;
+  readonly #clock: Clock;
+  readonly #range: Range;
+  readonly #listeners = new Set<{ readonly listener: (changes: readonly MirrorChange[]) => void }>();
+  /** Aborted when the mirror is closed or has failed. */
+  readonly #stop = new AbortController();
+  readonly #lost = new AbortController();
+  #pairs = new KeyMap();
+  #revision = 0;
+  /** The watch that follows the last load. Undefined during a load. */
+  #watch: Watch | undefined;
+  /** Wake the calls of `sync` after the next batch or load. */
+  readonly #waiters = new Set<() => void>();
+
+  private constructor(client: MirrorClient, clock: Clock, range: Range) {
+    this.#client = client;
+    this.#clock = clock;
+    this.#range = copyRange(range);
+  }
+
+  /**
+   * Loads a range and starts to follow it. Applications call `client.mirror()` instead.
+   *
+   * @internal
+   */
+  static async open(client: MirrorClient, clock: Clock, range: Range, options?: CallOptions): Promise<Mirror> {
+    checkOptions(options, CALL_OPTIONS);
+    const mirror = new Mirror(client, clock, range);
+    const scope = new Scope(clock, options);
+    try {
+      const watch = await mirror.#load({ signal: scope.signal, ...retryLimits(options) });
+      void mirror.#follow(watch);
+      // The server may refuse to watch a range that it has read.
+      const created = watch.created.catch(error => isHistoryLost(error) || Promise.reject(error));
+      await orAborted(created, scope.signal);
+      return mirror;
+    } catch (error) {
+      mirror.close();
+      throw error;
+    } finally {
+      scope.end();
+    }
+  }
+
+  /** The number of keys. */
+  get size(): number {
+    return this.#pairs.size;
+  }
+
+  /** The revision at which the store's range equals this map. It decreases only after the store was restored. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /**
+   * A signal that is aborted when the mirror can no longer follow the store, for example because the client was closed
+   * or a permission was revoked. The map then keeps its last state. {@link Mirror.close} does not abort it.
+   */
+  get lost(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  /**
+   * Looks up a key without a request.
+   *
+   * @param key - The entire key, including the prefix of the range.
+   * @returns The key-value pair, or undefined if the mirror does not have the key.
+   */
+  get(key: Bytes): KeyValue | undefined {
+    return this.#pairs.get(checkArgument(key, 'key', BYTES));
+  }
+
+  /**
+   * Checks for a key without a request.
+   *
+   * @param key - The entire key, including the prefix of the range.
+   * @returns True if the mirror has the key.
+   */
+  has(key: Bytes): boolean {
+    return this.get(key) !== undefined;
+  }
+
+  /**
+   * Iterates over the key-value pairs as they are now. Later changes do not affect the iteration.
+   *
+   * @returns The pairs in ascending key order.
+   */
+  values(): IterableIterator<KeyValue> {
+    return this.#pairs.sorted().values();
+  }
+
+  /**
+   * Iterates over the keys as they are now.
+   *
+   * @returns The keys in ascending order, decoded as UTF-8.
+   */
+  keys(): IterableIterator<string> {
+    return Array.from(this.values(), kv => kv.key).values();
+  }
+
+  /**
+   * Iterates over the entries as they are now.
+   *
+   * @returns `[key, pair]` for each key, in ascending key order.
+   */
+  entries(): IterableIterator<[string, KeyValue]> {
+    return Array.from(this.values(), (kv): [string, KeyValue] => [kv.key, kv]).values();
+  }
+
+  /** Iterates like {@link Mirror.entries}. */
+  [Symbol.iterator](): IterableIterator<[string, KeyValue]> {
+    return this.entries();
+  }
+
+  /**
+   * Calls a listener after each change of the map, with all changes of one revision or of one reload. A listener that
+   * throws causes an unhandled rejection, and does not affect the mirror.
+   *
+   * @param listener - Receives the changes. The map already contains them.
+   * @returns A function that removes the listener.
+   */
+  onChange(listener: (changes: readonly MirrorChange[]) => void): () => void {
+    if (typeof listener !== 'function') throw invalidArgument(`listener ${mustBe('a function', listener)}`);
+    const registration = { listener };
+    this.#listeners.add(registration);
+    return () => void this.#listeners.delete(registration);
+  }
+
+  /**
+   * Waits until the mirror has every write that any client had acknowledged before this call. It costs the server about
+   * as much as a read of the range.
+   *
+   * @param options - Abort signal and timeout.
+   * @throws {@link EtcdError} if the mirror is closed or lost, or the timeout elapses.
+   */
+  sync(options?: CallOptions): Promise<void> {
+    return withCallerStack(this.#sync(options), options);
+  }
+
+  /** Stops following the store. The map keeps its last state. */
+  close(): void {
+    this.#stop.abort(new EtcdError(GrpcCode.Canceled, 'the mirror is closed'));
+  }
+
+  /** Closes the mirror at the end of a `using` block. */
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  async #follow(first: Watch): Promise<void> {
+    const { signal } = this.#stop;
+    try {
+      for (let watch = first; ; watch = await this.#load({ signal })) {
+        try {
+          for await (const batch of watch.batches()) this.#apply(batch);
+        } catch (error) {
+          if (!isHistoryLost(error)) throw error;
+        }
+        this.#watch = undefined;
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#stop.abort(error);
+      this.#lost.abort(error);
+    }
+  }
+
+  /** Replaces the map with the current range, and returns the watch that continues from there. */
+  async #load(policy: RetryPolicy): Promise<Watch> {
+    const { signal } = policy;
+    for (;;) {
+      try {
+        const { pairs, revision } = await retryTransient(this.#clock, policy, options => this.#read(options));
+        signal.throwIfAborted();
+        const options = { startRevision: revision + 1, progressNotify: true, signal: this.#stop.signal };
+        const watch = this.#client.watch(this.#range, options).followFailovers();
+        const changes = this.#listeners.size > 0 ? listChanges(this.#pairs, pairs) : [];
+        [this.#pairs, this.#revision, this.#watch] = [pairs, revision, watch];
+        this.#notify(changes);
+        this.#wakeWaiters();
+        return watch;
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!isHistoryLost(error)) throw error;
+      }
+    }
+  }
+
+  async #read(options: Required<CallOptions>): Promise<{ pairs: KeyMap; revision: number }> {
+    const { revision } = await this.#client.getAll(this.#range, { countOnly: true, ...options });
+    const pairs = new KeyMap();
+    for await (const kv of this.#client.stream(this.#range, { revision, signal: options.signal })) pairs.set(kv);
+    return { pairs, revision };
+  }
+
+  #apply({ events, isProgress, revision: progressRevision }: WatchBatch): void {
+    let changes: MirrorChange[] = [];
+    for (const [at, { type, kv, revision }] of events.entries()) {
+      // `sync` may have advanced the revision past changes that cancel each other.
+      if (revision <= this.#revision) continue;
+      if (changes.length === 0 && this.#stop.signal.aborted) return;
+      const previous = this.#pairs.get(kv.keyBytes);
+      if (type === 'delete') this.#pairs.delete(kv.keyBytes);
+      changes.push({ key: kv.key, current: type === 'put' ? this.#pairs.set(kv) : undefined, previous });
+      if (events[at + 1]?.revision === revision) continue;
+      this.#revision = revision;
+      this.#notify(changes);
+      changes = [];
+    }
+    if (isProgress) this.#revision = Math.max(this.#revision, progressRevision);
+    this.#wakeWaiters();
+  }
+
+  #notify(changes: readonly MirrorChange[]): void {
+    if (changes.length === 0) return;
+    for (const { listener } of [...this.#listeners]) {
+      try {
+        listener(changes);
+      } catch (error) {
+        void Promise.reject(error);
+      }
+    }
+  }
+
+  async #sync(options: CallOptions | undefined): Promise<void> {
+    checkOptions(options, CALL_OPTIONS);
+    const scope = new Scope(this.#clock, options, this.#stop.signal);
+    const policy = { signal: scope.signal, ...retryLimits(options) };
+    try {
+      while (!(await this.#catchUp(policy))) {
+        if (this.#watch === undefined) await this.#waitForProgress(scope.signal);
+      }
+    } finally {
+      scope.end();
+    }
+  }
+
+  /**
+   * Returns false if the range is being loaded again meanwhile.
+   *
+   * Old servers answer a progress request too early, and proxies not at all, so a read finds the target instead: the
+   * range's last put and its number of keys. A map that has that put has all keys of the target with their values. If
+   * it also has no more keys, it equals the target.
+   */
+  async #catchUp(policy: RetryPolicy): Promise<boolean> {
+    const watch = this.#watch;
+    const known = this.#revision;
+    const { signal } = policy;
+    const lastPut = { minModRevision: known + 1, sortBy: 'modRevision', descending: true, limit: 1 } as const;
+    const read = (options: CallOptions) => this.#client.getAll(this.#range, { ...lastPut, keysOnly: true, ...options });
+    const { revision, count, kvs } = await retryTransient(this.#clock, policy, read);
+    const isRestored = revision < known;
+    while (watch !== undefined && this.#watch === watch) {
+      const isEqual = this.#revision >= (kvs[0]?.modRevision ?? 0) && this.#pairs.size === count;
+      if (!isRestored && (isEqual || this.#revision >= revision)) {
+        this.#revision = Math.max(this.#revision, revision);
+        return true;
+      }
+      if (!isRestored && (await this.#waitForProgress(signal))) continue;
+      // `#follow` loads the range when its watch ends.
+      if (this.#watch === watch) this.#watch = undefined;
+      watch.cancel();
+    }
+    return false;
+  }
+
+  /** Waits for the next batch or load. Returns false after `STALL_TIMEOUT_MS`. */
+  async #waitForProgress(signal: AbortSignal): Promise<boolean> {
+    let wake = (): void => {};
+    const progress = new Promise<void>(resolve => {
+      wake = resolve;
+    });
+    const wait = new Scope(this.#clock, { signal, timeoutMs: STALL_TIMEOUT_MS });
+    this.#waiters.add(wake);
+    await orAborted(progress, wait.signal).catch(() => {});
+    this.#waiters.delete(wake);
+    wait.end();
+    signal.throwIfAborted();
+    return !wait.signal.aborted;
+  }
+
+  #wakeWaiters(): void {
+    for (const wake of this.#waiters) wake();
+  }
+}
+
+/** Returns true if the revision of a read or watch is compacted, or belongs to a store that was restored or replaced. */
+function isHistoryLost(error: unknown): boolean {
+  return error instanceof ClusterChangedError || (error instanceof EtcdError && error.code === GrpcCode.OutOfRange);
+}
+
+function listChanges(before: KeyMap, after: KeyMap): MirrorChange[] {
+  const changes: MirrorChange[] = [];
+  for (const previous of before.sorted()) {
+    if (after.get(previous.keyBytes) === undefined) changes.push({ key: previous.key, current: undefined, previous });
+  }
+  for (const current of after.sorted()) {
+    const previous = before.get(current.keyBytes);
+    // Revisions repeat after a restore.
+    const isSame = previous?.modRevision === current.modRevision && equalBytes(previous.valueBytes, current.valueBytes);
+    if (!isSame) changes.push({ key: current.key, current, previous });
+  }
+  return changes;
+}

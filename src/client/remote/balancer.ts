@@ -1,0 +1,121 @@
+/**
+ * Chooses the endpoint of a client's calls.
+ *
+ * All calls go to one endpoint until a failover, and then to the next one, round-robin. Every move starts a new epoch.
+ * A call reports a failure with the epoch in which it started, so any number of calls that fail together cause one move.
+ */
+import { type Clock, sleep } from '../../runtime/clock.js';
+import { endpointsOf, type InternalConnectOptions } from '../connect-options.js';
+import { NoConnectionError } from '../errors.js';
+import type { Connection } from '../grpc/connection.js';
+import type { Network } from '../grpc/network.js';
+import { Scope } from '../scope.js';
+import { Endpoint } from './endpoint.js';
+
+const CONNECT_TIMEOUT_MS = 5_000;
+/** Minimum time to wait for one endpoint before the next one is tried. */
+const ENDPOINT_TIMEOUT_MIN_MS = 500;
+/** Delay after a round in which no endpoint accepted a connection. */
+const ROUND_DELAY_MS = 50;
+
+export class Balancer {
+  /** How long a call tries to reach a server. */
+  readonly connectTimeoutMs: number;
+  readonly #clock: Clock;
+  readonly #endpoints: readonly Endpoint[];
+  #current = 0;
+  #epoch = 0;
+  /** Aborted when the epoch ends. */
+  #epochEnd = new AbortController();
+
+  /** Throws a TypeError for an invalid endpoint, certificate or key. */
+  constructor(options: InternalConnectOptions, network: Network) {
+    this.connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
+    this.#clock = network.clock;
+    this.#endpoints = endpointsOf(options).map(address => new Endpoint(address, options, network));
+  }
+
+  get endpointCount(): number {
+    return this.#endpoints.length;
+  }
+
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  /** The connection for new calls, if there is one. */
+  get connection(): Connection | undefined {
+    return this.#endpoint.connection;
+  }
+
+  /**
+   * Waits for one round of the endpoints, or until `connection` is set or the epoch has ended. The wait does not keep the
+   * process alive. Rejects with NoConnectionError if the round has failed and `giveUpAtMs` has passed.
+   */
+  async connect(giveUpAtMs: number, signal: AbortSignal): Promise<void> {
+    const count = this.#endpoints.length;
+    const endpointTimeoutMs = Math.max(this.connectTimeoutMs / count, ENDPOINT_TIMEOUT_MIN_MS);
+    const round = new Scope(this.#clock, { signal }, this.#epochEnd.signal);
+    try {
+      for (let i = 0; i < count && !round.signal.aborted; i++) {
+        const position = (this.#current + i) % count;
+        const endpoint = this.#endpoints[position] as Endpoint;
+        const leftMs = giveUpAtMs - this.#clock.nowMs();
+        if (endpoint.connection === undefined && (i === 0 || leftMs > 0)) {
+          await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), round.signal);
+        }
+        if (endpoint.connection === undefined || round.signal.aborted) continue;
+        if (i > 0) this.#moveTo(position);
+        return;
+      }
+      signal.throwIfAborted();
+      if (round.signal.aborted) return;
+      if (this.#clock.nowMs() >= giveUpAtMs) throw this.describeFailures();
+      await sleep(this.#clock, ROUND_DELAY_MS, { signal, ref: false });
+    } finally {
+      round.end();
+    }
+  }
+
+  /**
+   * Sends later calls to the next endpoint, unless `epoch` has ended. Returns true if it has done so. Unless
+   * `keepConnection` is set, calls that return to the current endpoint use a new connection.
+   */
+  failOver(epoch: number, keepConnection = false): boolean {
+    if (epoch !== this.#epoch) return false;
+    const endpoint = this.#endpoint;
+    this.#moveTo((this.#current + 1) % this.#endpoints.length);
+    if (!keepConnection) endpoint.replaceConnection();
+    return true;
+  }
+
+  /** Returns the error that tells why each endpoint has no connection. */
+  describeFailures(): NoConnectionError {
+    const addressesByFailure = new Map<string, string[]>();
+    for (const { address, lastFailure } of this.#endpoints) {
+      addressesByFailure.set(lastFailure, [...(addressesByFailure.get(lastFailure) ?? []), address]);
+    }
+    const parts = [...addressesByFailure].map(([failure, addresses]) => `${addresses.join(', ')}: ${failure}`);
+    return new NoConnectionError(
+      `no connection to ${parts.join('; ')}`,
+      this.#endpoints.some(endpoint => endpoint.hasEverConnected),
+    );
+  }
+
+  /** Closes every socket without waiting for the servers. */
+  close(): void {
+    for (const endpoint of this.#endpoints) endpoint.close();
+  }
+
+  get #endpoint(): Endpoint {
+    return this.#endpoints[this.#current] as Endpoint;
+  }
+
+  #moveTo(position: number): void {
+    const ended = this.#epochEnd;
+    this.#current = position;
+    this.#epoch += 1;
+    this.#epochEnd = new AbortController();
+    ended.abort();
+  }
+}
