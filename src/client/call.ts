@@ -8,9 +8,12 @@
 import { EMPTY_BYTES } from '../base/bytes.js';
 import type { OptionRules } from '../runtime/option-rules.js';
 import { Method } from '../wire/methods.js';
+import type { RequestHints } from '../wire/request-hints.js';
 import { CALL_OPTIONS, checkOptions } from './arguments.js';
 import { type CallOptions, type Channel, EtcdError } from './channel.js';
 import { fromDecodeError, fromReadError } from './errors.js';
+import type { RequestOptions } from './retry/attempts.js';
+import { classify, type Failure } from './retry/failure.js';
 
 /** Encodes the request of a call and decodes its response. */
 export interface CallCodec<Result> {
@@ -18,6 +21,7 @@ export interface CallCodec<Result> {
   readonly decode: (response: Uint8Array) => Result;
   /** The rules for the call's options. Defaults to `CALL_OPTIONS`. */
   readonly options?: OptionRules;
+  readonly hints?: RequestHints;
 }
 
 /** Encodes a request that has no fields. */
@@ -33,14 +37,32 @@ export async function call<Result>(
   channel: Channel,
   method: Method,
   options: CallOptions | undefined,
-  { encode, decode, options: rules = CALL_OPTIONS }: CallCodec<Result>,
+  { encode, decode, options: rules = CALL_OPTIONS, hints }: CallCodec<Result>,
 ): Promise<Result> {
   try {
     checkOptions(options, rules);
-    return decode(await channel.unary(method, encode(), options));
+    return decode(await channel.unary(method, encode(), hints === undefined ? options : { ...options, ...hints }));
   } catch (error) {
     const isRead = method === Method.KvRange || method === Method.KvTxn;
     throw setCallerStack(isRead ? fromReadError(error) : error, options, call);
+  }
+}
+
+/** Sends a request. Before it rejects, it calls `onUnknownOutcome` if the request may have been applied. */
+export async function sendTracked(
+  channel: Channel,
+  method: Method,
+  request: Uint8Array,
+  options: RequestOptions,
+  onUnknownOutcome?: () => void,
+): Promise<Uint8Array> {
+  const failures: Failure[] = [];
+  const tracked: RequestOptions = { ...options, onFailure: failure => failures.push(failure) };
+  try {
+    return await channel.unary(method, request, tracked);
+  } catch (error) {
+    if ((failures.at(-1) ?? classify(error)).outcome === 'unknown') onUnknownOutcome?.();
+    throw error;
   }
 }
 

@@ -2,7 +2,7 @@
 import type { Clock } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { GrpcCode } from '../wire/errors.js';
-import { Method } from '../wire/methods.js';
+import type { Method } from '../wire/methods.js';
 
 /** The options that every call accepts. Without them, only the server's request timeout limits a call. */
 export interface CallOptions {
@@ -14,26 +14,6 @@ export interface CallOptions {
    */
   readonly timeoutMs?: number;
 }
-
-/** Idempotent RPCs, which are safe to retry when the outcome is unknown. */
-export const IDEMPOTENT_METHODS: ReadonlySet<number> = new Set([
-  Method.KvRange,
-  Method.LeaseTimeToLive,
-  Method.LeaseLeases,
-  Method.MemberList,
-  Method.Status,
-  Method.Hash,
-  Method.HashKv,
-  Method.AuthStatus,
-  Method.UserGet,
-  Method.UserList,
-  Method.RoleGet,
-  Method.RoleList,
-  Method.Leader,
-  Method.HealthCheck,
-  // An additional login has no visible effect.
-  Method.Authenticate,
-]);
 
 /** Receives the responses of a stream. */
 export interface StreamListener {
@@ -79,6 +59,30 @@ export interface ClientStream {
    * @internal
    */
   setRef?(holdsProcess: boolean): void;
+  /**
+   * False if a new stream would use another connection.
+   *
+   * @internal
+   */
+  readonly isCurrent?: boolean;
+  /**
+   * True if the client has left the stream's server because of a failure.
+   *
+   * @internal
+   */
+  readonly hasFailedOver?: boolean;
+  /**
+   * The bytes that have arrived over the network, including those of an incomplete message.
+   *
+   * @internal
+   */
+  readonly bytesRead?: number | undefined;
+  /**
+   * Reports that the server has not responded in time, so that later calls prefer another one.
+   *
+   * @internal
+   */
+  reportTimeout?(): void;
 }
 
 /** The options of {@link Channel.stream}. */
@@ -120,6 +124,19 @@ export interface Channel {
    */
   readonly clock?: Clock;
   /**
+   * Whether the servers are reached over a network. They then limit the number of streams, may be proxies, and may hang
+   * without notice.
+   *
+   * @internal
+   */
+  readonly isRemote?: boolean;
+  /**
+   * Whether the process may exit while streams are open. The timers that belong to streams are then unreferenced.
+   *
+   * @internal
+   */
+  readonly hasBackgroundStreams?: boolean;
+  /**
    * The clients whose deadlines the cluster can advance. A client is in this set while it keeps a lease alive.
    *
    * @internal
@@ -155,21 +172,8 @@ export interface Channel {
    */
   isLoginRefusal?(error: EtcdError, stream: ClientStream | undefined): boolean;
   /**
-   * Checks whether a new stream would use the same connection as `stream`. Watches share streams only on channels that
-   * have this method; the others have no limit on the number of streams.
-   *
-   * @internal
-   */
-  isCurrent?(stream: ClientStream): boolean;
-  /**
-   * Reports that the server of `stream` has not responded in time, so that later calls prefer another one.
-   *
-   * @internal
-   */
-  reportTimeout?(stream: ClientStream): void;
-  /**
    * Keeps the process alive while a caller waits for a stream. Absent on channels whose open streams keep the process
-   * alive. If it is present, the timers that belong to streams must be unreferenced.
+   * alive.
    *
    * @param work - The promise that the caller waits for.
    * @returns A promise that settles like `work`.

@@ -317,7 +317,7 @@ export class EtcdClient {
    * });
    */
   stm<Result>(callback: (tx: StmTransaction) => Result | PromiseLike<Result>, options?: CallOptions): Promise<Result> {
-    return runStm(this, clockOf(this.channel), callback, options);
+    return runStm({ ...this.#context, getAll: this.getAll.bind(this) }, callback, options);
   }
 
   /**

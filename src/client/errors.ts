@@ -94,19 +94,14 @@ export class UnknownOutcomeError extends EtcdError {
   }
 }
 
-/** No endpoint has accepted a connection, so the request was not sent. Applications see a plain EtcdError. */
-export class NoConnectionError extends EtcdError {
-  readonly #hasEverConnected: boolean;
+/** Creates the error for a watch or renewal stream that its server has ended with the status OK. */
+export function streamEndedError(): EtcdError {
+  return new EtcdError(GrpcCode.Unavailable, 'the server has ended the stream');
+}
 
-  constructor(message: string, hasEverConnected: boolean) {
-    super(GrpcCode.Unavailable, message);
-    this.#hasEverConnected = hasEverConnected;
-  }
-
-  /** False if the client has never had a connection, so that its settings may be wrong. */
-  get hasEverConnected(): boolean {
-    return this.#hasEverConnected;
-  }
+/** Returns the entry of etcd's error table that has `message`. */
+export function findEtcdError(message: string): EtcdErrorCode | undefined {
+  return Object.values(EtcdErrorCode).find(code => etcdError(code).message === message);
 }
 
 /** Creates the EtcdError for an entry of etcd's error table. */
@@ -121,7 +116,7 @@ export function errorFromCode(code: EtcdErrorCode): EtcdError {
  */
 export function errorFromStatus(code: number, message: string): EtcdError {
   const isForwarded = code === GrpcCode.Unknown && message.startsWith('etcdserver: ');
-  const known = isForwarded ? Object.values(EtcdErrorCode).find(row => etcdError(row).message === message) : undefined;
+  const known = isForwarded ? findEtcdError(message) : undefined;
   return known === undefined ? new EtcdError(code, message) : errorFromCode(known);
 }
 
@@ -139,25 +134,6 @@ export function isLearnerRejection(error: unknown): boolean {
 export function isTimeout(error: unknown): boolean {
   if (error instanceof EtcdError) return error.code === GrpcCode.DeadlineExceeded;
   return (error as Error | null | undefined)?.name === 'TimeoutError';
-}
-
-/** The codes of an unavailable or silent server, and of a stream that a server or proxy has reset. */
-const TRANSIENT_CODES: ReadonlySet<number> = new Set([
-  GrpcCode.Unavailable,
-  GrpcCode.DeadlineExceeded,
-  GrpcCode.Internal,
-  GrpcCode.Canceled,
-]);
-/** The errors of an overload or a leader change that etcd sends with the code Unknown. */
-const TRANSIENT_MESSAGES: ReadonlySet<string> = new Set([
-  ...[EtcdErrorCode.RequestTooManyRequests, EtcdErrorCode.NotPrimaryLessor].map(code => etcdError(code).message),
-  'raft proposal dropped',
-]);
-
-/** Returns true if the same request may succeed later. Unless it is a NoConnectionError, it may have been applied. */
-export function isTransient(error: unknown): boolean {
-  if (!(error instanceof EtcdError) || error instanceof ClosedError) return false;
-  return TRANSIENT_CODES.has(error.code) || TRANSIENT_MESSAGES.has(error.message);
 }
 
 /** Converts etcd's error for a read at a compacted revision into a CompactedError. Returns any other error unchanged. */

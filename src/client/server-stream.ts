@@ -6,14 +6,7 @@
  * A slow consumer applies backpressure. Ending the iteration early cancels the call.
  */
 import type { Method } from '../wire/methods.js';
-import {
-  type CallOptions,
-  type Channel,
-  type ClientStream,
-  clockOf,
-  type EtcdError,
-  type StreamListener,
-} from './channel.js';
+import { type CallOptions, type Channel, clockOf, type EtcdError, type StreamListener } from './channel.js';
 import { isTimeout } from './errors.js';
 import { Scope } from './scope.js';
 
@@ -44,20 +37,16 @@ export async function* readStream(
       wake();
     },
   };
-  const open = (): ClientStream => {
-    const opened = channel.stream(method, listener);
-    opened.send(request);
-    opened.halfClose();
-    return opened;
-  };
-  let stream = open();
+  const stream = channel.stream(method, listener);
+  stream.send(request);
+  stream.halfClose();
   const onAbort = (): void => {
-    if (!hasStarted && isTimeout(scope.signal.reason)) channel.reportTimeout?.(stream);
+    if (!hasStarted && isTimeout(scope.signal.reason)) stream.reportTimeout?.();
     wake();
   };
   scope.signal.addEventListener('abort', onAbort);
   try {
-    for (let loginRetries = 0; ; ) {
+    for (;;) {
       scope.signal.throwIfAborted();
       const message = messages.shift();
       if (message !== undefined) {
@@ -65,13 +54,7 @@ export async function* readStream(
         yield message;
         continue;
       }
-      if (end?.error !== undefined) {
-        const canRetryLogin =
-          !hasStarted && loginRetries++ === 0 && channel.isLoginRefusal?.(end.error, stream) === true;
-        if (!canRetryLogin) throw end.error;
-        end = undefined;
-        stream = open();
-      }
+      if (end?.error !== undefined) throw end.error;
       if (end !== undefined) return;
       const woken = new Promise<void>(resolve => {
         wake = resolve;

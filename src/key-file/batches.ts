@@ -1,9 +1,11 @@
 /** Divides work into transactions that the server accepts. A server does not tell its limits, but rejects a request. */
+
 import { type CallOptions, clockOf, EtcdError } from '../client/channel.js';
 import type { EtcdClient, KeyValue } from '../client/client.js';
 import { hasEtcdMessage } from '../client/errors.js';
 import { retryLimits, retryTransient } from '../client/retry/steps.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
+import { Method } from '../wire/methods.js';
 
 /** The default of etcd's `--max-txn-ops`. */
 const OPERATIONS_MAX = 128;
@@ -61,7 +63,7 @@ export function retryCall<Result>(
   call: (options: CallOptions) => Promise<Result>,
 ): Promise<Result> {
   const policy = { ...retryLimits(undefined), signal: signal ?? new AbortController().signal };
-  return retryTransient(clockOf(client.channel), policy, call);
+  return retryTransient(clockOf(client.channel), Method.KvTxn, policy, call);
 }
 
 /** Reads the keys of a batch one by one, in one transaction. Unlike a range, that needs no permission for other keys. */

@@ -208,7 +208,7 @@ export class WorldCluster implements TestCluster {
     };
     // A call that is cut off when the run ends must not keep the process alive.
     const { awaited: _awaited, ...channel } = inProcessClient(port, settings).channel;
-    return channel;
+    return { ...channel, hasBackgroundStreams: false };
   }
 
   /** Clients are not told of a random pause, as in production. Leaving such a leader at once would hide their bugs. */

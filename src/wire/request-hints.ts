@@ -1,34 +1,35 @@
 /**
- * What kvorum's client tells the rules and traces of a cluster about a request, beyond etcd's protocol. Servers ignore
- * unknown metadata and unknown fields, so hints change no result.
+ * What kvorum's client tells the rules and traces of a cluster about a request, beyond etcd's protocol. Hints are gRPC
+ * metadata, which etcd neither interprets nor stores.
  */
-import { concatBytes, EMPTY_BYTES } from '../base/bytes.js';
-import { ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
+import { ProtoReader, WireType } from '../base/proto.js';
 
-/** The metadata that marks a call as one that a kvorum command makes for itself. Its value is `true`. */
-export const INTERNAL_METADATA = 'kvorum-internal';
-
-/** Fields for any request, far above the numbers that etcd's messages use. Their values are bytes. */
-export const Hint = {
+export interface RequestHints {
+  /** Marks a request that kvorum makes for itself. */
+  readonly isInternal?: boolean;
   /** The name of the lock or election that the request releases. */
-  LockName: 1001,
-  /** Marks a read that the client makes for itself, on the connection of its application. It has no value. */
-  Internal: 1002,
-} as const;
-export type Hint = (typeof Hint)[keyof typeof Hint];
-
-/** Returns an encoded request with one more field. */
-export function withHint(request: Uint8Array, hint: Hint, value = EMPTY_BYTES): Uint8Array {
-  const writer = new ProtoWriter(value.length + 16);
-  writer.messageField(hint, value);
-  return concatBytes(request, writer.view());
+  readonly lockName?: Uint8Array | undefined;
 }
 
-/** Returns a copy of the value that {@link withHint} has added, if any. Throws ProtoError. */
-export function readHint(request: Uint8Array, hint: Hint): Uint8Array | undefined {
+/** Its value is `true`. */
+export const INTERNAL_METADATA = 'kvorum-internal';
+export const LOCK_NAME_METADATA = 'kvorum-lock-name-bin';
+
+/** Servers and proxies limit the size of headers. The beginning of a longer name still matches the rules on a prefix. */
+const LOCK_NAME_BYTES_MAX = 1024;
+
+export function encodeLockName(name: Uint8Array): string {
+  return btoa(String.fromCharCode(...name.subarray(0, LOCK_NAME_BYTES_MAX)));
+}
+
+/** The protobuf fields in which the client of 0.2.0 sends the same hints. */
+export const HintField = { LockName: 1001, Internal: 1002 } as const;
+
+/** Returns a copy of the field's value, if the request has it. Throws ProtoError. */
+export function readHintField(request: Uint8Array, field: number): Uint8Array | undefined {
   for (const reader = new ProtoReader(request); reader.more(); ) {
     const tag = reader.tag();
-    if (tag === hint * 8 + WireType.Bytes) return new Uint8Array(reader.bytes());
+    if (tag === field * 8 + WireType.Bytes) return new Uint8Array(reader.bytes());
     reader.skip(tag); // the fields of the request itself
   }
   return undefined;

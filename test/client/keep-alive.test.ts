@@ -141,7 +141,7 @@ test('LeaseKeeper keeps a lease over a link whose round trip takes 60% of the TT
 test('LeaseKeeper does not fail over a second time if calls have already left its endpoint', context => {
   const { channel, keep, advance } = start(context);
   keep(1n, 9);
-  Object.assign(channel, { isCurrent: () => false });
+  channel.streams[0]!.isCurrent = false;
   advance(4_500);
   assert.equal(channel.streams[1]?.options.failover, false);
 });

@@ -7,6 +7,8 @@ export class ScriptedStream implements ClientStream {
   readonly requests: Uint8Array[] = [];
   canceled = false;
   paused = false;
+  isCurrent = true;
+  hasFailedOver = false;
 
   constructor(
     readonly method: Method,

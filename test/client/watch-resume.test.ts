@@ -55,13 +55,12 @@ test('after a failover, only a watch that follows failovers moves to the new ser
   followGlobalTimers(context);
   context.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] });
   const channel = new ScriptedChannel();
-  let current = 0;
-  Object.assign(channel, { isCurrent: (stream: ScriptedStream) => channel.streams.indexOf(stream) >= current });
+  Object.assign(channel, { isRemote: true });
   using _staying = new Watch(channel, 'stays', {});
   using _following = new Watch(channel, 'follows', { startRevision: 5 }).followFailovers();
   context.mock.timers.tick(60_000);
   assert.equal(channel.streams.length, 1);
-  current = 1;
+  Object.assign(channel.streams[0]!, { isCurrent: false, hasFailedOver: true });
   context.mock.timers.tick(60_000);
   assert.deepEqual(
     channel.streams.map(stream => [stream.canceled, startRevisionOf(stream)]),

@@ -9,7 +9,7 @@ import { type Clock, defer } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { GrpcCode } from '../../wire/errors.js';
 import type { MessageLimits } from '../connect-options.js';
-import { MessageReader } from './framing.js';
+import { frameMessage, MessageReader } from './framing.js';
 import { Http2Code, type Status, statusFromHeaders, statusFromHttp, statusFromReset } from './status.js';
 
 export interface CallListener {
@@ -36,6 +36,7 @@ const INVALID_FRAMING: Status = {
 const BYTES_AS_TEXT = 'latin1';
 
 export class GrpcCall {
+  bytesRead = 0;
   readonly #stream: ClientHttp2Stream;
   readonly #limits: MessageLimits | undefined;
   readonly #owner: CallOwner;
@@ -66,8 +67,9 @@ export class GrpcCall {
     stream.on('error', ignore);
   }
 
-  /** Sends a framed message. The messages of one microtask are written together. */
-  send(frame: Buffer): void {
+  /** Sends a message. The messages of one microtask are written together. */
+  send(message: Uint8Array): void {
+    const frame = frameMessage(message);
     if (!this.#admit(frame)) return;
     if (this.#unsent === undefined) {
       this.#unsent = [];
@@ -144,6 +146,7 @@ export class GrpcCall {
 
   #onData(chunk: Buffer | string): void {
     if (this.#isEnded) return;
+    this.bytesRead += chunk.length;
     const messages = this.#reader.read(typeof chunk === 'string' ? Buffer.from(chunk, BYTES_AS_TEXT) : chunk);
     if (messages === undefined) return this.finish(this.#status?.code ? this.#status : INVALID_FRAMING);
     const max = this.#limits?.receiveBytes ?? Number.POSITIVE_INFINITY;

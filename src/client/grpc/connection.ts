@@ -1,9 +1,10 @@
 /**
  * An established HTTP/2 connection and its calls.
  *
- *     ready ── GOAWAY, drain() ──> draining ── last call ends ──> destroyed
+ *     ready ── GOAWAY, or replaced ──> no new calls ── last call ends ──> destroyed
  *
- * A socket error, a missed ping and `destroy()` lead to `destroyed` from both other states.
+ * A socket error, a missed ping and `destroy()` lead to `destroyed` from both other states. A replaced connection can
+ * become ready again.
  */
 
 import type { ClientHttp2Session, OutgoingHttpHeaders } from 'node:http2';
@@ -11,7 +12,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { INTERNAL_METADATA } from '../../wire/request-hints.js';
+import { encodeLockName, INTERNAL_METADATA, LOCK_NAME_METADATA, type RequestHints } from '../../wire/request-hints.js';
 import type { MessageLimits } from '../connect-options.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import { Keepalive } from './keepalive.js';
@@ -34,6 +35,7 @@ export interface CallHeaders {
   readonly token: string;
   readonly requireLeader?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
+  readonly hints?: RequestHints | undefined;
 }
 
 export interface ConnectionSettings {
@@ -59,6 +61,7 @@ export class Connection implements CallOwner {
   /** The status of the streams after that one. */
   #refusal = REFUSED;
   #isDraining = false;
+  #isReplaced = false;
   #isDestroyed = false;
 
   constructor({ session, socket }: Dialed, settings: ConnectionSettings) {
@@ -71,19 +74,24 @@ export class Connection implements CallOwner {
       if (code === Http2Code.EnhanceYourCalm && data?.toString() === 'too_many_pings') settings.onTooManyPings();
       this.#lastStreamId = lastStreamId;
       this.#refusal = code === Http2Code.NoError && lastStreamId > 0 ? RECYCLED : REFUSED;
-      this.drain();
+      this.#drain();
     });
     // Node has closed the streams by then, and each call finds its own status.
-    session.on('close', () => this.drain());
+    session.on('close', () => this.#drain());
   }
 
   /** True if the connection accepts new calls. */
   get isReady(): boolean {
+    return !this.#isReplaced && this.isUsable;
+  }
+
+  /** True if the server would accept new calls. */
+  get isUsable(): boolean {
     return !(this.#isDraining || this.#session.closed || this.#session.destroyed);
   }
 
   /** Starts a call. The connection must be ready. */
-  startCall({ path, token, requireLeader, timeoutMs }: CallHeaders, listener: CallListener): GrpcCall {
+  startCall({ path, token, requireLeader, timeoutMs, hints }: CallHeaders, listener: CallListener): GrpcCall {
     keepNodeTicksRunning();
     const headers: OutgoingHttpHeaders = {
       ':method': 'POST',
@@ -94,14 +102,15 @@ export class Connection implements CallOwner {
     };
     if (token !== '') headers.token = token;
     if (requireLeader === true) headers.hasleader = 'true';
-    if (this.#settings.isInternal === true) headers[INTERNAL_METADATA] = 'true';
+    if (this.#settings.isInternal === true || hints?.isInternal === true) headers[INTERNAL_METADATA] = 'true';
+    if (hints?.lockName !== undefined) headers[LOCK_NAME_METADATA] = encodeLockName(hints.lockName);
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
       headers['grpc-timeout'] = formatTimeout(timeoutMs);
     const stream = openStream(this.#session, headers);
     const call = new GrpcCall(stream, this, listener, this.#settings.messageLimits);
     this.#calls.add(call);
     if (this.#calls.size === 1) this.#keepalive.setHasCalls(true);
-    if ((stream.id ?? 0) >= STREAM_ID_MAX) this.drain();
+    if ((stream.id ?? 0) >= STREAM_ID_MAX) this.#drain();
     return call;
   }
 
@@ -114,7 +123,7 @@ export class Connection implements CallOwner {
     this.#calls.delete(call);
     if (this.#calls.size > 0) return;
     this.#keepalive.setHasCalls(false);
-    if (this.#isDraining) this.drain();
+    if (this.#isDraining || this.#isReplaced) this.destroy();
   }
 
   /** Closes the socket in the next immediate, without waiting for the server, and ends the open calls with `status`. */
@@ -133,8 +142,14 @@ export class Connection implements CallOwner {
     for (const call of [...this.#calls]) call.finish(status);
   }
 
+  /** A replaced connection accepts no calls, and closes its socket after the last one. */
+  setReplaced(isReplaced: boolean): void {
+    this.#isReplaced = isReplaced;
+    if (isReplaced && this.#calls.size === 0) this.destroy();
+  }
+
   /** Accepts no more calls, and closes the socket after the last one. */
-  drain(): void {
+  #drain(): void {
     this.#isDraining = true;
     if (this.#calls.size === 0) this.destroy();
   }

@@ -7,13 +7,6 @@ import { GrpcCode } from '../../wire/errors.js';
 export interface Status {
   readonly code: number;
   readonly message: string;
-  /** True if the server has certainly not processed the call, so that even a write is safe to retry. */
-  readonly isUnprocessed?: boolean;
-  /**
-   * True if the call is unprocessed because the server has retired a connection on which it accepted earlier calls, as
-   * nginx does after every 1,000. The server is healthy and the calls advance, so a retry does not count as an attempt.
-   */
-  readonly isRecycled?: boolean;
 }
 
 /** The error codes of RST_STREAM and GOAWAY that the client distinguishes. */
@@ -25,8 +18,10 @@ export const Http2Code = {
   InadequateSecurity: 12,
 } as const;
 
-export const REFUSED: Status = { code: GrpcCode.Unavailable, message: 'Stream refused by server', isUnprocessed: true };
-export const RECYCLED: Status = { ...REFUSED, isRecycled: true };
+/** The server has certainly not processed the call. */
+export const REFUSED: Status = { code: GrpcCode.Unavailable, message: 'Stream refused by server' };
+/** Like `REFUSED`, because the server has retired a connection on which it accepted earlier calls. */
+export const RECYCLED: Status = { ...REFUSED };
 
 const OK: Status = { code: GrpcCode.Ok, message: '' };
 

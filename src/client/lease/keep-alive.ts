@@ -13,11 +13,17 @@
  *
  * `cluster.advance()` skips every lease that an open stream has renewed, and the protocol cannot take a lease off a
  * stream. Releasing a lease therefore replaces the stream with one that renews only the remaining leases.
+ *
+ * Invariants: streams are open only while there is a lease, only an open stream confirms a renewal, and a failed renewal
+ * is retried until its lease is lost.
  */
+
+import { assert } from '../../base/assert.js';
 import { type Clock, defer, TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
+import { Method } from '../../wire/methods.js';
 import { type Channel, clockOf, type LeaseHolder } from '../channel.js';
-import { ClosedError } from '../errors.js';
-import { backoffMs } from '../scope.js';
+import { ClosedError, streamEndedError } from '../errors.js';
+import { Attempts } from '../retry/attempts.js';
 import { type Renewal, RenewalStream } from './renewal-stream.js';
 import { SuspendAwareClock } from './suspend-aware-clock.js';
 
@@ -60,12 +66,13 @@ export class LeaseKeeper implements LeaseHolder {
   #failover: { readonly timer: Timer; readonly ttlMs: number; readonly halfwayMs: number } | undefined;
   #roundTripMs = 0;
   #retry: Timer | undefined;
-  #attempt = 0;
+  readonly #attempts: Attempts;
   #suspendTimer: Timer | undefined;
 
   constructor(channel: Channel) {
     this.#channel = channel;
     this.#clock = clockOf(channel);
+    this.#attempts = new Attempts(this.#clock, 'outage', Method.LeaseKeepAlive);
     this.#leaseClock = new SuspendAwareClock(this.#clock);
   }
 
@@ -179,6 +186,7 @@ export class LeaseKeeper implements LeaseHolder {
 
   /** Opens another stream and renews every lease on it, so that the new server knows which leases are kept alive. */
   #openStream(failover: boolean): void {
+    assert(this.#entries.size > 0, 'a renewal stream is opened only for a lease');
     this.#retry?.close();
     this.#retry = undefined;
     const stream: RenewalStream = new RenewalStream(this.#channel, failover, {
@@ -225,7 +233,8 @@ export class LeaseKeeper implements LeaseHolder {
   }
 
   #onResponse(stream: RenewalStream, { id, ttlSeconds, requestedAtMs }: Renewal): void {
-    this.#attempt = 0;
+    assert(this.#streams.includes(stream), 'only an open stream confirms a renewal');
+    this.#attempts.noteResponse();
     this.#retry?.close();
     this.#retry = undefined;
     if (this.#streams.length > 1) this.#cancelStreams(other => other !== stream);
@@ -254,13 +263,15 @@ export class LeaseKeeper implements LeaseHolder {
     } else if (wasNewest && this.#retry === undefined) {
       // The channel has failed over by itself if the server was unavailable.
       this.#stopFailoverTimer();
-      this.#retry = this.#startTimer(() => this.#openStream(false), backoffMs(this.#clock, this.#attempt++));
+      const delayMs = this.#attempts.fail(error ?? streamEndedError());
+      assert(delayMs !== undefined, 'renewals are retried until their leases are lost');
+      this.#retry = this.#startTimer(() => this.#openStream(false), delayMs);
     }
   }
 
   #startTimer(callback: () => void, delayMs: number): Timer {
     const timer = this.#clock.setTimeout(callback, Math.min(Math.max(delayMs, 0), TIMER_MS_MAX));
-    return this.#channel.awaited === undefined ? timer : timer.unref();
+    return this.#channel.hasBackgroundStreams === true ? timer.unref() : timer;
   }
 
   #markLost(entry: Entry, reason: string, cause?: Error): void {

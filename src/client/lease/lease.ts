@@ -4,7 +4,6 @@ import { optionRules } from '../../runtime/option-rules.js';
 import { ID, NON_NEGATIVE_INTEGER, orNull } from '../../runtime/value-rules.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
-import { Hint, withHint } from '../../wire/request-hints.js';
 import { decode, encode } from '../../wire/schema.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption } from '../arguments.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from '../call.js';
@@ -98,10 +97,8 @@ export function revokeLease(
   lockName?: Uint8Array,
 ): Promise<void> {
   return call(channel, Method.LeaseRevoke, options, {
-    encode: () => {
-      const request = encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) });
-      return lockName === undefined ? request : withHint(request, Hint.LockName, lockName);
-    },
+    encode: () => encode('etcdserverpb.LeaseRevokeRequest', { ID: toLeaseId(lease) }),
+    hints: { lockName },
     decode: ignoreResponse,
   });
 }

@@ -20,13 +20,11 @@ export interface RenewalListener {
 export class RenewalStream {
   /** True if the stream has renewed a lease that was released since. */
   isStale = false;
-  readonly #channel: Channel;
   readonly #stream: ClientStream;
   /** When the requests without a response were sent, oldest first. */
   readonly #requests = new Map<bigint, number[]>();
 
   constructor(channel: Channel, failover: boolean, listener: RenewalListener) {
-    this.#channel = channel;
     this.#stream = channel.stream(
       Method.LeaseKeepAlive,
       { message: bytes => listener.response(this.#read(bytes)), end: error => listener.end(error) },
@@ -41,7 +39,7 @@ export class RenewalStream {
 
   /** True if a new stream would go to the same server. */
   get isCurrent(): boolean {
-    return this.#channel.isCurrent?.(this.#stream) !== false;
+    return this.#stream.isCurrent !== false;
   }
 
   renew(id: bigint, nowMs: number): void {

@@ -6,10 +6,12 @@
  * Invariant: between two turns of the event loop, and in every listener, the map equals the range at `revision`. A
  * revision is applied as a whole, and a load replaces the map only when it is complete.
  */
+
 import { equalBytes } from '../../base/bytes.js';
 import type { Clock } from '../../runtime/clock.js';
 import { BYTES, mustBe } from '../../runtime/value-rules.js';
 import { GrpcCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
 import { CALL_OPTIONS, checkArgument, checkOptions, invalidArgument } from '../arguments.js';
 import { withCallerStack } from '../call.js';
 import { type CallOptions, EtcdError } from '../channel.js';
@@ -227,7 +229,9 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
     const { signal } = policy;
     for (;;) {
       try {
-        const { pairs, revision } = await retryTransient(this.#clock, policy, options => this.#read(options));
+        const { pairs, revision } = await retryTransient(this.#clock, Method.KvRange, policy, options =>
+          this.#read(options),
+        );
         signal.throwIfAborted();
         const options = { startRevision: revision + 1, progressNotify: true, signal: this.#stop.signal };
         const watch = this.#client.watch(this.#range, options).followFailovers();
@@ -305,7 +309,7 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
     const { signal } = policy;
     const lastPut = { minModRevision: known + 1, sortBy: 'modRevision', descending: true, limit: 1 } as const;
     const read = (options: CallOptions) => this.#client.getAll(this.#range, { ...lastPut, keysOnly: true, ...options });
-    const { revision, count, kvs } = await retryTransient(this.#clock, policy, read);
+    const { revision, count, kvs } = await retryTransient(this.#clock, Method.KvRange, policy, read);
     const isRestored = revision < known;
     while (watch !== undefined && this.#watch === watch) {
       const isEqual = this.#revision >= (kvs[0]?.modRevision ?? 0) && this.#pairs.size === count;

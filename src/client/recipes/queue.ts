@@ -12,11 +12,12 @@
  * Every request is idempotent. Keys are those of the store, without regard to a namespace.
  * Responses keep their wire format and headers here, because the server-side Lock and Election services forward them.
  */
+
 import { concatBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../../base/bytes.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
-import { Hint, withHint } from '../../wire/request-hints.js';
 import { decode, encode, enums, type Message, type MessageInput } from '../../wire/schema.js';
+import { sendTracked } from '../call.js';
 import { type Channel, clockOf } from '../channel.js';
 import { CompactedError, errorFromCode } from '../errors.js';
 import { parseRange } from '../kv/ranges.js';
@@ -30,7 +31,8 @@ export interface QueueStore {
   readonly signal: AbortSignal;
   /** Lets the process exit during a wait. */
   readonly inBackground?: boolean | undefined;
-  request(method: Method, request: Uint8Array): Promise<Uint8Array>;
+  /** `lockName` is the name of the lock or election that the request releases. */
+  request(method: Method, request: Uint8Array, lockName?: Uint8Array): Promise<Uint8Array>;
 }
 
 export type WireHeader = Message<'etcdserverpb.ResponseHeader'>;
@@ -69,20 +71,28 @@ const { CREATE, MOD } = enums['etcdserverpb.Compare.CompareTarget'];
 const SLASH = 0x2f;
 const EMPTY_HEADER: WireHeader = { cluster_id: 0n, member_id: 0n, revision: 0n, raft_term: 0n };
 
-/**
- * Returns a store that retries its requests. With `finishesAttempts`, the signal does not cancel a request in flight, so
- * that an aborted caller learns whether it has a key to remove.
- */
-export function retryingStore(channel: Channel, policy: RetryPolicy, { finishesAttempts = false } = {}): QueueStore {
+interface StoreOptions {
+  readonly onUnknownOutcome?: () => void;
+  /** Lets a request in flight outlast the signal, so that an aborted caller learns whether it has a key to remove. */
+  readonly finishesAttempts?: boolean;
+}
+
+/** Returns a store that retries its requests. */
+export function retryingStore(
+  channel: Channel,
+  policy: RetryPolicy,
+  { finishesAttempts, onUnknownOutcome }: StoreOptions = {},
+): QueueStore {
   const { signal, inBackground } = policy;
   return {
     channel,
     signal,
     inBackground,
-    request: (method, request) =>
-      retryTransient(clockOf(channel), policy, options =>
-        channel.unary(method, request, finishesAttempts ? { timeoutMs: options.timeoutMs } : options),
-      ),
+    request: (method, request, lockName) =>
+      retryTransient(clockOf(channel), method, policy, ({ timeoutMs }) => {
+        const options = { timeoutMs, lockName, ...(finishesAttempts !== true && { signal }) };
+        return sendTracked(channel, method, request, options, onUnknownOutcome);
+      }),
   };
 }
 
@@ -223,10 +233,7 @@ async function txn(
   releasedName?: Uint8Array,
 ) {
   const request = encode('etcdserverpb.TxnRequest', { compare, success, failure });
-  const response = await store.request(
-    Method.KvTxn,
-    releasedName ? withHint(request, Hint.LockName, releasedName) : request,
-  );
+  const response = await store.request(Method.KvTxn, request, releasedName);
   const { header = EMPTY_HEADER, succeeded, responses } = decode('etcdserverpb.TxnResponse', response);
   return { header, succeeded, found: responses.map(({ response_range: range }) => range?.kvs[0]) };
 }

@@ -4,8 +4,9 @@
  * A dedicated lease is revoked, which also rejects any delayed request to create the key. The key on a caller's lease
  * must be deleted (queue-keys.ts). Both continue in the background when the caller stops waiting.
  */
+
+import { Method } from '../../wire/methods.js';
 import { type CallOptions, clockOf } from '../channel.js';
-import { NoConnectionError } from '../errors.js';
 import { type LeaseRef, toLeaseId } from '../kv/requests.js';
 import { Lease, type LeaseContext } from '../lease/lease.js';
 import { type RetryPolicy, retryLimits, retryTransient } from '../retry/steps.js';
@@ -52,7 +53,7 @@ export async function openSession(
   // A lease whose grant has no response has no keys, and expires.
   const grant = (attempt: CallOptions) => Lease.grant(leaseContext, { ttlSeconds, ...attempt }, { signal });
   for (;;) {
-    const lease = await retryTransient(clockOf(context.channel), policy, grant);
+    const lease = await retryTransient(clockOf(context.channel), Method.LeaseGrant, policy, grant);
     // A response that was delayed for longer than the TTL brings a lease that has expired.
     if (!lease.lost.aborted) return new DedicatedLeaseSession(context, lease);
   }
@@ -91,7 +92,9 @@ class DedicatedLeaseSession implements Session {
 
   async #revoke(policy: RetryPolicy): Promise<void> {
     if (this.#isRevoked) return;
-    await retryTransient(clockOf(this.#context.channel), policy, options => this.#lease.revoke(options));
+    await retryTransient(clockOf(this.#context.channel), Method.LeaseRevoke, policy, options =>
+      this.#lease.revoke(options),
+    );
     this.#isRevoked = true;
   }
 }
@@ -115,11 +118,9 @@ class CallerLeaseSession implements Session {
   async enter(enter: Enter, policy: RetryPolicy): Promise<QueueEntry | undefined> {
     const { channel } = this.#context;
     await this.#key.remove(retryingStore(channel, policy));
-    const onFailure = (error: unknown): void => {
-      if (!(error instanceof NoConnectionError)) this.#key.noteUnknownOutcome();
-    };
+    const onUnknownOutcome = (): void => this.#key.noteUnknownOutcome();
     const entry = await enter(
-      retryingStore(channel, { ...policy, onFailure }, { finishesAttempts: true }),
+      retryingStore(channel, policy, { finishesAttempts: true, onUnknownOutcome }),
       this.#lease,
     );
     if (entry !== undefined) this.#key.noteCreated(entry.revision);

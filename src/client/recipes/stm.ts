@@ -7,17 +7,19 @@
  * commit. A commit is never sent twice: without a response, its outcome is reported as unknown.
  */
 import { bytesToHex, cloneBytes } from '../../base/bytes.js';
-import { type Clock, sleep } from '../../runtime/clock.js';
+import { sleep } from '../../runtime/clock.js';
 import { optionRules } from '../../runtime/option-rules.js';
 import { LEASE, mustBe, orNull } from '../../runtime/value-rules.js';
-import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
 import { CALL_OPTIONS, checkOptions, invalidArgument } from '../arguments.js';
-import { type CallOptions, EtcdError } from '../channel.js';
-import { CompactedError, hasEtcdMessage, NoConnectionError, UnknownOutcomeError } from '../errors.js';
+import { sendTracked, setCallerStack } from '../call.js';
+import { type CallOptions, type Channel, clockOf } from '../channel.js';
+import { CompactedError, UnknownOutcomeError } from '../errors.js';
+import type { Namespace } from '../kv/namespace.js';
 import { type Bytes, type Range, toBytes } from '../kv/ranges.js';
 import { type LeaseRef, type RangeOptions, toLeaseId } from '../kv/requests.js';
 import { KeyValue, type RangeResult } from '../kv/results.js';
-import type { Comparison, Operation, Transaction, TxnResult } from '../kv/transaction.js';
+import { type Comparison, decodeTxnResult, encodeTxn, type Operation } from '../kv/transaction.js';
 import { orAborted, Scope } from '../scope.js';
 
 /** The options of {@link StmTransaction.put}. */
@@ -53,10 +55,11 @@ export interface StmTransaction {
   delete(key: Bytes): void;
 }
 
-/** The part of EtcdClient that transactions need. */
+/** The parts of a client that transactions use. */
 export interface StmClient {
+  readonly channel: Channel;
+  readonly namespace: Namespace;
   getAll(range: Range, options: RangeOptions): Promise<RangeResult>;
-  txn(transaction: Transaction, options: CallOptions): Promise<TxnResult>;
 }
 
 const PUT_OPTIONS = optionRules<StmPutOptions>({ lease: orNull(LEASE) });
@@ -64,26 +67,15 @@ const PUT_OPTIONS = optionRules<StmPutOptions>({ lease: orNull(LEASE) });
 /** The longest delay after a conflict. The delay is random, so that the competitors stop colliding. */
 const CONFLICT_DELAY_MS_MAX = 128;
 
-/** The codes with which a server rejects a request without applying it. */
-const REJECTIONS: ReadonlySet<number> = new Set([
-  GrpcCode.InvalidArgument,
-  GrpcCode.NotFound,
-  GrpcCode.PermissionDenied,
-  GrpcCode.ResourceExhausted,
-  GrpcCode.FailedPrecondition,
-  GrpcCode.OutOfRange,
-  GrpcCode.Unauthenticated,
-]);
-
 /** Runs `callback` until an attempt commits, and returns the result of that attempt. */
 export async function runStm<Result>(
   client: StmClient,
-  clock: Clock,
   callback: (transaction: StmTransaction) => Result | PromiseLike<Result>,
   options: CallOptions | undefined,
 ): Promise<Result> {
   if (typeof callback !== 'function') throw invalidArgument(`callback ${mustBe('a function', callback)}`);
   checkOptions(options, CALL_OPTIONS);
+  const clock = clockOf(client.channel);
   const scope = new Scope(clock, options);
   const { signal } = scope;
   try {
@@ -143,10 +135,18 @@ class Attempt {
       ({ key, kv }): Operation =>
         kv === undefined ? { delete: key } : { put: key, value: kv.valueBytes, lease: kv.lease },
     );
+    const { channel, namespace } = this.#client;
+    const request = encodeTxn({ compare: this.#comparisons, success }, namespace);
+    let mayBeApplied = false;
     try {
-      return (await this.#client.txn({ compare: this.#comparisons, success }, this.#options)).succeeded;
-    } catch (error) {
-      throw isRejection(error) && error !== this.#options.signal?.reason ? error : new UnknownOutcomeError(error);
+      const response = await sendTracked(channel, Method.KvTxn, request, this.#options, () => {
+        mayBeApplied = true;
+      });
+      mayBeApplied = true;
+      return decodeTxnResult(response, namespace).succeeded;
+    } catch (thrown) {
+      const error = setCallerStack(thrown, this.#options);
+      throw mayBeApplied ? new UnknownOutcomeError(error) : error;
     }
   }
 
@@ -199,10 +199,4 @@ class Attempt {
   #write(key: Uint8Array, kv: KeyValue | undefined): void {
     this.#writes.set(bytesToHex(key), { key, kv });
   }
-}
-
-/** Returns true if a commit has certainly not been applied. etcd applies the write that exceeds its quota. */
-function isRejection(error: unknown): boolean {
-  if (error instanceof NoConnectionError) return true;
-  return error instanceof EtcdError && REJECTIONS.has(error.code) && !hasEtcdMessage(error, EtcdErrorCode.NoSpace);
 }

@@ -3,12 +3,17 @@
  *
  * All calls go to one endpoint until a failover, and then to the next one, round-robin. Every move starts a new epoch.
  * A call reports a failure with the epoch in which it started, so any number of calls that fail together cause one move.
+ *
+ * Invariants: no call has a later epoch than the balancer, a failover ends no call, and a closed balancer does not connect.
  */
+
+import { assert } from '../../base/assert.js';
 import { type Clock, sleep } from '../../runtime/clock.js';
 import { endpointsOf, type InternalConnectOptions } from '../connect-options.js';
-import { NoConnectionError } from '../errors.js';
+import { publish } from '../diagnostics.js';
 import type { Connection } from '../grpc/connection.js';
 import type { Network } from '../grpc/network.js';
+import { type FailureReason, NoConnectionError } from '../retry/failure.js';
 import { Scope } from '../scope.js';
 import { Endpoint } from './endpoint.js';
 
@@ -21,6 +26,7 @@ const ROUND_DELAY_MS = 50;
 export class Balancer {
   /** How long a call tries to reach a server. */
   readonly connectTimeoutMs: number;
+  isClosed = false;
   readonly #clock: Clock;
   readonly #endpoints: readonly Endpoint[];
   #current = 0;
@@ -39,6 +45,10 @@ export class Balancer {
     return this.#endpoints.length;
   }
 
+  get endpointName(): string {
+    return this.#endpoint.name;
+  }
+
   get epoch(): number {
     return this.#epoch;
   }
@@ -53,6 +63,7 @@ export class Balancer {
    * process alive. Rejects with NoConnectionError if the round has failed and `giveUpAtMs` has passed.
    */
   async connect(giveUpAtMs: number, signal: AbortSignal): Promise<void> {
+    assert(!this.isClosed || signal.aborted, 'a closed balancer does not connect');
     const count = this.#endpoints.length;
     const endpointTimeoutMs = Math.max(this.connectTimeoutMs / count, ENDPOINT_TIMEOUT_MIN_MS);
     const round = new Scope(this.#clock, { signal }, this.#epochEnd.signal);
@@ -65,7 +76,7 @@ export class Balancer {
           await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), round.signal);
         }
         if (endpoint.connection === undefined || round.signal.aborted) continue;
-        if (i > 0) this.#moveTo(position);
+        if (i > 0) this.#moveTo(position, 'no-connection');
         return;
       }
       signal.throwIfAborted();
@@ -81,10 +92,11 @@ export class Balancer {
    * Sends later calls to the next endpoint, unless `epoch` has ended. Returns true if it has done so. Unless
    * `keepConnection` is set, calls that return to the current endpoint use a new connection.
    */
-  failOver(epoch: number, keepConnection = false): boolean {
+  failOver(epoch: number, reason: FailureReason, keepConnection: boolean): boolean {
+    assert(epoch <= this.#epoch, 'no call has a later epoch than the balancer');
     if (epoch !== this.#epoch) return false;
     const endpoint = this.#endpoint;
-    this.#moveTo((this.#current + 1) % this.#endpoints.length);
+    this.#moveTo((this.#current + 1) % this.#endpoints.length, reason);
     if (!keepConnection) endpoint.replaceConnection();
     return true;
   }
@@ -98,7 +110,7 @@ export class Balancer {
     const parts = [...addressesByFailure].map(([failure, addresses]) => `${addresses.join(', ')}: ${failure}`);
     return new NoConnectionError(
       `no connection to ${parts.join('; ')}`,
-      this.#endpoints.some(endpoint => endpoint.hasEverConnected),
+      this.#endpoints.some(endpoint => endpoint.hasEverConnected) ? undefined : this.connectTimeoutMs,
     );
   }
 
@@ -111,11 +123,13 @@ export class Balancer {
     return this.#endpoints[this.#current] as Endpoint;
   }
 
-  #moveTo(position: number): void {
+  #moveTo(position: number, reason: FailureReason): void {
+    const from = this.endpointName;
     const ended = this.#epochEnd;
     this.#current = position;
     this.#epoch += 1;
     this.#epochEnd = new AbortController();
-    ended.abort();
+    ended.abort(reason);
+    publish('failover', () => ({ from, to: this.endpointName, reason }));
   }
 }

@@ -4,11 +4,15 @@
  * An endpoint may stand for several servers: a name with several addresses, or a load balancer. A connection that has
  * failed its calls is therefore replaced, and the next one prefers another address. The name is resolved at every
  * attempt, because the servers may have moved.
+ *
+ * Invariants: at most one connection accepts calls, and only the client's end closes a healthy connection that has calls.
  */
 
+import { assert } from '../../base/assert.js';
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import type { InternalConnectOptions, MessageLimits } from '../connect-options.js';
+import { publish } from '../diagnostics.js';
 import { parseAddress, type Target } from '../grpc/address.js';
 import { Connection } from '../grpc/connection.js';
 import { dial } from '../grpc/dial.js';
@@ -22,20 +26,22 @@ const BACKOFF = { firstMs: 100, maxMs: 2_000, multiplier: 1.6, jitter: 0.2 } as 
 const DIAL_TIMEOUT_MS = 20_000;
 /** How long a call waits for an endpoint whose previous attempt has failed, before it tries the others. */
 const FAILING_WAIT_MS = 50;
-/** A replaced connection stays open for its watches. Beyond this number, the oldest one is closed and they resume. */
+/** A replaced connection stays open for its calls. Beyond this number, they are used again in turn. */
 const REPLACED_CONNECTIONS_MAX = 16;
 const NO_RESPONSE = 'connection timed out';
 
 export class Endpoint {
   /** As the user wrote it. */
   readonly address: string;
+  /** The address without a user and password. */
+  readonly name: string;
   readonly #network: Network;
   readonly #route: Route;
   readonly #messageLimits: MessageLimits | undefined;
   readonly #authority: string;
   readonly #check: InternalConnectOptions['checkEndpoint'];
-  /** Includes the connections that are draining. The oldest is first. */
-  readonly #connections = new Set<Connection>();
+  /** The open connections, with their IP addresses. The least recently used is first. */
+  readonly #connections = new Map<Connection, string>();
   #latest: { readonly connection: Connection; readonly host: string } | undefined;
   /** The IP addresses whose connections were replaced. The most recent is last. */
   #replacedHosts: string[] = [];
@@ -50,6 +56,7 @@ export class Endpoint {
     const address = parseAddress(text);
     const isSecure = address.isSecure ?? tls !== undefined;
     this.address = text;
+    this.name = 'path' in address.target ? address.target.path : address.authority;
     this.#network = network;
     this.#messageLimits = messageLimits;
     this.#check = checkEndpoint;
@@ -89,20 +96,29 @@ export class Endpoint {
     wait.end();
   }
 
-  /** Makes later calls use a new connection. The open calls stay on theirs. */
+  /** Makes later calls use another connection. The open calls stay on theirs. */
   replaceConnection(): void {
     if (this.#latest === undefined) return;
     const { connection, host } = this.#latest;
     this.#replacedHosts = [...this.#replacedHosts.filter(other => other !== host), host];
-    connection.drain();
-    const [oldest] = this.#connections;
-    if (this.#connections.size > REPLACED_CONNECTIONS_MAX) oldest?.destroy();
+    connection.setReplaced(true);
+    if (this.#connections.size <= REPLACED_CONNECTIONS_MAX || this.#attempt !== undefined) return;
+    const oldest = [...this.#connections].find(([other]) => other.isUsable);
+    if (oldest !== undefined) this.#use(...oldest);
   }
 
   /** Closes every socket without waiting for the server. */
   close(): void {
     this.#attempt?.scope.abort(new Error('the client is closed'));
-    for (const connection of [...this.#connections]) connection.destroy();
+    for (const connection of [...this.#connections.keys()]) connection.destroy();
+  }
+
+  #use(connection: Connection, host: string): void {
+    assert(this.connection === undefined, 'at most one connection of an endpoint accepts calls');
+    this.#connections.delete(connection);
+    this.#connections.set(connection, host);
+    this.#latest = { connection, host };
+    connection.setReplaced(false);
   }
 
   async #dial(scope: Scope): Promise<void> {
@@ -112,6 +128,7 @@ export class Endpoint {
       if (this.#check !== undefined) await orAborted(this.#check(this.address), scope.signal);
       const targets = this.#sortTargets(await orAborted(this.#network.resolve(this.#route), scope.signal));
       const dialed = await dial(this.#network, this.#route, targets, scope.signal);
+      const host = hostOf(dialed.target);
       const connection = new Connection(dialed, {
         clock,
         authority: this.#authority,
@@ -121,11 +138,14 @@ export class Endpoint {
         onTooManyPings: () => {
           this.#pingIntervalMs = Math.min(2 * this.#pingIntervalMs, TIMER_MS_MAX);
         },
-        onDestroyed: destroyed => this.#connections.delete(destroyed),
+        onDestroyed: destroyed => {
+          if (this.#connections.delete(destroyed))
+            publish('disconnected', () => ({ endpoint: this.name, address: host }));
+        },
       });
       if (scope.signal.aborted) return connection.destroy();
-      this.#connections.add(connection);
-      this.#latest = { connection, host: hostOf(dialed.target) };
+      this.#use(connection, host);
+      publish('connected', () => ({ endpoint: this.name, address: host }));
       this.#failures = 0;
       this.#lastFailure = NO_RESPONSE;
     } catch (error) {
@@ -133,6 +153,7 @@ export class Endpoint {
       this.#retryAtMs = clock.nowMs() + delayMs * (1 + BACKOFF.jitter * (2 * clock.random() - 1));
       this.#failures += 1;
       this.#lastFailure = (error as Error).message;
+      publish('connectError', () => ({ endpoint: this.name, error: this.#lastFailure }));
     } finally {
       timer.close();
       this.#attempt = undefined;

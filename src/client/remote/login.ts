@@ -6,19 +6,11 @@
  * Password hashing makes logins slow, so concurrent calls wait for the same login. A server with authentication
  * disabled issues no token. Calls are then sent without one, until the server requires it.
  */
+
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { EtcdError } from '../channel.js';
+import { isTokenRejection } from '../retry/failure.js';
 
-/** The messages of errors that are caused only by the token. The server has not executed such a call. */
-const TOKEN_ERRORS: ReadonlySet<string> = new Set([
-  ...[EtcdErrorCode.InvalidAuthToken, EtcdErrorCode.AuthOldRevision, EtcdErrorCode.UserEmpty].map(
-    code => etcdError(code).message,
-  ),
-  // The same errors from the Maintenance service of etcd before 3.6.
-  'auth: invalid auth token',
-  'auth: revision in header is old',
-  'auth: user name is empty',
-]);
 const PERMISSION_DENIED = etcdError(EtcdErrorCode.PermissionDenied).message;
 const AUTH_NOT_ENABLED = etcdError(EtcdErrorCode.AuthNotEnabled).message;
 
@@ -59,7 +51,7 @@ export class Login {
   isTokenError(error: EtcdError, token: string): boolean {
     // Authentication has been enabled since the login, and the call was attributed to the client certificate's user.
     const isLoginRequired = token === NO_TOKEN && error.message === PERMISSION_DENIED;
-    if (!isLoginRequired && !TOKEN_ERRORS.has(error.message)) return false;
+    if (!isLoginRequired && !isTokenRejection(error)) return false;
     if (this.#token === token) this.#token = undefined;
     return true;
   }

@@ -1,10 +1,12 @@
 /** Retries idempotent steps during an outage. The channel's own retries end after `connectTimeoutMs`; these go on. */
 import { type Clock, sleep } from '../../runtime/clock.js';
-import type { CallOptions } from '../channel.js';
-import { isTimeout, isTransient, NoConnectionError } from '../errors.js';
-import { backoffMs } from '../scope.js';
+import type { Method } from '../../wire/methods.js';
+import { type CallOptions, EtcdError } from '../channel.js';
+import { isTimeout } from '../errors.js';
+import { Attempts, type RequestOptions } from './attempts.js';
+import { NoConnectionError } from './failure.js';
 
-export interface RetryPolicy {
+export interface RetryPolicy extends Pick<RequestOptions, 'onFailure'> {
   /** Ends the retries with its reason. */
   readonly signal: AbortSignal;
   /** How long after the first failure a step still is retried. By default there is no limit. */
@@ -13,8 +15,8 @@ export interface RetryPolicy {
   readonly needsEarlierConnection?: boolean;
   /** Lets the process exit between two attempts. */
   readonly inBackground?: boolean;
-  /** Called for each transient failure. */
-  readonly onFailure?: (error: unknown) => void;
+  /** Also retries at a learner, because a voter has served the earlier steps. */
+  readonly hasResponded?: boolean;
 }
 
 /**
@@ -45,25 +47,53 @@ export function retryLimits(options: CallOptions | undefined, ttlSeconds = 0): R
  * Runs `step`, with the signal and timeout of each attempt, until it succeeds or fails permanently. After
  * `policy.limitMs`, rejects with the last failure.
  */
-export async function retryTransient<Value>(
+export function retryTransient<Value>(
   clock: Clock,
+  method: Method,
   policy: RetryPolicy,
   step: (options: Required<CallOptions>) => Promise<Value>,
 ): Promise<Value> {
-  const { signal, limitMs = Number.POSITIVE_INFINITY, inBackground = false } = policy;
-  let giveUpAtMs: number | undefined;
-  for (let attempt = 0, timeouts = 0; ; attempt++) {
+  const attempts = new StepAttempts(clock, method, policy);
+  return attempts.run(() => attempts.attempt(step));
+}
+
+class StepAttempts extends Attempts {
+  readonly #policy: RetryPolicy;
+  readonly #startMs = this.clock.nowMs();
+  #giveUpAtMs: number | undefined;
+  #timeouts = 0;
+
+  constructor(clock: Clock, method: Method, policy: RetryPolicy) {
+    super(clock, 'outage', method, policy);
+    this.#policy = policy;
+    this.hasResponded = policy.hasResponded === true;
+  }
+
+  async attempt<Value>(step: (options: Required<CallOptions>) => Promise<Value>): Promise<Value> {
+    const { signal, needsEarlierConnection } = this.#policy;
     signal.throwIfAborted();
     try {
-      return await step({ signal, timeoutMs: ATTEMPT_TIMEOUTS_MS[timeouts] ?? ATTEMPT_TIMEOUT_MAX_MS });
+      return await step({ signal, timeoutMs: ATTEMPT_TIMEOUTS_MS[this.#timeouts] ?? ATTEMPT_TIMEOUT_MAX_MS });
     } catch (error) {
-      const hasNeverConnected = error instanceof NoConnectionError && !error.hasEverConnected;
-      if (!isTransient(error) || (hasNeverConnected && policy.needsEarlierConnection === true)) throw error;
-      policy.onFailure?.(error);
-      if (isTimeout(error)) timeouts += 1;
-      giveUpAtMs ??= clock.nowMs() + limitMs;
-      if (clock.nowMs() >= giveUpAtMs) throw error;
+      signal.throwIfAborted();
+      if (isTimeout(error)) this.#timeouts += 1;
+      // An attempt may time out before the client's `connectTimeoutMs` has passed.
+      const cause = error instanceof EtcdError ? (error.cause ?? error) : undefined;
+      const limitMs = cause instanceof NoConnectionError ? cause.firstConnectTimeoutMs : undefined;
+      const hasNeverConnected = limitMs !== undefined && this.clock.nowMs() >= this.#startMs + limitMs;
+      if (!hasNeverConnected || needsEarlierConnection !== true) throw error;
+      this.#giveUpAtMs = this.#startMs;
+      throw cause;
     }
-    await sleep(clock, backoffMs(clock, attempt), { signal, ref: !inBackground });
+  }
+
+  protected override timeLeftMs(): number {
+    const { signal, limitMs = Number.POSITIVE_INFINITY } = this.#policy;
+    this.#giveUpAtMs ??= this.clock.nowMs() + limitMs;
+    return signal.aborted ? 0 : this.#giveUpAtMs - this.clock.nowMs();
+  }
+
+  protected override wait(delayMs: number): Promise<void> {
+    return sleep(this.clock, delayMs, { signal: this.#policy.signal, ref: this.#policy.inBackground !== true });
   }
 }

@@ -11,11 +11,11 @@
  */
 import { compareBytes } from '../../base/bytes.js';
 import { Method } from '../../wire/methods.js';
-import { Hint, withHint } from '../../wire/request-hints.js';
-import { decode, type Message } from '../../wire/schema.js';
+import type { Message } from '../../wire/schema.js';
 import { type CallOptions, type Channel, clockOf, type EtcdError } from '../channel.js';
 import { ClusterChangedError, CompactedError } from '../errors.js';
-import { encodeRange, type RangeSettings } from '../kv/requests.js';
+import { readInternally } from '../kv/internal-read.js';
+import type { RangeSettings } from '../kv/requests.js';
 import type { ResponseHeader } from '../kv/results.js';
 import { retryTransient } from '../retry/steps.js';
 import type { WatchEvent } from './messages.js';
@@ -40,7 +40,6 @@ export class WatchContinuity {
   readonly #firstKey: Uint8Array;
   readonly #listener: ContinuityListener;
   #check: AbortController | undefined;
-  #hasStarted = false;
   #clusterId = 0n;
   #seenRevision = 0;
   #lastPut: DeliveredPut | undefined;
@@ -51,11 +50,6 @@ export class WatchContinuity {
     this.#listener = listener;
   }
 
-  /** True once a server has responded to the watch. */
-  get hasStarted(): boolean {
-    return this.#hasStarted;
-  }
-
   /** True while a check is in progress. Events must wait for its result. */
   get isChecking(): boolean {
     return this.#check !== undefined;
@@ -63,7 +57,6 @@ export class WatchContinuity {
 
   /** Takes the header of a response. `isResumed` is true if the response creates the first watcher on a stream. */
   observe({ clusterId, revision }: ResponseHeader, isResumed: boolean): void {
-    this.#hasStarted = true;
     // The responses that `etcd grpc-proxy` makes up have no cluster id, and the watcher's start as their revision.
     const isFromMember = clusterId !== 0n;
     if (isFromMember && clusterId !== this.#clusterId) {
@@ -123,11 +116,14 @@ export class WatchContinuity {
    * its revision is compacted, or another cluster has responded.
    */
   async #read(key: Uint8Array, settings: RangeSettings, signal: AbortSignal) {
-    const request = withHint(encodeRange(key, settings), Hint.Internal);
-    const read = (options: CallOptions) => this.#channel.unary(Method.KvRange, request, options);
+    const read = (options: CallOptions) => readInternally(this.#channel, key, settings, options);
     try {
-      const bytes = await retryTransient(clockOf(this.#channel), { signal, inBackground: true }, read);
-      const response = decode('etcdserverpb.RangeResponse', bytes);
+      const response = await retryTransient(
+        clockOf(this.#channel),
+        Method.KvRange,
+        { signal, inBackground: true },
+        read,
+      );
       return this.#clusterId === 0n || response.header?.cluster_id === this.#clusterId ? response : undefined;
     } catch {
       return undefined;

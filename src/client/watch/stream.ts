@@ -100,7 +100,7 @@ export class WatchStream {
   static subscribe(channel: Channel, subscriber: WatchSubscriber, except?: WatchStream): WatchStream {
     const { requireLeader } = subscriber;
     const { key, rangeEnd } = subscriber.bounds;
-    const canShare = channel.isCurrent !== undefined && key.length + rangeEnd.length <= SHARED_RANGE_BYTES_MAX;
+    const canShare = channel.isRemote === true && key.length + rangeEnd.length <= SHARED_RANGE_BYTES_MAX;
     const streams = sharedStreams.get(channel) ?? new Set();
     const isSuitable = (stream: WatchStream): boolean =>
       stream !== except && stream.#requireLeader === requireLeader && stream.isCurrent;
@@ -114,7 +114,12 @@ export class WatchStream {
 
   /** False if a new stream would use another connection. */
   get isCurrent(): boolean {
-    return this.#channel.isCurrent?.(this.#stream) !== false;
+    return this.#stream.isCurrent !== false;
+  }
+
+  /** True if the client has left the stream's server because of a failure. */
+  get hasFailedOver(): boolean {
+    return this.#stream.hasFailedOver === true;
   }
 
   /** Removes a subscriber, which receives nothing afterward. */
@@ -227,8 +232,7 @@ export class WatchStream {
 
   #onCanceled(watcher: Watcher, response: WatchResponse): void {
     this.#watchers.delete(response.watchId);
-    const isRemote = this.#channel.isCurrent !== undefined;
-    if (response.compactRevision !== 0 && isRemote) this.#removeDeadWatcher(response.watchId);
+    if (response.compactRevision !== 0 && this.#channel.isRemote === true) this.#removeDeadWatcher(response.watchId);
     // The server may have canceled a replaced watcher before it has created the replacement.
     const hasCause = response.compactRevision !== 0 || response.cancelReason !== '';
     if (this.#isCurrent(watcher) || (hasCause && this.#subscribers.has(watcher.subscriber))) {

@@ -8,22 +8,29 @@
  * A batch contains all events of one or more revisions. Revisions are never split, so resuming skips no event. When the
  * queue reaches QUEUE_BYTES_MAX, the watch is paused, and the unread events remain in the server's store. A watch ends
  * when the caller cancels or aborts it, or with an error: CompactedError if `#nextRevision` is compacted.
+ *
+ * Invariants: `#nextRevision` never decreases; a watch has at most one stream, and none after its end; `#queueBytes`
+ * includes every batch that the reader has not taken.
  */
 
+import { assert } from '../../base/assert.js';
 import type { Timer } from '../../runtime/clock.js';
 import { optionRules } from '../../runtime/option-rules.js';
 import { BOOLEAN, oneOf } from '../../runtime/value-rules.js';
 import { GrpcCode } from '../../wire/errors.js';
+import { Method } from '../../wire/methods.js';
 import { CALL_RULES, checkOptions } from '../arguments.js';
 import { setCallerStack } from '../call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from '../channel.js';
+import { publish } from '../diagnostics.js';
 import { withJson } from '../display.js';
-import { isLearnerRejection, isTransient } from '../errors.js';
+import { streamEndedError } from '../errors.js';
 import { Namespace } from '../kv/namespace.js';
 import { type Bounds, containsKey, parseWatchRange, type Range } from '../kv/ranges.js';
 import { FLAG, REVISION } from '../kv/requests.js';
 import { type ResponseHeader, toLocalKv } from '../kv/results.js';
-import { backoffMs, Scope } from '../scope.js';
+import { Attempts } from '../retry/attempts.js';
+import { Scope } from '../scope.js';
 import { WatchContinuity } from './continuity.js';
 import { toCancelError, type WatchEvent, type WatchResponse, type WatchSettings } from './messages.js';
 import { WatchStream, type WatchSubscriber } from './stream.js';
@@ -70,9 +77,6 @@ const QUEUE_BYTES_MAX = 1024 * 1024;
 /** The estimated memory of a batch in addition to its message. */
 const BATCH_OVERHEAD_BYTES = 512;
 
-/** Maximum number of consecutive attempts with a new token. */
-const LOGIN_RETRIES_MAX = 5;
-
 /** Long enough to create a watcher over a slow link before the watch moves again. */
 const FAILOVER_CHECK_INTERVAL_MS = 5_000;
 
@@ -107,7 +111,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #isOpening = false;
   #retry: Timer | undefined;
   #failoverCheck: Timer | undefined;
-  #attempt = 0;
+  readonly #attempts: Attempts;
   #fragments: WatchEvent[] = [];
   #fragmentsBytes = 0;
   #queue: QueuedBatch[] = [];
@@ -129,6 +133,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.#bounds = { key: new Uint8Array(key), rangeEnd: new Uint8Array(rangeEnd) };
     this.#channel = channel;
     this.#namespace = namespace;
+    this.#attempts = new Attempts(clockOf(channel), 'outage', Method.Watch);
     this.#subscriber = {
       bounds: this.#bounds,
       settings: options,
@@ -169,7 +174,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
    */
   get created(): Promise<number> {
     this.#channel.awaited?.(this.#created).catch(() => {});
-    this.#isCreationAwaited = !this.#continuity.hasStarted;
+    this.#isCreationAwaited = !this.#attempts.hasResponded;
     this.#updateRef();
     return this.#created;
   }
@@ -236,9 +241,9 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
    * @internal
    */
   followFailovers(): this {
-    if (this.#channel.isCurrent === undefined || this.#isEnded) return this;
+    if (this.#channel.isRemote !== true || this.#isEnded) return this;
     const check = (): void => {
-      if (this.#stream?.isCurrent === false) this.#move();
+      if (this.#stream?.hasFailedOver === true) this.#move();
     };
     this.#failoverCheck = clockOf(this.#channel).setInterval(check, FAILOVER_CHECK_INTERVAL_MS).unref();
     return this;
@@ -254,9 +259,9 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.cancel();
   }
 
-  /** True if the stream and the retry timer keep the process alive. Channels with `awaited` do that for the reader. */
+  /** True if the stream and the retry timer keep the process alive. */
   get #hasRef(): boolean {
-    return this.#channel.awaited === undefined && (!this.#isBackground || this.#isCreationAwaited);
+    return this.#channel.hasBackgroundStreams !== true && (!this.#isBackground || this.#isCreationAwaited);
   }
 
   #updateRef(): void {
@@ -266,6 +271,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   }
 
   #open(except?: WatchStream): void {
+    assert(!this.#isEnded && this.#stream === undefined, 'a watch has at most one stream, and none after its end');
     this.#retry = undefined;
     this.#isOpening = true;
     this.#stream = WatchStream.subscribe(this.#channel, this.#subscriber, except);
@@ -289,7 +295,8 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     if (isCanceled) this.#onEnd(toCancelError(response));
     else if (isCreated) this.#onCreated(header);
     else if (response.events.length > 0) this.#onEvents(response, sizeBytes);
-    else {
+    // A notification between fragments must not make a resumed watch skip their revision.
+    else if (this.#fragments.length === 0) {
       this.#nextRevision = Math.max(this.#nextRevision, header.revision + 1);
       this.#pushProgress(header);
     }
@@ -297,10 +304,12 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
 
   /** Handles the creation of the first watcher, and of each one that replaces it. */
   #onCreated(header: ResponseHeader): void {
+    if (this.#isOpening && this.#attempts.hasResponded)
+      publish('watchResumed', () => ({ startRevision: this.#nextRevision }));
     this.#isOpening = false;
     this.#isCreationAwaited = false;
     this.#updateRef();
-    this.#attempt = 0;
+    this.#attempts.noteResponse();
     this.#fragments = [];
     this.#fragmentsBytes = 0;
     if (this.#nextRevision === 0) this.#nextRevision = header.revision + 1;
@@ -323,6 +332,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     this.#fragments = [];
     this.#fragmentsBytes = 0;
     if (last === undefined) return;
+    assert(last.revision >= this.#nextRevision, 'the next revision of a watch never decreases');
     this.#nextRevision = last.revision + 1;
     this.#deliveredRevision = last.revision;
     this.#push({ revision: header.revision, events: assembled, isProgress: false, header }, assembledBytes);
@@ -365,6 +375,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
       const queued = this.#queue.shift();
       if (queued !== undefined) {
         this.#queueBytes -= queued.sizeBytes;
+        assert(this.#queueBytes >= 0, 'the size of the queue includes every batch');
         if (this.#isPaused && this.#queueBytes <= QUEUE_BYTES_MAX / 2) this.#resume();
         return this.#toLocalBatch(queued.batch);
       }
@@ -398,27 +409,11 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   /** Handles the end of the stream or of the watcher. `etcd grpc-proxy` reports an outage in either way. */
   #onEnd(error: EtcdError | undefined): void {
     if (this.#isEnded) return;
-    if (error !== undefined && !this.#isTransient(error) && !this.#canRetryLogin(error)) return this.#finish(error);
-    this.#scheduleReopen();
-  }
-
-  #isTransient(error: EtcdError): boolean {
-    // The watch has had a voting member, which may return.
-    if (isLearnerRejection(error) && this.#continuity.hasStarted) return true;
-    return isTransient(error);
-  }
-
-  /** Returns true if a new token may fix `error`. The number of attempts is limited. */
-  #canRetryLogin(error: EtcdError): boolean {
-    return this.#attempt < LOGIN_RETRIES_MAX && this.#stream?.isLoginRefusal(error) === true;
-  }
-
-  #scheduleReopen(): void {
+    const cause = error ?? streamEndedError();
+    const delayMs = this.#attempts.fail(cause, this.#stream?.isLoginRefusal(cause) === true);
+    if (delayMs === undefined) return this.#finish(cause);
     this.#leaveStream();
-    const clock = clockOf(this.#channel);
-    const delayMs = backoffMs(clock, this.#attempt);
-    this.#attempt += 1;
-    this.#retry = clock.setTimeout(() => {
+    this.#retry = clockOf(this.#channel).setTimeout(() => {
       this.#retry = undefined;
       // While paused, the stream is reopened only after the reader has drained the queue.
       if (!this.#isPaused) this.#open();

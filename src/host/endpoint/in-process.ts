@@ -3,16 +3,9 @@
  * sockets and HTTP/2.
  */
 import { concatBytes } from '../../base/bytes.js';
-import {
-  type CallOptions,
-  type Channel,
-  type ClientStream,
-  EtcdError,
-  IDEMPOTENT_METHODS,
-  type StreamListener,
-} from '../../client/channel.js';
+import { type Channel, type ClientStream, EtcdError, type StreamListener } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
-import { hasEtcdMessage } from '../../client/errors.js';
+import { withRetries } from '../../client/retry/in-process.js';
 import { type Clock, defer, nextRound, sleep } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -82,6 +75,7 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
   const direct: Channel = {
     clock,
     ...callsTo(port),
+    hasBackgroundStreams: true,
     awaited: keepAliveUntil,
     close: () => {
       closed = true;
@@ -91,7 +85,9 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
   const { interception } = settings;
   const channel = interception === undefined ? direct : withInterception(direct, interception, port, callsTo, context);
   if (settings.isClosed === undefined) return createClient(channel);
-  return createClient(untilClosed(withReadRetries(channel, clock), isClosed, rejectClosed));
+  const closable = untilClosed(channel, isClosed, rejectClosed);
+  // The retries of a proxy's client must pass through the proxy, whose channel adds them.
+  return createClient(context.proxy === undefined ? withRetries(closable, () => closed || isClosed()) : closable);
 }
 
 function withInterception(
@@ -147,37 +143,6 @@ function openWhile(port: MemberPort, isOpen: () => boolean): RequestPort {
       return -1;
     },
   };
-}
-
-/** Maximum number of attempts for a read. Each election can fail one attempt. */
-const READ_ATTEMPTS_MAX = 5;
-
-/** Retries reads that fail because their member stops or the leader changes, as a remote client does. */
-function withReadRetries(channel: Channel, clock: Clock): Channel {
-  const unary = async (method: Method, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> => {
-    const beganMs = clock.nowMs();
-    for (let attempt = 1; ; attempt++) {
-      const { timeoutMs } = options;
-      const leftMs = timeoutMs === undefined ? undefined : Math.max(timeoutMs - (clock.nowMs() - beganMs), 0);
-      try {
-        return await channel.unary(method, request, leftMs === undefined ? options : { ...options, timeoutMs: leftMs });
-      } catch (error) {
-        if (attempt === READ_ATTEMPTS_MAX || !isRetryable(error)) throw error;
-      }
-    }
-  };
-  return {
-    ...channel,
-    unary: (method, request, options) =>
-      IDEMPOTENT_METHODS.has(method)
-        ? unary(method, Uint8Array.from(request), options)
-        : channel.unary(method, request, options),
-  };
-}
-
-/** Returns whether the error is specific to one member, so that a retry on another may succeed. */
-function isRetryable(error: unknown): boolean {
-  return hasEtcdMessage(error, EtcdErrorCode.LeaderChanged) || hasEtcdMessage(error, EtcdErrorCode.Stopped);
 }
 
 /** Ends calls with ClosedError once the cluster is closed, whatever their own error is. */

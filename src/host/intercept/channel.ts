@@ -3,6 +3,7 @@
  *
  *     client -> LocalCall -> interceptor -> the channel to the member
  */
+
 import {
   type CallOptions,
   type Channel,
@@ -12,10 +13,12 @@ import {
   type StreamListener,
 } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
+import type { RequestOptions } from '../../client/retry/attempts.js';
 import { type Clock, defer, TIMER_MS_MAX } from '../../runtime/clock.js';
 import { allowManyListeners } from '../../runtime/signals.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { type Method, type MethodInfo, methodByNumber } from '../../wire/methods.js';
+import { LOCK_NAME_METADATA } from '../../wire/request-hints.js';
 import {
   type Call,
   type CallListener,
@@ -47,20 +50,26 @@ export function interceptChannel(direct: Channel, interceptor: Interceptor, rout
   const infoOf = (method: Method): MethodInfo | undefined =>
     interceptor.intercepts(method) && !isClosed ? methodByNumber(method) : undefined;
 
-  const unary = (info: MethodInfo, request: Uint8Array, options: CallOptions | undefined): Promise<Uint8Array> =>
+  const unary = (info: MethodInfo, request: Uint8Array, options: RequestOptions | undefined): Promise<Uint8Array> =>
     new Promise((resolve, reject) => {
       options?.signal?.throwIfAborted();
       const { origin, channel } = route();
       const call = new LocalCall(info, client, resolve, error => error !== undefined && reject(error));
       if (options !== undefined) call.limit(options);
+      if (options?.lockName !== undefined) {
+        call.metadata = {
+          ...NO_METADATA,
+          getBytes: name => (name === LOCK_NAME_METADATA ? options.lockName : undefined),
+        };
+      }
       call.listener = interceptor.intercept(call, info, origin, call.unaryService(channel));
       call.listener.message(request);
     });
 
   return {
     ...direct,
-    unary: (method, request, options) => {
-      const info = infoOf(method);
+    unary: (method, request, options?: RequestOptions) => {
+      const info = options?.isInternal === true ? undefined : infoOf(method);
       return info === undefined ? direct.unary(method, request, options) : unary(info, request, options);
     },
     stream: (method, listener, options) => {
@@ -91,7 +100,7 @@ interface LocalClient {
 
 /** The call of an in-process client, in the form of a gRPC call. */
 class LocalCall implements Call, ClientStream {
-  readonly metadata = NO_METADATA;
+  metadata = NO_METADATA;
   readonly peer = LOCAL_PEER;
   readonly deadlineMs = undefined;
   readonly unsentBytes = 0;

@@ -8,7 +8,7 @@ import {
   SortOrder,
   SortTarget,
 } from '../../wire/kv.js';
-import { Hint, readHint } from '../../wire/request-hints.js';
+import { HintField, readHintField } from '../../wire/request-hints.js';
 import { decode } from '../../wire/schema.js';
 import { decodeClientTxn, type TxnRequest } from '../../wire/txn.js';
 import { ERRORS, METHOD_ERRORS } from './failures.js';
@@ -70,7 +70,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'RangeStream': {
       const range = decodeRangeRequest(bytes);
       const { key, rangeEnd, serializable, revision } = range;
-      summary.isInternal = readHint(bytes, Hint.Internal) !== undefined;
+      summary.isInternal = readHintField(bytes, HintField.Internal) !== undefined;
       summary.name = findNameOfOwnerRead(range);
       summary.keys = [copyKey('get', key, rangeEnd)];
       summary.errors = (serializable ? ERRORS.local : ERRORS.read) | (revision > 0 ? ERRORS.history : 0);
@@ -83,7 +83,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     }
     case 'Txn':
       summary.errors = ERRORS.local;
-      summary.name = readHint(bytes, Hint.LockName);
+      summary.name = readHintField(bytes, HintField.LockName);
       readTxn(summary, decodeClientTxn(bytes).request);
       // A transaction with a write goes through the log, and is not a linearizable read.
       if (summary.keys.some(({ operation }) => operation === 'put' || operation === 'delete'))
@@ -97,7 +97,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'LeaseTimeToLive':
       // The id is the first field of all three.
       summary.lease = decode('etcdserverpb.LeaseRevokeRequest', bytes).ID;
-      if (summary.method === 'LeaseRevoke') summary.name = readHint(bytes, Hint.LockName);
+      if (summary.method === 'LeaseRevoke') summary.name = readHintField(bytes, HintField.LockName);
       return;
     case 'MemberList':
       if (!decode('etcdserverpb.MemberListRequest', bytes).linearizable) summary.errors = ERRORS.local;

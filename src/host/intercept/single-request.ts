@@ -6,7 +6,9 @@
  * The service is opened only when the request is executed, so a request that is failed or canceled before that has no
  * effect. Invariant: a request is recorded once, when its outcome for the client is known.
  */
+
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { LOCK_NAME_METADATA } from '../../wire/request-hints.js';
 import type { Call, CallListener, CancelReason, Service } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import { injectedStatus } from './failures.js';
@@ -43,7 +45,10 @@ export class InterceptedRequest extends OneRequest implements Responder {
   // Client side (CallListener).
 
   protected override request(bytes: Uint8Array): void {
-    const passage = this.#registry.begin(summarizeRequest(this.#method, bytes), this.#origin);
+    const summary = summarizeRequest(this.#method, bytes);
+    const lockName = this.call.metadata.getBytes(LOCK_NAME_METADATA);
+    if (lockName !== undefined) summary.name = new Uint8Array(lockName);
+    const passage = this.#registry.begin(summary, this.#origin);
     this.#passage = passage;
     this.#registry.inFlight.add(passage);
     const rule = this.#registry.claim(passage);

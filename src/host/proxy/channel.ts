@@ -5,43 +5,31 @@
  * A call or stream that its caller abandons before the member has received it is never sent. Retries during a cut
  * therefore take no memory.
  */
-import {
-  type CallOptions,
-  type Channel,
-  type ClientStream,
-  EtcdError,
-  IDEMPOTENT_METHODS,
-  type StreamListener,
-  type StreamOptions,
-} from '../../client/channel.js';
+
+import type { Channel, ClientStream, EtcdError, StreamListener, StreamOptions } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
+import type { RequestOptions } from '../../client/retry/attempts.js';
+import { TransportError } from '../../client/retry/failure.js';
+import { withRetries } from '../../client/retry/in-process.js';
 import { Scope } from '../../client/scope.js';
 import { defer } from '../../runtime/clock.js';
-import { GrpcCode } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
 import { Direction, type HeldItem, type LinkConnection, type ProxyLink } from './link.js';
 
 /** Returns a channel that reaches `inner` through `link`. Closing it closes `inner`. */
 export function proxiedChannel(inner: Channel, link: ProxyLink): Channel {
   const connection = new ChannelConnection(inner, link);
-  const awaited = inner.awaited?.bind(inner);
-  return {
+  const channel: Channel = {
+    ...inner,
     clock: link.clock,
     unary: (method, request, options) => {
       const response = connection.unary(method, Uint8Array.from(request), options);
-      return awaited?.(response) ?? response;
+      return inner.awaited?.(response) ?? response;
     },
     stream: (method, listener, options) => connection.stream(method, listener, options),
     close: () => connection.close(),
-    ...(awaited && { awaited }),
   };
-}
-
-/** The error of the calls that are in flight when their connection is reset. */
-class ResetError extends EtcdError {
-  constructor(proxy: string) {
-    super(GrpcCode.Unavailable, `the connection was reset by proxy ${proxy}`);
-  }
+  return withRetries(channel, () => connection.isClosed);
 }
 
 /** A call or a stream. */
@@ -58,7 +46,7 @@ class ChannelConnection implements LinkConnection {
   readonly waiting = new Set<ProxiedStream>();
   readonly #inner: Channel;
   readonly #link: ProxyLink;
-  #isClosed = false;
+  isClosed = false;
 
   constructor(inner: Channel, link: ProxyLink) {
     this.#inner = inner;
@@ -70,25 +58,19 @@ class ChannelConnection implements LinkConnection {
     link.connections.add(this);
   }
 
-  async unary(method: Method, request: Uint8Array, options: CallOptions | undefined): Promise<Uint8Array> {
+  async unary(method: Method, request: Uint8Array, options: RequestOptions = {}): Promise<Uint8Array> {
+    // The inner channel slows down a loop that retries after the end.
+    if (this.isClosed) return await this.#inner.unary(method, request);
+    const { signal: _signal, timeoutMs: _timeoutMs, ...hints } = options;
     const scope = new Scope(this.#link.clock, options);
     try {
-      for (;;) {
-        // The inner channel slows down a loop that retries after the end.
-        if (this.#isClosed) return await this.#inner.unary(method, request);
-        try {
-          return await this.#exchange(method, request, scope);
-        } catch (error) {
-          // A remote client reconnects and retries these, too.
-          if (!(error instanceof ResetError && IDEMPOTENT_METHODS.has(method))) throw error;
-        }
-      }
+      return await this.#exchange(method, request, hints, scope);
     } finally {
       scope.end();
     }
   }
 
-  #exchange(method: Method, request: Uint8Array, scope: Scope): Promise<Uint8Array> {
+  #exchange(method: Method, request: Uint8Array, hints: RequestOptions, scope: Scope): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       scope.throwIfAborted();
       const cancellation = new AbortController();
@@ -107,7 +89,7 @@ class ChannelConnection implements LinkConnection {
       this.inFlight.add(call);
       const held = this.toServer.send(() => {
         isSent = true;
-        this.#inner.unary(method, request, { signal: cancellation.signal }).then(
+        this.#inner.unary(method, request, { ...hints, signal: cancellation.signal }).then(
           response => respond(() => resolve(response), response.length),
           (error: unknown) => respond(() => reject(error)),
         );
@@ -122,16 +104,17 @@ class ChannelConnection implements LinkConnection {
   }
 
   stream(method: Method, listener: StreamListener, options: StreamOptions | undefined): ClientStream {
-    if (this.#isClosed) return this.#inner.stream(method, listener, options);
+    if (this.isClosed) return this.#inner.stream(method, listener, options);
     return new ProxiedStream(this, listener, responses => this.#inner.stream(method, responses, options));
   }
 
   reset(): void {
-    this.#failAll(() => new ResetError(this.#link.name));
+    const message = `the connection was reset by proxy ${this.#link.name}`;
+    this.#failAll(() => new TransportError(message, { reason: 'recycled', outcome: 'unknown' }));
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.isClosed = true;
     this.#link.connections.delete(this);
     this.#failAll(() => new ClosedError());
     this.#inner.close?.();

@@ -1,7 +1,9 @@
 /** Every change of the store, from a watch that bypasses the simulated network. It is the reference of the checks. */
+
 import type { WatchEvent } from '../../../src/client/client.js';
 import { retryTransient } from '../../../src/client/retry/steps.js';
 import { sleep } from '../../../src/runtime/clock.js';
+import { Method } from '../../../src/wire/methods.js';
 import type { World } from './world.js';
 
 export class History {
@@ -30,7 +32,9 @@ export class History {
   async catchUp(): Promise<void> {
     const { clock, direct } = this.#world;
     const { signal } = new AbortController();
-    const { revision } = await retryTransient(clock, { signal }, () => direct.getAll('any', { timeoutMs: 1_000 }));
+    const { revision } = await retryTransient(clock, Method.KvRange, { signal }, () =>
+      direct.getAll('any', { timeoutMs: 1_000 }),
+    );
     while (this.revision < revision) await sleep(clock, 100);
   }
 

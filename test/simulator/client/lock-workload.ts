@@ -1,8 +1,11 @@
 /** Leases, locks and elections, and their checks. */
+
 import { type EtcdClient, type Lease, LeaseLostError, type LockOptions } from '../../../src/client/client.js';
-import { isTimeout, isTransient } from '../../../src/client/errors.js';
+import { isTimeout } from '../../../src/client/errors.js';
 import type { Ownership } from '../../../src/client/recipes/ownership.js';
+import { isTransient } from '../../../src/client/retry/failure.js';
 import { retryTransient } from '../../../src/client/retry/steps.js';
+import { Method } from '../../../src/wire/methods.js';
 import { type History, stateAt } from './history.js';
 import type { Check, World } from './world.js';
 
@@ -20,7 +23,9 @@ const QUEUE_COUNT = 3;
 const { signal: NEVER } = new AbortController();
 
 function grant(world: World, client: EtcdClient, ttlSeconds: number): Promise<Lease> {
-  return retryTransient(world.clock, { signal: NEVER }, () => client.lease({ ttlSeconds, timeoutMs: 20_000 }));
+  return retryTransient(world.clock, Method.LeaseGrant, { signal: NEVER }, () =>
+    client.lease({ ttlSeconds, timeoutMs: 20_000 }),
+  );
 }
 
 function expectLossHasCause(world: World, check: Check, reason: unknown): void {

@@ -45,8 +45,8 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
   },
   'the steps of a lock are not retried': {
     file: '../client/recipes/queue',
-    from: 'retryTransient(clockOf(channel), policy,',
-    to: 'retryTransient(clockOf(channel), { ...policy, limitMs: 0 },',
+    from: 'retryTransient(clockOf(channel), method, policy,',
+    to: 'retryTransient(clockOf(channel), method, { ...policy, limitMs: 0 },',
     by: ['locks', 'keys'],
     seed: 6,
   },

@@ -11,14 +11,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { invalidOption } from '../../../base/start-error.js';
 import { CompactedError, type EtcdClient, type WatchBatch } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
+import { isTransient } from '../../../client/retry/failure.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { ALL_KEYS, type Change, currentRevision, differences, isBookmark } from './comparison.js';
 import { migrationError } from './errors.js';
 import { LeaseExpiredError, type LeaseTtls, MirroredLeases } from './leases.js';
 import type { Origin } from './origin.js';
-import { isTransient, type Log } from './retry.js';
 import { isSameCluster } from './same-cluster.js';
-import { Target, TXN_CHANGES_MAX } from './target.js';
+import { type Log, Target, TXN_CHANGES_MAX } from './target.js';
 
 export interface MirrorOptions extends Origin {
   readonly target: EtcdClient;

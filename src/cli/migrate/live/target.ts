@@ -12,20 +12,20 @@
  * is announced in the bookmark and then sent as a plain request, which is no larger than the one that the source took.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import {
-  CompactedError,
-  type EtcdClient,
-  EtcdError,
-  GrpcCode,
-  type KeyValue,
-  type Operation,
-} from '../../../client/client.js';
+import { clockOf } from '../../../client/channel.js';
+import { CompactedError, type EtcdClient, type KeyValue, type Operation } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
+import { isTransient } from '../../../client/retry/failure.js';
+import { retryTransient } from '../../../client/retry/steps.js';
+import { isTooLarge } from '../../../key-file/batches.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
+import { Method } from '../../../wire/methods.js';
 import { ALL_KEYS, BOOKMARK_KEY, type Change, currentRevision, isBookmark } from './comparison.js';
 import { foreignWriteError, migrationError, overwriteError } from './errors.js';
 import { checkOrigin, type Origin } from './origin.js';
-import { type Log, retryTransient } from './retry.js';
+
+/** Receives one line of progress. */
+export type Log = (line: string) => void;
 
 interface Bookmark {
   /** The id of the source cluster, in hex. */
@@ -106,14 +106,24 @@ export class Target {
 
   /** Deletes the bookmark. From now on the target belongs to its clients. */
   async release(): Promise<void> {
-    await retryTransient(async () => {
+    await this.#retry(async () => {
       const { succeeded } = await this.#client.txn({
         compare: [{ key: BOOKMARK_KEY, modRevision: this.#bookmarkRevision }],
         success: [{ delete: BOOKMARK_KEY }],
       });
       // Without a bookmark, an earlier attempt has succeeded and its response was lost.
       if (!succeeded && (await this.#client.get(BOOKMARK_KEY)) !== undefined) throw concurrentMigrationError();
-    }, this.#log);
+    });
+  }
+
+  /** Retries `step` for as long as an outage lasts, and logs the first failure. */
+  #retry<Value>(step: () => Promise<Value>): Promise<Value> {
+    let failures = 0;
+    const onFailure = (_: unknown, error: unknown): void => {
+      if (isTransient(error) && failures++ === 0) this.#log(`waiting: ${(error as Error).message}`);
+    };
+    const { signal } = new AbortController();
+    return retryTransient(clockOf(this.#client.channel), Method.KvTxn, { signal, onFailure }, step);
   }
 
   /** Returns the changes from `start` on that fit into one transaction, which may be none. */
@@ -144,7 +154,7 @@ export class Target {
   async #writeAlone(change: Change): Promise<void> {
     await this.#commit([], { pending: 'put' in change ? digestOf(change.put) : undefined });
     try {
-      await retryTransient(async () => {
+      await this.#retry(async () => {
         if ('delete' in change) {
           const { deleted, revision } = await this.#client.delete(change.delete);
           if (deleted > 0) await this.#advanceTo(revision);
@@ -152,7 +162,7 @@ export class Target {
           const { keyBytes, valueBytes, lease } = change.put;
           await this.#advanceTo((await this.#client.put(keyBytes, valueBytes, { lease })).revision);
         }
-      }, this.#log);
+      });
     } catch (error) {
       if (!isTooLarge(error)) throw error;
       const key = Buffer.from(keyOf(change));
@@ -181,16 +191,16 @@ export class Target {
       ],
       success: [...changes.map(toOperation), { put: BOOKMARK_KEY, value }],
     };
-    const revision = await retryTransient(async () => {
+    const revision = await this.#retry(async () => {
       const result = await this.#client.txn(transaction);
       if (result.succeeded) return result.revision;
       const found = await this.#client.get(BOOKMARK_KEY);
       // An earlier attempt has succeeded, and its response was lost.
       if (found?.value === value) return found.modRevision;
       throw (found?.modRevision ?? 0) === this.#bookmarkRevision ? foreignWriteError() : concurrentMigrationError();
-    }, this.#log);
+    });
     this.#bookmarkRevision = revision;
-    await retryTransient(() => this.#advanceTo(revision), this.#log);
+    await this.#retry(() => this.#advanceTo(revision));
     this.#pending = bookmark.pending;
   }
 
@@ -251,14 +261,6 @@ function parseBookmark(text: string): Partial<Bookmark> {
 
 function concurrentMigrationError(): Error {
   return migrationError('another migrate --live writes to --to; stop one of the two');
-}
-
-/** Beyond `--max-request-bytes` etcd rejects a request; 512 KiB further, gRPC does. */
-function isTooLarge(error: unknown): boolean {
-  if (hasEtcdMessage(error, EtcdErrorCode.RequestTooLarge)) return true;
-  return (
-    error instanceof EtcdError && error.code === GrpcCode.ResourceExhausted && /larger than max/.test(error.message)
-  );
 }
 
 function digestOf({ keyBytes, valueBytes, lease }: KeyValue): string {
