@@ -1,4 +1,5 @@
 /** The system calls below a connection: name resolution, TCP, the proxy tunnel, TLS and the HTTP/2 handshake. */
+
 import type { EventEmitter } from 'node:events';
 import type { ClientHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -9,6 +10,7 @@ import { orAborted, Scope } from '../scope.js';
 import type { Address, Target } from './address.js';
 import { loadDns, loadHttp2, loadNet, loadTls } from './built-ins.js';
 import { findProxy, openTunnel } from './proxy.js';
+import { serverNameOptions } from './tls.js';
 
 /**
  * The data that a server may send on a stream ahead of its reader. It bounds the memory of a paused stream, and the data
@@ -77,12 +79,20 @@ async function handshake({ address, tls }: Route, target: Target, signal: AbortS
   const tcp = loadNet()
     .connect({ ...target, noDelay: true })
     .unref();
+  let tunnel = tcp;
   let socket = tcp;
   try {
     await waitFor(tcp, 'connect');
-    if (proxy !== undefined) await orAborted(openTunnel(tcp, proxy, address.authority), signal);
+    if (proxy?.isSecure === true) {
+      // The client's own TLS settings are for etcd.
+      socket = tunnel = loadTls().connect({ ...serverNameOptions(proxy.host), socket: tcp });
+      await waitFor(tunnel, 'secureConnect').catch(cause => {
+        throw new Error(`proxy ${proxy.host}:${proxy.port}: ${describeTlsFailure(cause).message}`);
+      });
+    }
+    if (proxy !== undefined) await orAborted(openTunnel(tunnel, proxy, address.authority), signal);
     if (tls !== undefined) {
-      socket = loadTls().connect({ ...tls, socket: tcp });
+      socket = loadTls().connect({ ...tls, socket: tunnel });
       await waitFor(socket, 'secureConnect');
     }
     // The URL only sets the scheme: each request has its own authority.
@@ -98,7 +108,7 @@ async function handshake({ address, tls }: Route, target: Target, signal: AbortS
   } catch (error) {
     socket.destroy();
     tcp.destroy();
-    throw socket === tcp ? error : describeTlsFailure(error as Error);
+    throw socket === tunnel ? error : describeTlsFailure(error as Error);
   } finally {
     scope.end();
   }

@@ -10,8 +10,11 @@ import { loadHttp, loadNet } from './built-ins.js';
 
 const PROXY_VARIABLES = ['grpc_proxy', 'HTTPS_PROXY', 'https_proxy', 'http_proxy'] as const;
 const HTTP_PORT = 80;
+const HTTPS_PORT = 443;
 
 export interface HttpProxy extends HostAndPort {
+  /** Whether the connection to the proxy itself uses TLS. */
+  readonly isSecure: boolean;
   /** `user:password` */
   readonly credentials: string | undefined;
 }
@@ -28,14 +31,20 @@ export function findProxy({ target, authority, isLoopback }: Address, env: NodeJ
   const value = env[variable] ?? '';
   const text = value.includes('://') ? value : `http://${value}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url?.protocol !== 'http:') {
-    if (!hasWarned) process.emitWarning(`kvorum connects without a proxy: ${variable} must be http://host:port`);
+  if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
+    if (!hasWarned) process.emitWarning(`kvorum connects without a proxy: ${variable} must be http(s)://host:port`);
     hasWarned = true;
     return undefined;
   }
   const { hostname, port, username, password } = url;
   const credentials = percentDecode(password === '' ? username : `${username}:${password}`);
-  return { host: withoutBrackets(hostname), port: Number(port || HTTP_PORT), credentials: credentials || undefined };
+  const isSecure = url.protocol === 'https:';
+  return {
+    host: withoutBrackets(hostname),
+    port: Number(port || (isSecure ? HTTPS_PORT : HTTP_PORT)),
+    isSecure,
+    credentials: credentials || undefined,
+  };
 }
 
 /** Asks the proxy at the other end of `socket` for a tunnel to `authority`. */

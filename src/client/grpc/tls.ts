@@ -13,10 +13,13 @@ export function tlsConnectionOptions({ target }: Address, tls: TlsOptions): Conn
     secureContext: createSecureContext(tls),
     ALPNProtocols: ['h2'],
     rejectUnauthorized: tls.insecureSkipVerify !== true,
-    // The certificate is checked against `host`. SNI must not be an IP address (RFC 6066, section 3).
-    host,
-    ...(loadNet().isIP(host) === 0 ? { servername: host } : {}),
+    ...serverNameOptions(host),
   };
+}
+
+/** Returns the options that check a certificate against `host`. SNI must not be an IP address (RFC 6066, section 3). */
+export function serverNameOptions(host: string): ConnectionOptions {
+  return loadNet().isIP(host) === 0 ? { host, servername: host } : { host };
 }
 
 function createSecureContext({ ca, cert, key }: TlsOptions): ConnectionOptions['secureContext'] {
