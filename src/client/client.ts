@@ -65,6 +65,7 @@ import { Mirror } from './recipes/mirror.js';
 import { QueueKeys } from './recipes/queue-keys.js';
 import type { QueueContext } from './recipes/session.js';
 import { runStm, type StmTransaction } from './recipes/stm.js';
+import type { RetryPolicy } from './retry/steps.js';
 import { Watch, type WatchOptions } from './watch/watch.js';
 
 export { GrpcCode } from '../wire/errors.js';
@@ -235,8 +236,8 @@ export class EtcdClient {
   }
 
   /**
-   * Streams a range that may be too large for one response. All keys are read at the same revision. Ending the
-   * iteration early cancels the call.
+   * Streams a range that may be too large for one response. All keys are read at the same revision, also if the
+   * stream breaks and continues at another server. Ending the iteration early cancels the call.
    *
    * @param range - The key or range.
    * @param options - The limit, the revision to read at, and other options.
@@ -247,6 +248,15 @@ export class EtcdClient {
    */
   stream(range: Range, options?: RangeStreamOptions): AsyncGenerator<KeyValue, void> {
     return streamRange(this.channel, this.#context.namespace, range, options);
+  }
+
+  /**
+   * Like {@link EtcdClient.stream}, but leaves a silent server, and continues after an outage within `policy`.
+   *
+   * @internal
+   */
+  streamWithRetries(range: Range, policy: RetryPolicy, revision = 0): AsyncGenerator<KeyValue, void> {
+    return streamRange(this.channel, this.#context.namespace, range, { revision }, policy);
   }
 
   /**

@@ -5,10 +5,17 @@
  *
  * A slow consumer applies backpressure. Ending the iteration early cancels the call.
  */
+import type { Timer } from '../runtime/clock.js';
+import { EtcdErrorCode } from '../wire/errors.js';
 import type { Method } from '../wire/methods.js';
 import { type CallOptions, type Channel, clockOf, type EtcdError, type StreamListener } from './channel.js';
-import { isTimeout } from './errors.js';
+import { errorFromCode, isTimeout } from './errors.js';
 import { Scope } from './scope.js';
+
+export interface StreamLimits extends CallOptions {
+  /** How long the reader waits while no byte arrives. A large message on a slow link may take longer. */
+  readonly idleTimeoutMs?: number | undefined;
+}
 
 /** The number of unread messages at which the stream is paused. */
 const BUFFERED_MESSAGES_MAX = 16;
@@ -18,7 +25,7 @@ export async function* readStream(
   channel: Channel,
   method: Method,
   request: Uint8Array,
-  options?: CallOptions,
+  options?: StreamLimits,
 ): AsyncGenerator<Uint8Array, void> {
   const scope = new Scope(clockOf(channel), options);
   const messages: Uint8Array[] = [];
@@ -44,6 +51,14 @@ export async function* readStream(
     if (!hasStarted && isTimeout(scope.signal.reason)) stream.reportTimeout?.();
     wake();
   };
+  const startIdleTimer = (timeoutMs: number): Timer => {
+    const { bytesRead = 0 } = stream;
+    return clockOf(channel).setTimeout(() => {
+      if ((stream.bytesRead ?? 0) > bytesRead) return wake();
+      stream.reportTimeout?.();
+      scope.abort(errorFromCode(EtcdErrorCode.ContextDeadlineExceeded));
+    }, timeoutMs);
+  };
   scope.signal.addEventListener('abort', onAbort);
   try {
     for (;;) {
@@ -59,7 +74,9 @@ export async function* readStream(
       const woken = new Promise<void>(resolve => {
         wake = resolve;
       });
+      const idleTimer = options?.idleTimeoutMs === undefined ? undefined : startIdleTimer(options.idleTimeoutMs);
       await (channel.awaited?.(woken) ?? woken);
+      idleTimer?.close();
     }
   } finally {
     scope.signal.removeEventListener('abort', onAbort);

@@ -3,7 +3,7 @@
 import { type CallOptions, clockOf, EtcdError } from '../client/channel.js';
 import type { EtcdClient, KeyValue } from '../client/client.js';
 import { hasEtcdMessage } from '../client/errors.js';
-import { retryLimits, retryTransient } from '../client/retry/steps.js';
+import { type RetryPolicy, retryLimits, retryTransient } from '../client/retry/steps.js';
 import { EtcdErrorCode, GrpcCode } from '../wire/errors.js';
 import { Method } from '../wire/methods.js';
 
@@ -56,14 +56,18 @@ export function isTooLarge(error: unknown): boolean {
   );
 }
 
-/** Runs a call that is safe to repeat, and retries it for some seconds during an election or outage. */
+/** Returns the policy of imports and exports, which retry for some seconds during an election or outage. */
+export function createRetryPolicy(signal: AbortSignal = new AbortController().signal): RetryPolicy {
+  return { ...retryLimits(undefined), signal };
+}
+
+/** Runs and retries a call that is safe to repeat. */
 export function retryCall<Result>(
   client: EtcdClient,
   signal: AbortSignal | undefined,
   call: (options: CallOptions) => Promise<Result>,
 ): Promise<Result> {
-  const policy = { ...retryLimits(undefined), signal: signal ?? new AbortController().signal };
-  return retryTransient(clockOf(client.channel), Method.KvTxn, policy, call);
+  return retryTransient(clockOf(client.channel), Method.KvTxn, createRetryPolicy(signal), call);
 }
 
 /** Reads the keys of a batch one by one, in one transaction. Unlike a range, that needs no permission for other keys. */

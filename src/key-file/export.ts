@@ -1,7 +1,9 @@
 /** Reads keys from a cluster into a key file. */
+
 import { utf8Encode } from '../base/bytes.js';
 import { KvorumError } from '../base/errors.js';
 import type { Bytes, EtcdClient } from '../client/client.js';
+import { createRetryPolicy } from './batches.js';
 import { KEY_FILE_BYTES_MAX, KEY_FILE_KEYS_MAX, KEY_FILE_LIMITS, type KeyEntry } from './format/entries.js';
 import { formatKeyFile, type KeyFileFormat } from './format/write.js';
 
@@ -33,7 +35,8 @@ export async function exportKeys(client: EtcdClient, options: ExportOptions = {}
   const { prefix = '', format = 'yaml', signal, onProgress } = options;
   const entries: KeyEntry[] = [];
   let [leased, bytes] = [0, 0];
-  for await (const { keyBytes: key, valueBytes: value, lease } of client.stream({ prefix }, signal && { signal })) {
+  const pairs = client.streamWithRetries({ prefix }, createRetryPolicy(signal));
+  for await (const { keyBytes: key, valueBytes: value, lease } of pairs) {
     if (lease === 0n) {
       bytes += key.length + value.length;
       if (entries.push({ key, value }) > KEY_FILE_KEYS_MAX || bytes > KEY_FILE_BYTES_MAX) throw tooLarge();

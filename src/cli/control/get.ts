@@ -1,5 +1,5 @@
 /** `kvorum get KEY [RANGE_END]`: reads a key or a range of keys. */
-import { readRangeChunks } from '../../client/kv/range-stream.js';
+import { readRangeChunks } from '../../client/kv/range-chunks.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, enums, type Message } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';

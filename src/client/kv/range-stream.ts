@@ -3,23 +3,30 @@
  *
  * All keys are read at one revision: the requested one, or the current one when the call starts. Memory use is bounded,
  * because a slow consumer applies backpressure.
+ *
+ *     learn the revision -> read -> the stream breaks -> check the last key -> read the keys after it
+ *
+ * RangeStream reports its revision only in its last message, so a separate read chooses the revision beforehand.
  */
-import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
-import { ProtoReader } from '../../base/proto.js';
+import { cloneBytes, equalBytes, successorKey } from '../../base/bytes.js';
+import { sleep } from '../../runtime/clock.js';
 import { optionRules } from '../../runtime/option-rules.js';
-import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
+import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
-import { decode } from '../../wire/schema.js';
 import { CALL_RULES, checkOptions } from '../arguments.js';
 import { setCallerStack } from '../call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from '../channel.js';
-import { fromReadError, hasEtcdMessage } from '../errors.js';
+import { CompactedError, fromReadError } from '../errors.js';
+import { Attempts } from '../retry/attempts.js';
+import { isTokenRejection } from '../retry/failure.js';
+import { type RetryPolicy, retryTransient } from '../retry/steps.js';
 import { Scope } from '../scope.js';
-import { readStream } from '../server-stream.js';
+import { readInternally } from './internal-read.js';
 import type { Namespace } from './namespace.js';
-import { parseRange, type Range } from './ranges.js';
-import { encodeRange, FLAG, type GetSettings, LIMIT, REVISION } from './requests.js';
-import { type KeyValue, type RangeResult, readRangeResult } from './results.js';
+import { decodeChunk, mayLackRangeStream, readRangeChunks } from './range-chunks.js';
+import { containsKey, copyRange, parseRange, type Range } from './ranges.js';
+import { encodeRange, FLAG, type GetSettings, LIMIT, type RangeSettings, REVISION } from './requests.js';
+import { decodeRangeResult, type KeyValue } from './results.js';
 
 /** The options of `client.stream()`. */
 export interface RangeStreamOptions extends GetSettings, CallOptions {
@@ -48,105 +55,164 @@ const PAGE_TARGET_BYTES = 4 * 1024 * 1024;
 /** Limits a page of large values that follows many small ones. Kubernetes' pages have the same limit. */
 const PAGE_KEYS_MAX = 10_000;
 
-type Page = Omit<RangeResult, typeof Symbol.iterator>;
+type Pages = AsyncGenerator<readonly KeyValue[], void>;
 
-/** Yields the keys in order. Rejects with TypeError, EtcdError or the signal's reason. */
+/** The limits of a read. Its timeout applies to each request, and to each silence of a stream. */
+interface ReadLimits {
+  readonly signal: AbortSignal;
+  readonly timeoutMs: number | undefined;
+}
+
+/**
+ * Yields the keys in order. Rejects with TypeError, EtcdError or the signal's reason. With `policy`, each page is a step
+ * that times out and is retried during an outage.
+ */
 export async function* streamRange(
   channel: Channel,
   namespace: Namespace,
   range: Range,
   options: RangeStreamOptions = {},
+  policy?: RetryPolicy,
 ): AsyncGenerator<KeyValue, void> {
   checkOptions(options, STREAM_OPTIONS);
-  try {
-    let hasStarted = false;
-    try {
-      for await (const message of readRangeChunks(channel, encodeRange(range, options, namespace), options)) {
-        hasStarted = true;
-        yield* decodeChunk(message, namespace).kvs;
-      }
-    } catch (error) {
-      if (hasStarted || !mayLackRangeStream(error)) throw error;
-      yield* paginate(channel, namespace, range, options);
-    }
-  } catch (error) {
-    throw setCallerStack(fromReadError(error), options);
-  }
-}
-
-/**
- * Yields the messages of a RangeStream call. etcd checks the auth revision again after the last one, and fails the call
- * if any user or role has changed meanwhile. The result is complete and was authorized, so that error is dropped.
- */
-export async function* readRangeChunks(
-  channel: Channel,
-  request: Uint8Array,
-  options: CallOptions,
-): AsyncGenerator<Uint8Array, void> {
-  let last = EMPTY_BYTES;
-  try {
-    for await (last of readStream(channel, Method.KvRangeStream, request, options)) yield last;
-  } catch (error) {
-    if (!hasEtcdMessage(error, EtcdErrorCode.AuthOldRevision)) throw error;
-    // Only the last chunk has a header.
-    if (decode('etcdserverpb.RangeStreamResponse', last).range_response?.header === undefined) throw error;
-  }
-}
-
-/**
- * Returns whether an error can mean that the server has no RangeStream. etcd rejects an unknown method without reading
- * the request, and nginx sometimes passes that on as a reset of the stream.
- */
-function mayLackRangeStream(error: unknown): boolean {
-  if (!(error instanceof EtcdError)) return false;
-  return (
-    error.code === GrpcCode.Unimplemented || (error.code === GrpcCode.Internal && error.message.includes('RST_STREAM'))
-  );
-}
-
-/** Reads the range with limited Range calls, each starting after the last key of the previous one. */
-async function* paginate(
-  channel: Channel,
-  namespace: Namespace,
-  range: Range,
-  options: RangeStreamOptions,
-): AsyncGenerator<KeyValue, void> {
-  let remaining = options.limit !== undefined && options.limit > 0 ? options.limit : Number.POSITIVE_INFINITY;
-  let { revision = 0 } = options;
-  let rest = range;
+  const reader = new RangeReader(channel, namespace, range, options);
   const scope = new Scope(clockOf(channel), options);
+  const nextPage = () =>
+    policy === undefined
+      ? reader.next({ signal: scope.signal, timeoutMs: undefined })
+      : retryTransient(clockOf(channel), Method.KvRangeStream, policy, limits => reader.next(limits));
   try {
-    for (let keys = FIRST_PAGE_KEYS; ; ) {
-      const settings = { ...options, revision, limit: Math.min(keys, remaining) };
-      const response = await channel.unary(
-        Method.KvRange,
-        encodeRange(rest, settings, namespace),
-        scope.toCallOptions(),
-      );
-      const page = readRangeResult(new ProtoReader(response), namespace);
-      yield* page.kvs;
-      remaining -= page.kvs.length;
-      const last = page.kvs.at(-1);
-      if (!page.more || remaining <= 0 || last === undefined) return;
-      if (revision <= 0) revision = page.revision;
-      rest = { from: successorKey(last.keyBytes), to: parseRange(range).rangeEnd };
-      if (response.length < PAGE_TARGET_BYTES) keys = Math.min(2 * keys, PAGE_KEYS_MAX);
-    }
+    for (let page = await nextPage(); page.done !== true; page = await nextPage()) yield* page.value;
+  } catch (error) {
+    throw setCallerStack(fromReadError(error), policy ?? options);
   } finally {
     scope.end();
+    await reader.close();
   }
 }
 
-function decodeChunk(message: Uint8Array, namespace: Namespace): Page {
-  const reader = new ProtoReader(message);
-  let chunk: Page = { kvs: [], count: 0, more: false, revision: 0 };
-  while (reader.more()) {
-    const tag = reader.tag();
-    if (tag === 0x0a) {
-      const outer = reader.enter();
-      chunk = readRangeResult(reader, namespace);
-      reader.leave(outer);
-    } else reader.skip(tag);
+class RangeReader {
+  readonly #channel: Channel;
+  readonly #namespace: Namespace;
+  readonly #options: RangeStreamOptions;
+  /** The keys that are still to be read, if there can be any. */
+  #rest: Range | undefined;
+  #remaining: number;
+  /** 0 until it is known. */
+  #revision: number;
+  /** A copy of the last pair that was yielded. */
+  #last: Pick<KeyValue, 'keyBytes' | 'valueBytes' | 'modRevision'> | undefined;
+  #firstPageKeys = FIRST_PAGE_KEYS;
+  #pages: Pages | undefined;
+
+  constructor(channel: Channel, namespace: Namespace, range: Range, options: RangeStreamOptions) {
+    this.#channel = channel;
+    this.#namespace = namespace;
+    this.#options = options;
+    this.#rest = copyRange(range);
+    this.#remaining = options.limit || Number.POSITIVE_INFINITY;
+    this.#revision = options.revision ?? 0;
   }
-  return chunk;
+
+  /** Reads the next page. After a failure, the next call continues at the same key with its own `limits`. */
+  async next(limits: ReadLimits): ReturnType<Pages['next']> {
+    this.#pages ??= this.#readWhileAdvancing(limits);
+    try {
+      return await this.#pages.next();
+    } catch (error) {
+      this.#pages = undefined;
+      throw error;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#pages?.return();
+  }
+
+  /** The channel retries a read that has yielded nothing. This method continues one that breaks later. */
+  async *#readWhileAdvancing(limits: ReadLimits): Pages {
+    const clock = clockOf(this.#channel);
+    const attempts = new Attempts(clock, 'outage', Method.KvRangeStream);
+    for (let rest = this.#rest; rest !== undefined; rest = this.#rest) {
+      try {
+        return yield* this.#read(rest, limits);
+      } catch (error) {
+        limits.signal.throwIfAborted();
+        // The page may have been too large for a slow link.
+        this.#firstPageKeys = 1;
+        attempts.noteResponse();
+        const delayMs = this.#rest === rest ? undefined : attempts.fail(error, isTokenRejection(error));
+        if (delayMs === undefined) throw error;
+        await sleep(clock, delayMs, { signal: limits.signal });
+      }
+    }
+  }
+
+  async *#read(range: Range, limits: ReadLimits): Pages {
+    const isRevisionFree = this.#last === undefined && (this.#options.revision ?? 0) <= 0;
+    if (isRevisionFree) {
+      const { serializable = false } = this.#options;
+      const { header } = await this.#readKey(parseRange(range).key, { countOnly: true, serializable }, limits);
+      this.#revision = Number(header?.revision ?? 0);
+    } else await this.#checkLastPair(limits);
+    const request = this.#encode(range, Number.isFinite(this.#remaining) ? this.#remaining : 0);
+    const chunks = readRangeChunks(this.#channel, request, { signal: limits.signal, idleTimeoutMs: limits.timeoutMs });
+    try {
+      for await (const chunk of chunks) yield this.#advance(range, decodeChunk(chunk, this.#namespace));
+    } catch (error) {
+      // The chosen revision was compacted at once, or this member lags. A first page brings its own revision.
+      const isBadChoice = isRevisionFree && error instanceof EtcdError && error.code === GrpcCode.OutOfRange;
+      if (this.#rest !== range || !(isBadChoice || mayLackRangeStream(error))) throw error;
+      if (isRevisionFree) this.#revision = 0;
+      yield* this.#paginate(limits);
+    }
+  }
+
+  /** Reads the rest with limited Range calls. */
+  async *#paginate({ signal, timeoutMs = this.#options.timeoutMs }: ReadLimits): Pages {
+    const options = { signal, ...(timeoutMs !== undefined && { timeoutMs }) };
+    for (let keys = this.#firstPageKeys; this.#rest !== undefined; ) {
+      const request = this.#encode(this.#rest, Math.min(keys, this.#remaining));
+      const response = await this.#channel.unary(Method.KvRange, request, options);
+      const { kvs, more, revision } = decodeRangeResult(response, this.#namespace);
+      this.#revision ||= revision;
+      yield this.#advance(this.#rest, kvs);
+      if (!more || kvs.length === 0) return;
+      if (response.length < PAGE_TARGET_BYTES) keys = Math.min(2 * keys, PAGE_KEYS_MAX);
+    }
+  }
+
+  /**
+   * In a restored or replaced store, the same revision has other contents. The read is linearizable, so it also makes a
+   * lagging member reach the revision.
+   */
+  async #checkLastPair(limits: ReadLimits): Promise<void> {
+    if (this.#last === undefined) return;
+    const { keyBytes, valueBytes, modRevision } = this.#last;
+    const { keysOnly = false } = this.#options;
+    const [kv] = (await this.#readKey(keyBytes, { revision: this.#revision, keysOnly }, limits)).kvs;
+    const isSame = kv !== undefined && Number(kv.mod_revision) === modRevision && equalBytes(kv.value, valueBytes);
+    if (!isSame) throw new CompactedError(0);
+  }
+
+  #readKey(key: Uint8Array, settings: RangeSettings, { signal, timeoutMs = Number.POSITIVE_INFINITY }: ReadLimits) {
+    return readInternally(this.#channel, this.#namespace.toStoreKey(key), settings, { signal, timeoutMs });
+  }
+
+  #encode(range: Range, limit: number): Uint8Array {
+    return encodeRange(range, { ...this.#options, revision: this.#revision, limit }, this.#namespace);
+  }
+
+  /** Records that the caller receives `kvs`, a part of `range`, and returns them. */
+  #advance(range: Range, kvs: readonly KeyValue[]): readonly KeyValue[] {
+    const last = kvs.at(-1);
+    if (last === undefined) return kvs;
+    const { keyBytes, valueBytes, modRevision } = last;
+    const bounds = parseRange(range);
+    const from = successorKey(keyBytes);
+    this.#last = { keyBytes: cloneBytes(keyBytes), valueBytes: cloneBytes(valueBytes), modRevision };
+    this.#remaining -= kvs.length;
+    this.#rest = this.#remaining > 0 && containsKey(bounds, from) ? { from, to: bounds.rangeEnd } : undefined;
+    return kvs;
+  }
 }
