@@ -1,7 +1,11 @@
 /**
  * A local copy of a range.
  *
- *   load the range at a revision -> watch from the next one -> compaction, restore or a stalled watch -> load again
+ *   choose a revision -> watch from the next one -> load the range at it -> apply the events until the watch ends
+ *
+ * The watch never reconnects, because a replaced cluster can have the same id and revision but other keys. The mirror
+ * starts again at its own revision instead, so that it skips no event. After a compaction, a restore or a stalled watch
+ * it starts at the store's revision.
  *
  * Invariant: between two turns of the event loop, and in every listener, the map equals the range at `revision`. A
  * revision is applied as a whole, and a load replaces the map only when it is complete.
@@ -16,7 +20,6 @@ import { CALL_OPTIONS, checkArgument, checkOptions, invalidArgument } from '../a
 import { withCallerStack } from '../call.js';
 import { type CallOptions, EtcdError } from '../channel.js';
 import { ClusterChangedError } from '../errors.js';
-import type { RangeStreamOptions } from '../kv/range-stream.js';
 import { type Bytes, copyRange, type Range } from '../kv/ranges.js';
 import type { RangeOptions } from '../kv/requests.js';
 import type { KeyValue, RangeResult } from '../kv/results.js';
@@ -38,7 +41,7 @@ export interface MirrorChange {
 /** The part of EtcdClient that a mirror needs. */
 export interface MirrorClient {
   getAll(range: Range, options: RangeOptions): Promise<RangeResult>;
-  stream(range: Range, options: RangeStreamOptions): AsyncIterable<KeyValue>;
+  streamWithRetries(range: Range, policy: RetryPolicy, revision: number): AsyncIterable<KeyValue>;
   watch(range: Range, options: WatchOptions): Watch;
 }
 
@@ -47,7 +50,7 @@ const STALL_TIMEOUT_MS = 5_000;
 
 /**
  * A read-only local map of a range, which follows the store. It always equals the range at {@link Mirror.revision},
- * and loads the range again after a compaction or restore. It keeps the process alive until it is closed.
+ * and loads the range again after a reconnect, compaction or restore. It keeps the process alive until it is closed.
  *
  * @example
  * using services = await client.mirror({ prefix: 'services/' });
@@ -68,6 +71,8 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
   #revision = 0;
   /** The watch that follows the last load. Undefined during a load. */
   #watch: Watch | undefined;
+  /** Whether the next load is at `#revision`, rather than at the store's revision. */
+  #canResume = false;
   /** Wake the calls of `sync` after the next batch or load. */
   readonly #waiters = new Set<() => void>();
 
@@ -87,11 +92,7 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
     const mirror = new Mirror(client, clock, range);
     const scope = new Scope(clock, options);
     try {
-      const watch = await mirror.#load({ signal: scope.signal, ...retryLimits(options) });
-      void mirror.#follow(watch);
-      // The server may refuse to watch a range that it has read.
-      const created = watch.created.catch(error => isHistoryLost(error) || Promise.reject(error));
-      await orAborted(created, scope.signal);
+      void mirror.#follow(await mirror.#load({ signal: scope.signal, ...retryLimits(options) }));
       return mirror;
     } catch (error) {
       mirror.close();
@@ -209,11 +210,12 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
   async #follow(first: Watch): Promise<void> {
     const { signal } = this.#stop;
     try {
-      for (let watch = first; ; watch = await this.#load({ signal })) {
+      for (let watch = first; ; watch = await this.#load({ signal, hasResponded: true })) {
         try {
           for await (const batch of watch.batches()) this.#apply(batch);
         } catch (error) {
           if (!isHistoryLost(error)) throw error;
+          this.#canResume = false;
         }
         this.#watch = undefined;
       }
@@ -224,34 +226,49 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
     }
   }
 
-  /** Replaces the map with the current range, and returns the watch that continues from there. */
+  /** Replaces the map, and returns the watch that continues from there. */
   async #load(policy: RetryPolicy): Promise<Watch> {
-    const { signal } = policy;
-    for (;;) {
+    for (; ; this.#canResume = false) {
+      let watch: Watch | undefined;
       try {
-        const { pairs, revision } = await retryTransient(this.#clock, Method.KvRange, policy, options =>
-          this.#read(options),
-        );
-        signal.throwIfAborted();
-        const options = { startRevision: revision + 1, progressNotify: true, signal: this.#stop.signal };
-        const watch = this.#client.watch(this.#range, options).followFailovers();
+        watch = await retryTransient(this.#clock, Method.Watch, policy, options => this.#startWatch(options));
+        const revision = await watch.created;
+        const pairs = new KeyMap();
+        for await (const kv of this.#client.streamWithRetries(this.#range, policy, revision)) pairs.set(kv);
+        // Only a watch that has lasted through the load shows that all keys come from one store.
+        if (!watch.isConnected) continue;
         const changes = this.#listeners.size > 0 ? listChanges(this.#pairs, pairs) : [];
-        [this.#pairs, this.#revision, this.#watch] = [pairs, revision, watch];
+        this.#pairs = pairs;
+        this.#revision = revision;
+        this.#watch = watch.followFailovers();
+        this.#canResume = true;
         this.#notify(changes);
         this.#wakeWaiters();
         return watch;
       } catch (error) {
-        signal.throwIfAborted();
+        policy.signal.throwIfAborted();
         if (!isHistoryLost(error)) throw error;
+      } finally {
+        if (this.#watch !== watch) watch?.cancel();
       }
     }
   }
 
-  async #read(options: Required<CallOptions>): Promise<{ pairs: KeyMap; revision: number }> {
+  /** Returns a created watch. The read comes first even if the revision is known, because it finds a healthy server. */
+  async #startWatch(options: CallOptions): Promise<Watch> {
     const { revision } = await this.#client.getAll(this.#range, { countOnly: true, ...options });
-    const pairs = new KeyMap();
-    for await (const kv of this.#client.stream(this.#range, { revision, signal: options.signal })) pairs.set(kv);
-    return { pairs, revision };
+    const startRevision = (this.#canResume ? this.#revision : revision) + 1;
+    const watch = this.#client.watch(this.#range, { startRevision, progressNotify: true, signal: this.#stop.signal });
+    const scope = new Scope(this.#clock, options);
+    try {
+      await orAborted(watch.created, scope.signal);
+      return watch.endAtReconnect();
+    } catch (error) {
+      watch.cancel();
+      throw error;
+    } finally {
+      scope.end();
+    }
   }
 
   #apply({ events, isProgress, revision: progressRevision }: WatchBatch): void {
@@ -287,8 +304,9 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
     checkOptions(options, CALL_OPTIONS);
     const scope = new Scope(this.#clock, options, this.#stop.signal);
     const policy = { signal: scope.signal, ...retryLimits(options) };
+    const earlierWatch = this.#watch;
     try {
-      while (!(await this.#catchUp(policy))) {
+      while (!(await this.#catchUp(policy, earlierWatch))) {
         if (this.#watch === undefined) await this.#waitForProgress(scope.signal);
       }
     } finally {
@@ -303,21 +321,26 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
    * range's last put and its number of keys. A map that has that put has all keys of the target with their values. If
    * it also has no more keys, it equals the target.
    */
-  async #catchUp(policy: RetryPolicy): Promise<boolean> {
+  async #catchUp(policy: RetryPolicy, earlierWatch: Watch | undefined): Promise<boolean> {
     const watch = this.#watch;
     const known = this.#revision;
     const { signal } = policy;
     const lastPut = { minModRevision: known + 1, sortBy: 'modRevision', descending: true, limit: 1 } as const;
     const read = (options: CallOptions) => this.#client.getAll(this.#range, { ...lastPut, keysOnly: true, ...options });
     const { revision, count, kvs } = await retryTransient(this.#clock, Method.KvRange, policy, read);
-    const isRestored = revision < known;
+    // The watch may follow another store than the one that has responded. Requiring the current connection of a watch
+    // that is newer than the call would let frequent failovers starve it.
+    const isOtherStore = revision < known || (watch === earlierWatch ? !watch?.isCurrent : !watch?.isConnected);
     while (watch !== undefined && this.#watch === watch) {
-      const isEqual = this.#revision >= (kvs[0]?.modRevision ?? 0) && this.#pairs.size === count;
-      if (!isRestored && (isEqual || this.#revision >= revision)) {
-        this.#revision = Math.max(this.#revision, revision);
-        return true;
+      if (!isOtherStore) {
+        const isEqual = this.#revision >= (kvs[0]?.modRevision ?? 0) && this.#pairs.size === count;
+        if (isEqual || this.#revision >= revision) {
+          this.#revision = Math.max(this.#revision, revision);
+          return true;
+        }
+        if (await this.#waitForProgress(signal)) continue;
+        this.#canResume = false;
       }
-      if (!isRestored && (await this.#waitForProgress(signal))) continue;
       // `#follow` loads the range when its watch ends.
       if (this.#watch === watch) this.#watch = undefined;
       watch.cancel();

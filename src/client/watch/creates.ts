@@ -33,6 +33,11 @@ export class CreateRequests {
     this.#send = send;
   }
 
+  /** True if no request waits for its response. */
+  get isIdle(): boolean {
+    return this.#inFlight.size === 0;
+  }
+
   add(request: CreateRequest): void {
     const mustWait = this.#assignsOwnIds || this.#discarded > 0 || this.#waiting.length > 0;
     if (mustWait && this.#inFlight.size + this.#waiting.length > 0) this.#waiting.push(request);

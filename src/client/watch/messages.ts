@@ -94,10 +94,15 @@ export function encodeMutedWatchCreate({ key, rangeEnd }: Bounds, watchId: numbe
   });
 }
 
-/** Encodes the request for a watcher of an empty range. The server refuses it, with its revision in the header. */
+/**
+ * Encodes the request for a watcher of an empty range. The server refuses it, with its revision in the header. The
+ * negative revision makes a recent etcd do so before it logs a warning about the stream's expired token.
+ */
 export function encodeRevisionProbe(watchId: number): Uint8Array {
   const key = Uint8Array.of(1);
-  return encode('etcdserverpb.WatchRequest', { create_request: { key, range_end: key, watch_id: watchId } });
+  return encode('etcdserverpb.WatchRequest', {
+    create_request: { key, range_end: key, start_revision: -1, watch_id: watchId },
+  });
 }
 
 export function encodeWatchCancel(watchId: number): Uint8Array {

@@ -1,18 +1,22 @@
 /**
  * Carries the watches of a client over shared Watch streams, because servers and proxies limit the number of streams.
  *
- * Each subscriber has one watcher on the server. A stream ends with its last subscriber.
+ * Invariants: each subscriber has one current watcher, and a closed stream has none. A stream ends with its last
+ * subscriber.
  *
  * Flow control applies to a whole stream, so the stream is paused only for a slow subscriber that is alone on it.
  * Otherwise the subscriber's watcher is replaced by a muted one, which filters out all events, until the reader has
  * caught up. The muted watcher is there to receive the cancellation by a restore or by a revoked permission.
  */
+import { assert } from '../../base/assert.js';
+import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { type Channel, type ClientStream, clockOf, type EtcdError } from '../channel.js';
-import { fromDecodeError } from '../errors.js';
+import { errorFromCode, fromDecodeError } from '../errors.js';
 import type { Bounds } from '../kv/ranges.js';
 import type { ResponseHeader } from '../kv/results.js';
 import { CreateRequests } from './creates.js';
+import { LivenessMonitor } from './liveness.js';
 import {
   decodeWatchResponse,
   encodeMutedWatchCreate,
@@ -75,11 +79,13 @@ export class WatchStream {
   readonly #creates = new CreateRequests(request => this.#stream.send(request));
   /** The subscribers that keep the process alive. */
   readonly #referenced = new Set<WatchSubscriber>();
+  readonly #liveness: LivenessMonitor | undefined;
+  #isClosed = false;
   #isPaused = false;
   /** The number of compacted watchers that a proxy may still have. The stream stays open until there is none. */
   #deadWatchers = 0;
 
-  private constructor(channel: Channel, requireLeader: boolean) {
+  private constructor(channel: Channel, { requireLeader, bounds }: WatchSubscriber) {
     this.#channel = channel;
     this.#requireLeader = requireLeader;
     const listener = {
@@ -94,6 +100,19 @@ export class WatchStream {
       request: () => this.#stream.send(encodeProgressRequest()),
       startingAfter: revision => this.#startingAfter(revision),
     });
+    if (channel.isRemote !== true) return;
+    this.#liveness = new LivenessMonitor(channel, {
+      stream: this.#stream,
+      key: bounds.key,
+      isPaused: () => this.#isPaused,
+      probe: () => {
+        if (this.#creates.isIdle) this.#probe(() => {});
+      },
+      leave: () => {
+        this.#stream.cancel();
+        listener.end(errorFromCode(EtcdErrorCode.ContextDeadlineExceeded));
+      },
+    });
   }
 
   /** Adds a subscriber to a stream at the channel's current endpoint, other than `except`, and returns that stream. */
@@ -104,7 +123,7 @@ export class WatchStream {
     const streams = sharedStreams.get(channel) ?? new Set();
     const isSuitable = (stream: WatchStream): boolean =>
       stream !== except && stream.#requireLeader === requireLeader && stream.isCurrent;
-    const stream = (canShare ? [...streams].find(isSuitable) : undefined) ?? new WatchStream(channel, requireLeader);
+    const stream = (canShare ? [...streams].find(isSuitable) : undefined) ?? new WatchStream(channel, subscriber);
     if (canShare) sharedStreams.set(channel, streams.add(stream));
     stream.#create(subscriber, false);
     stream.#updatePause();
@@ -161,6 +180,7 @@ export class WatchStream {
 
   /** Creates a watcher for the subscriber, and then cancels its previous one. */
   #create(subscriber: WatchSubscriber, isMuted: boolean): void {
+    assert(!this.#isClosed, 'a closed watch stream has no watchers');
     const { bounds, settings } = subscriber;
     const previous = this.#subscribers.get(subscriber);
     const startRevision = isMuted ? 0 : subscriber.nextRevision();
@@ -279,6 +299,8 @@ export class WatchStream {
     sharedStreams.get(this.#channel)?.delete(this);
     this.#subscribers.clear();
     this.#progress.clear();
+    this.#liveness?.stop();
+    this.#isClosed = true;
     return subscribers;
   }
 }

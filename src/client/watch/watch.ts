@@ -121,6 +121,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   #isPaused = false;
   #isEnded = false;
   #isBackground = false;
+  #endsAtReconnect = false;
   #isCreationAwaited = false;
   #failure: Error | undefined;
   #readers: (() => void)[] = [];
@@ -235,8 +236,8 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
   }
 
   /**
-   * Moves the watch to the client's current server after a failover. A member that hangs may still respond to pings, and
-   * would keep the watch forever. The caller must handle CompactedError, which a move can cause.
+   * Moves the watch to the client's current server after a failover. A member that no longer applies writes may still
+   * respond to probes. The caller must handle CompactedError, which a move can cause.
    *
    * @internal
    */
@@ -247,6 +248,34 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
     };
     this.#failoverCheck = clockOf(this.#channel).setInterval(check, FAILOVER_CHECK_INTERVAL_MS).unref();
     return this;
+  }
+
+  /**
+   * Makes the watch cancel itself where it would resume after a disconnect or failover.
+   *
+   * @internal
+   */
+  endAtReconnect(): this {
+    this.#endsAtReconnect = true;
+    return this;
+  }
+
+  /**
+   * False between a disconnect and the next attempt, and after the end.
+   *
+   * @internal
+   */
+  get isConnected(): boolean {
+    return this.#stream !== undefined;
+  }
+
+  /**
+   * True if the watch is on the connection that new calls use.
+   *
+   * @internal
+   */
+  get isCurrent(): boolean {
+    return this.#stream?.isCurrent === true;
   }
 
   /** Cancels the watch. Its iterators finish, and queued events are discarded. */
@@ -272,6 +301,7 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
 
   #open(except?: WatchStream): void {
     assert(!this.#isEnded && this.#stream === undefined, 'a watch has at most one stream, and none after its end');
+    if (this.#endsAtReconnect && except?.isCurrent !== true) return this.cancel();
     this.#retry = undefined;
     this.#isOpening = true;
     this.#stream = WatchStream.subscribe(this.#channel, this.#subscriber, except);
