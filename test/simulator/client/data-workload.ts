@@ -1,13 +1,12 @@
 /** Writes, watches, mirrors and software transactions, and their checks. */
+
 import { CompactedError, type EtcdClient, UnknownOutcomeError, type WatchEvent } from '../../../src/client/client.js';
 import { type History, stateAt } from './history.js';
-import type { World } from './world.js';
+import { NEVER, type World } from './world.js';
 
 /** The namespace of the watched and mirrored keys. */
 export const DATA = 'data/';
 const KEY_COUNT = 6;
-
-const { signal: NEVER } = new AbortController();
 
 /** The check of a finished workload. */
 export type Verify = (history: History) => void;
@@ -20,7 +19,7 @@ export interface Acknowledged {
 /** Changes the data, and in some runs compacts it. */
 export async function write(world: World, history: History, acknowledged: Acknowledged): Promise<void> {
   const client = world.direct.namespace(DATA);
-  const compacts = world.between(0, 3) === 0;
+  const compacts = world.between(0, 2) === 0;
   for (let count = 0; world.isRunning; count++) {
     await world.pause(0, 1_500);
     const keys = new Set([1, 2].map(() => `k${world.between(1, KEY_COUNT)}`));
@@ -29,7 +28,8 @@ export async function write(world: World, history: History, acknowledged: Acknow
     );
     const result = await client.txn({ success }, { timeoutMs: 500 }).catch(() => undefined);
     acknowledged.revision = result?.revision ?? acknowledged.revision;
-    if (!compacts || count % 10 !== 9) continue;
+    if (!compacts || count % 5 !== 4) continue;
+    world.note('the store was compacted');
     history.compactedRevision = history.revision;
     await client.compact(history.revision, { timeoutMs: 500 }).catch(() => {});
   }
@@ -126,6 +126,9 @@ export async function increment(world: World, client: EtcdClient, name: string):
         );
         world.expect('stm', first === second, () => `a transaction read ${first} and ${second}`);
         await world.pause(0, 500);
+        // A callback that ignores a failed read must not commit if the cause is a compaction.
+        const late = await tx.get('stm/id').catch((error: unknown) => error);
+        if (late instanceof CompactedError) tx.put('stm/after-compaction', id);
         for (const key of ['stm/first', 'stm/second']) tx.put(key, String(first! + 1));
         tx.put('stm/id', id);
         return first! + 1;
@@ -137,6 +140,11 @@ export async function increment(world: World, client: EtcdClient, name: string):
     outcomes.set(id, outcome);
   }
   return history => {
+    world.expect(
+      'stm',
+      history.under('stm/after').length === 0,
+      () => 'a transaction committed after a compacted read',
+    );
     const ids = history.under('stm/id').map(({ kv }) => kv.value);
     const counts = history.under('stm/first').map(({ kv }) => Number(kv.value));
     world.expect(

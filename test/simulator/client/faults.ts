@@ -14,6 +14,9 @@ type MemberFault = (member: SimulatedMember, world: World) => () => void;
 /** After a freeze, each connection continues with its next retransmission. */
 const RETRANSMIT_MS_MAX = 1_000;
 
+/** The time after a fault in which elections, retransmissions and the backoff of endpoints end. */
+const RECOVERY_MS = 3_000;
+
 const connectionsOf = (links: readonly Link[]) => links.flatMap(link => [...link.connections]);
 
 const freeze: LinkFault = links => {
@@ -90,9 +93,11 @@ export async function injectFaults(world: World, durationMs: number): Promise<vo
   await world.pause(0, 3_000);
   while (world.nowMs < endMs) {
     const forMs = world.pick([world.between(200, 2_000), world.between(2_000, 8_000), world.between(8_000, 25_000)]);
+    world.healthySinceMs = Number.POSITIVE_INFINITY;
     const end = beginFault(world, allLinks, forMs, hasOutages);
     await sleep(world.clock, forMs);
     end?.();
+    world.healthySinceMs = world.nowMs + RECOVERY_MS + 2 * Math.max(...allLinks.map(({ delayMs }) => delayMs));
     for (const link of allLinks) link.heal(() => world.between(0, RETRANSMIT_MS_MAX));
     world.note('healed');
     await world.pause(4_000, 8_000);

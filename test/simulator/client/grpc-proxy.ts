@@ -1,9 +1,11 @@
 /** Imitates how `etcd grpc-proxy` creates watches: each watcher keeps its own order, but they overtake each other. */
+
 import type { Prng } from '../../../src/base/prng.js';
 import type { Channel, StreamListener } from '../../../src/client/channel.js';
 import type { Clock } from '../../../src/runtime/clock.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
+import { filterRequests } from './filter-requests.js';
 
 const CREATE_DELAY_MS_MAX = 20;
 
@@ -14,17 +16,11 @@ export function behindGrpcProxy(server: Channel, clock: Clock, prng: Prng, ignor
     stream(method, listener, options) {
       if (method !== Method.Watch) return server.stream(method, listener, options);
       const stream = server.stream(method, delayCreations(listener, clock, prng), options);
-      return {
-        send(request) {
-          const { create_request: create } = decode('etcdserverpb.WatchRequest', request);
-          if (create === undefined || !ignoresIds) stream.send(request);
-          else stream.send(encode('etcdserverpb.WatchRequest', { create_request: { ...create, watch_id: 0 } }));
-        },
-        halfClose: () => stream.halfClose(),
-        cancel: () => stream.cancel(),
-        pause: () => stream.pause(),
-        resume: () => stream.resume(),
-      };
+      return filterRequests(stream, request => {
+        const { create_request: create } = decode('etcdserverpb.WatchRequest', request);
+        if (create === undefined || !ignoresIds) return request;
+        return encode('etcdserverpb.WatchRequest', { create_request: { ...create, watch_id: 0 } });
+      });
     },
   };
 }

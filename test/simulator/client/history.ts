@@ -1,9 +1,7 @@
 /** Every change of the store, from a watch that bypasses the simulated network. It is the reference of the checks. */
 
 import type { WatchEvent } from '../../../src/client/client.js';
-import { retryTransient } from '../../../src/client/retry/steps.js';
 import { sleep } from '../../../src/runtime/clock.js';
-import { Method } from '../../../src/wire/methods.js';
 import type { World } from './world.js';
 
 export class History {
@@ -31,10 +29,7 @@ export class History {
   /** Waits until every acknowledged write is recorded. */
   async catchUp(): Promise<void> {
     const { clock, direct } = this.#world;
-    const { signal } = new AbortController();
-    const { revision } = await retryTransient(clock, Method.KvRange, { signal }, () =>
-      direct.getAll('any', { timeoutMs: 1_000 }),
-    );
+    const { revision } = await this.#world.retry(options => direct.getAll('any', options));
     while (this.revision < revision) await sleep(clock, 100);
   }
 

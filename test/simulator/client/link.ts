@@ -4,6 +4,9 @@ import type { Clock } from '../../../src/runtime/clock.js';
 
 const NORMAL_DELAY_MS = 0.5;
 
+/** Returns the channel that serves a call with the auth token `token`. */
+export type Server = (token: string) => Channel;
+
 /** A connection, as the faults of its link see it. */
 export interface LinkConnection {
   /** Discards all further responses. */
@@ -15,7 +18,7 @@ export interface LinkConnection {
 
 export class Link {
   readonly clock: Clock;
-  readonly server: Channel;
+  server: Server;
   readonly connections = new Set<LinkConnection>();
   /** The time in one direction. */
   delayMs = NORMAL_DELAY_MS;
@@ -24,7 +27,7 @@ export class Link {
   /** The pipes that wait for the end of a freeze. */
   readonly stalled = new Set<Pipe>();
 
-  constructor(clock: Clock, server: Channel) {
+  constructor(clock: Clock, server: Server) {
     this.clock = clock;
     this.server = server;
   }

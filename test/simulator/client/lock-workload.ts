@@ -7,7 +7,7 @@ import { isTransient } from '../../../src/client/retry/failure.js';
 import { retryTransient } from '../../../src/client/retry/steps.js';
 import { Method } from '../../../src/wire/methods.js';
 import { type History, stateAt } from './history.js';
-import type { Check, World } from './world.js';
+import { type Check, NEVER, type World } from './world.js';
 
 /** The default of a lock. */
 const TTL_SECONDS = 10;
@@ -19,8 +19,6 @@ const SURVIVED_OUTAGE_MS = TTL_MS / 3;
 /** The namespace of all queues. */
 export const QUEUES = 'queues/';
 const QUEUE_COUNT = 3;
-
-const { signal: NEVER } = new AbortController();
 
 function grant(world: World, client: EtcdClient, ttlSeconds: number): Promise<Lease> {
   return retryTransient(world.clock, Method.LeaseGrant, { signal: NEVER }, () =>

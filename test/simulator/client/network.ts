@@ -1,11 +1,10 @@
 /** The simulated network of one client: a link to each member, and the names that lead to them. */
 import type { Prng } from '../../../src/base/prng.js';
-import type { Channel } from '../../../src/client/channel.js';
 import type { Target } from '../../../src/client/grpc/address.js';
 import type { Dialed, Network, Route } from '../../../src/client/grpc/network.js';
 import { orAborted } from '../../../src/client/scope.js';
 import type { Clock } from '../../../src/runtime/clock.js';
-import { Link } from './link.js';
+import { Link, type Server } from './link.js';
 import { SimulatedSession } from './session.js';
 
 /** How a client names the three members. */
@@ -23,8 +22,8 @@ export class SimulatedNetwork implements Network {
   readonly #rotatesAddresses: boolean;
   #balanced = 0;
 
-  /** `servers` has the channel of each member, as a server or a proxy in front of it presents it. */
-  constructor(clock: Clock, prng: Prng, servers: readonly Channel[]) {
+  /** `servers` has each member, as a server or a proxy in front of it presents it. */
+  constructor(clock: Clock, prng: Prng, servers: readonly Server[]) {
     this.clock = clock;
     this.links = servers.map(server => new Link(clock, server));
     this.#prng = prng;

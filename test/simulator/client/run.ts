@@ -3,13 +3,17 @@
  *
  * Everything above the HTTP/2 session is the client's own code. Each client has 1 to 20 leases, lock workers and watches,
  * a mirror, an observer and a transaction loop. After the faults, all work must complete and the checks run.
+ * One run in three restores checkpoints instead (restore-scenario.ts).
  */
+
 import { nextRound, sleep } from '../../../src/runtime/clock.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
+import { callWrongEndpoints, mixDeadlines, readSlowly, scan, writeTable } from './call-workload.js';
 import { DATA, increment, mirror, type Verify, watch, write } from './data-workload.js';
 import { injectFaults } from './faults.js';
 import { History } from './history.js';
 import { checkQueues, holdLeases, observe, QUEUES, takeTurns } from './lock-workload.js';
+import { runRestores } from './restore-scenario.js';
 import { type Application, World } from './world.js';
 
 const FAULTS_MS = 20_000;
@@ -25,8 +29,12 @@ export interface RunResult {
 }
 
 /** Runs one seed. Rejects with CheckFailure, or with an unexpected error of the client. */
-export async function runClients(seed: number, trace?: (line: string) => void): Promise<RunResult> {
-  const world = new World(seed, trace);
+export function runClients(seed: number, trace?: (line: string) => void): Promise<RunResult> {
+  return runScenario(runRandomScenario, new World(seed, trace));
+}
+
+/** Starts the cluster of `world`, and runs `scenario` in virtual time. */
+export async function runScenario(scenario: (world: World) => Promise<void>, world = new World(1)): Promise<RunResult> {
   const { cluster } = world;
   let isDone = false;
   let mustYield = false;
@@ -35,12 +43,11 @@ export async function runClients(seed: number, trace?: (line: string) => void): 
   };
   cluster.bootstrap();
   cluster.run(RUN_MS_MAX, () => cluster.members.every(({ isReady }) => isReady));
-  const fail = (error: unknown): void => {
-    world.failure ??= { error };
-  };
-  runScenario(world, fail).then(() => {
-    isDone = true;
-  }, fail);
+  void world.spawn(
+    scenario(world).then(() => {
+      isDone = true;
+    }),
+  );
   // Promises are real, so they need a round of the event loop after each virtual event.
   for (await nextRound(realClock); !isDone && world.failure === undefined; await nextRound(realClock)) {
     world.expect('progress', world.nowMs < RUN_MS_MAX, () => 'the work has not completed');
@@ -49,45 +56,62 @@ export async function runClients(seed: number, trace?: (line: string) => void): 
   }
   const { failure } = world;
   const counts = new Map(world.counts);
-  for (const client of [world.direct, ...world.applications.map(({ client }) => client)]) client.close();
-  for (const { port } of cluster.members) port.detach();
+  world.close();
   if (failure !== undefined) throw failure.error;
   return { hash: cluster.trace.hash, counts };
 }
 
-async function runScenario(world: World, fail: (error: unknown) => void): Promise<void> {
+async function runRandomScenario(world: World): Promise<void> {
+  for (const name of ['a', 'b']) world.addApplication(name);
+  // A lock or mirror does not wait for a client's first connection.
+  for (const { client } of world.applications) await client.status();
+  await writeTable(world, '0');
+  let chunkFaults = world.between(0, 3);
+  world.nextChunkFault = () =>
+    world.isRunning && world.between(0, 2) === 0 && chunkFaults-- > 0
+      ? world.pick(['fail', 'fail', 'stall'] as const)
+      : undefined;
+  if (world.between(0, 9) === 0) await callWrongEndpoints(world);
+  await world.pick([runRestores, runWorkloads, runWorkloads])(world, async () => {
+    await injectFaults(world, FAULTS_MS);
+    world.isRunning = false;
+  });
+}
+
+async function changeTable(world: World): Promise<void> {
+  for (; world.isRunning; await world.pause(0, 10_000)) await writeTable(world, String(world.nowMs));
+}
+
+async function runWorkloads(world: World, faults: () => Promise<void>): Promise<void> {
   const history = new History(world);
   const readers = new AbortController();
   const acknowledged = { revision: 0 };
-  // A lock or mirror does not wait for a client's first connection.
-  for (const { client } of world.applications) await client.status();
-  const started = <Value>(work: Promise<Value>): Promise<Value> => {
-    work.catch(fail);
-    return work;
-  };
   const repeat = <Value>(work: () => Promise<Value>): Promise<Value>[] =>
-    Array.from({ length: world.between(1, world.pick([2, 4, 6, 20])) }, () => started(work()));
+    Array.from({ length: world.between(1, world.pick([2, 4, 6, 20])) }, () => world.spawn(work()));
   const startWork = ({ client, name }: Application): Promise<Verify>[] => [
-    started(mirror(world, client.namespace(DATA), acknowledged)),
-    started(increment(world, client, name)),
+    world.spawn(mirror(world, client.namespace(DATA), acknowledged)),
+    world.spawn(increment(world, client, name)),
   ];
   const startReaders = ({ client }: Application): Promise<Verify>[] => {
     // Watches that start together are created together.
     const starts = [world.pause(0, 0), world.pause(0, FAULTS_MS)];
     return [
       ...repeat(() => world.pick(starts).then(() => watch(world, client.namespace(DATA), readers.signal))),
-      started(observe(world, client.namespace(QUEUES), readers.signal)),
+      world.spawn(observe(world, client.namespace(QUEUES), readers.signal)),
     ];
   };
-  void started(history.record());
+  void world.spawn(history.record());
   for (const { client } of world.applications) repeat(() => holdLeases(world, client));
   const turns = world.applications.flatMap(({ client }) => repeat(() => takeTurns(world, client.namespace(QUEUES))));
-  const writing = started(write(world, history, acknowledged));
+  const writing = world.spawn(write(world, history, acknowledged));
   const work = world.applications.flatMap(startWork);
   const reading = world.applications.flatMap(startReaders);
-  await injectFaults(world, FAULTS_MS);
-  world.isRunning = false;
-  await Promise.all([writing, ...turns]);
+  const { client } = world.pick(world.applications);
+  const calls = [world.spawn(changeTable(world)), world.spawn(scan(world, client))];
+  if (world.between(0, 3) === 0) calls.push(world.spawn(mixDeadlines(world, client)));
+  if (world.between(0, 5) === 0) reading.push(world.spawn(readSlowly(world, client, readers.signal)));
+  await faults();
+  await Promise.all([writing, ...turns, ...calls]);
   const checks = await Promise.all(work);
   await sleep(world.clock, SETTLE_MS);
   readers.abort();

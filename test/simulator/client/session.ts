@@ -137,13 +137,14 @@ class SimulatedStream extends EventEmitter {
   accept(isConnectionClosed: boolean): void {
     const { link, served } = this.#session;
     const { method } = methodByPath(String(this.#headers[':path']))!;
+    const server = link.server(String(this.#headers.token ?? ''));
     const message = (bytes: Uint8Array): void => {
       const frame = frameMessage(bytes);
       this.#session.respond(() => this.closed || this.emit('data', frame));
     };
     if (!STREAMING.has(method)) {
       this.#onRequest = request =>
-        void link.server
+        void server
           .unary(method, request)
           .then(message)
           .then(
@@ -152,7 +153,7 @@ class SimulatedStream extends EventEmitter {
           );
     } else if (!isConnectionClosed) {
       const listener = { message, end: (error: EtcdError | undefined) => this.#end(error) };
-      const stream = link.server.stream(method, listener, { requireLeader: this.#headers.hasleader === 'true' });
+      const stream = server.stream(method, listener, { requireLeader: this.#headers.hasleader === 'true' });
       served.add(stream);
       this.#served = stream;
       this.#onRequest = request => stream.send(request);
@@ -171,7 +172,14 @@ class SimulatedStream extends EventEmitter {
     else this.#session.toServer.send(() => this.#served?.halfClose());
   }
 
-  resume(): void {}
+  /** As with a window that runs out, the responses in flight still arrive. */
+  pause(): void {
+    this.#session.toServer.send(() => this.#served?.pause());
+  }
+
+  resume(): void {
+    if (!this.closed) this.#session.toServer.send(() => this.#served?.resume());
+  }
 
   close(): void {
     this.#session.toServer.send(() => this.#served?.cancel());

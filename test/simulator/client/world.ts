@@ -1,18 +1,26 @@
 /** The state of one run that faults, workloads and checks share. */
+import assert from 'node:assert/strict';
 import { Prng } from '../../../src/base/prng.js';
-import type { Channel } from '../../../src/client/channel.js';
+import type { CallOptions, Channel } from '../../../src/client/channel.js';
 import { EtcdClient } from '../../../src/client/client.js';
+import type { ConnectOptions } from '../../../src/client/connect-options.js';
 import { RemoteChannel } from '../../../src/client/remote/channel.js';
+import { retryTransient } from '../../../src/client/retry/steps.js';
 import { inProcessClient } from '../../../src/host/endpoint/in-process.js';
 import { SERVER_CONTEXT } from '../../../src/host/member/call.js';
 import type { MemberPort } from '../../../src/host/member/port.js';
 import { type Clock, sleep } from '../../../src/runtime/clock.js';
+import { retry } from '../../../src/runtime/retry.js';
 import { SimulatedCluster } from '../../../src/simulator/cluster.js';
+import { Method } from '../../../src/wire/methods.js';
+import { decode, encode, type MessageInput } from '../../../src/wire/schema.js';
 import { behindGrpcProxy } from './grpc-proxy.js';
 import { SimulatedNetwork, TOPOLOGIES } from './network.js';
+import { type ChunkFault, withRequestFaults } from './request-faults.js';
+import { CREDENTIALS, checkingToken } from './tokens.js';
 
 /** The promises that a run checks. A failure names one of them. */
-export type Check = 'leases' | 'locks' | 'keys' | 'watches' | 'stm' | 'mirror' | 'progress';
+export type Check = 'leases' | 'locks' | 'keys' | 'watches' | 'stm' | 'mirror' | 'ranges' | 'calls' | 'progress';
 
 export class CheckFailure extends Error {
   readonly check: Check;
@@ -30,11 +38,21 @@ export interface Application {
   readonly network: SimulatedNetwork;
 }
 
+/** The surroundings of a client. By default it has three endpoints, no proxy and no login. */
+export interface ApplicationSettings extends Partial<ConnectOptions> {
+  readonly proxy?: 'no proxy' | 'a proxy' | 'an old proxy';
+  /** Makes the servers require a login. */
+  readonly tokenTtlMs?: number | undefined;
+}
+
 /** A time in which no client could reach a quorum promptly. */
 interface Outage {
   readonly fromMs: number;
   readonly toMs: number;
 }
+
+/** A signal that makes a call retry without a limit. */
+export const NEVER: AbortSignal = new AbortController().signal;
 
 const AUTH = { tokens: undefined, bcryptCost: 4, commonNames: false, log: { warn: () => {} } };
 
@@ -44,13 +62,19 @@ export class World {
   readonly prng: Prng;
   /** A client without a simulated network, for the test's own reads and writes. */
   readonly direct: EtcdClient;
-  readonly applications: readonly Application[];
+  readonly applications: Application[] = [];
   readonly outages: Outage[] = [];
   /** How often each event has occurred, to show what the runs cover. */
   readonly counts = new Map<string, number>();
   /** Whether the workloads start more work. */
   isRunning = true;
+  /** Since when no fault has had an effect. In the future during a fault. */
+  healthySinceMs = 0;
+  /** Decides the fate of each message of a range stream. */
+  nextChunkFault: () => ChunkFault = () => undefined;
   failure: { readonly error: unknown } | undefined;
+  readonly #clients: EtcdClient[] = [];
+  #labRequests = 0;
   readonly #trace: ((line: string) => void) | undefined;
 
   constructor(seed: number, trace?: (line: string) => void) {
@@ -61,7 +85,6 @@ export class World {
     this.clock = this.cluster.time.clock;
     const { cluster } = this;
     this.direct = new EtcdClient(this.#channelTo(() => (cluster.leader ?? cluster.up[0] ?? cluster.members[0]!).port));
-    this.applications = ['a', 'b'].map(name => this.#createApplication(name));
   }
 
   get nowMs(): number {
@@ -98,16 +121,68 @@ export class World {
     return this.outages.some(({ fromMs, toMs }) => toMs - fromMs > durationMs && toMs >= this.nowMs - withinMs);
   }
 
-  #createApplication(name: string): Application {
-    const proxy = this.pick(['no proxy', 'no proxy', 'a proxy', 'an old proxy']);
-    const servers = this.cluster.members.map(({ port }) => {
-      const server = this.#channelTo(() => port);
-      return proxy === 'no proxy' ? server : behindGrpcProxy(server, this.clock, this.prng, proxy === 'an old proxy');
-    });
+  /** Creates a client that the faults of a run affect, with random surroundings. */
+  addApplication(name: string): void {
+    const proxy = this.pick(['no proxy', 'no proxy', 'a proxy', 'an old proxy'] as const);
     const [topology, endpoints] = this.pick(Object.entries(TOPOLOGIES));
-    const network = new SimulatedNetwork(this.clock, this.prng, servers);
+    const tokenTtlMs = this.pick([undefined, this.between(10_000, 30_000)]);
     this.note(`client with ${topology} and ${proxy}`, name);
-    return { name, network, client: new EtcdClient(new RemoteChannel({ endpoints }, network)) };
+    if (tokenTtlMs !== undefined) this.note('client with expiring tokens', name);
+    this.applications.push({ name, ...this.connect({ proxy, endpoints, tokenTtlMs }) });
+  }
+
+  /** Creates a client with its own network. */
+  connect({ proxy = 'no proxy', tokenTtlMs, ...options }: ApplicationSettings = {}): Omit<Application, 'name'> {
+    const { clock, prng } = this;
+    const servers = this.cluster.members.map(({ port }) => {
+      const member = withRequestFaults(
+        this.#channelTo(() => port),
+        clock,
+        () => this.nextChunkFault(),
+      );
+      return (token: string) => {
+        const server = tokenTtlMs === undefined ? member : checkingToken(member, clock, tokenTtlMs, token);
+        return proxy === 'no proxy' ? server : behindGrpcProxy(server, clock, prng, proxy === 'an old proxy');
+      };
+    });
+    const network = new SimulatedNetwork(clock, prng, servers);
+    const defaults = { endpoints: TOPOLOGIES['three endpoints'], ...(tokenTtlMs !== undefined && CREDENTIALS) };
+    const client = new EtcdClient(new RemoteChannel({ ...defaults, ...options }, network));
+    this.#clients.push(client);
+    return { client, network };
+  }
+
+  /** Retries a request of `direct` until it succeeds. */
+  retry<Value>(request: (options: CallOptions) => Promise<Value>): Promise<Value> {
+    return retryTransient(this.clock, Method.KvTxn, { signal: NEVER }, () => request({ timeoutMs: 1_000 }));
+  }
+
+  /** Takes a checkpoint, and returns the function that restores it. */
+  async checkpoint(): Promise<() => Promise<unknown>> {
+    const restore = await this.#sendLabRequest({ keep: true });
+    return () => this.#sendLabRequest({ restore });
+  }
+
+  /** Fails the run if `work` rejects. */
+  spawn<Value>(work: Promise<Value>): Promise<Value> {
+    work.catch((error: unknown) => {
+      this.failure ??= { error };
+    });
+    return work;
+  }
+
+  close(): void {
+    for (const client of [this.direct, ...this.#clients]) client.close();
+    for (const { port } of this.cluster.members) port.detach();
+  }
+
+  /** Returns the number of the request, which makes its retries idempotent. */
+  async #sendLabRequest(action: MessageInput<'kvorumpb.LabRequest'>): Promise<number> {
+    const number = ++this.#labRequests;
+    const request = encode('kvorumpb.LabRequest', { session: 1n, number, ...action });
+    const send = () => this.direct.channel.unary(Method.Lab, request, { timeoutMs: 1_000 });
+    assert.equal(decode('kvorumpb.LabResponse', await retry(this.clock, send, { delayMs: 100 })).rejection, '');
+    return number;
   }
 
   #channelTo(port: () => MemberPort): Channel {

@@ -1,0 +1,37 @@
+/** Faults of single requests at a server that is otherwise healthy. */
+import type { Channel, StreamListener } from '../../../src/client/channel.js';
+import { errorFromCode } from '../../../src/client/errors.js';
+import { type Clock, sleep } from '../../../src/runtime/clock.js';
+import { EtcdErrorCode } from '../../../src/wire/errors.js';
+import { Method } from '../../../src/wire/methods.js';
+
+/** The key whose puts and reads take `SLOW_RESPONSE_MS`. */
+export const SLOW_KEY = 'slow-key';
+const SLOW_RESPONSE_MS = 2_000;
+
+/** What a range stream does in place of its next message. */
+export type ChunkFault = 'fail' | 'stall' | undefined;
+
+export function withRequestFaults(server: Channel, clock: Clock, nextChunkFault: () => ChunkFault): Channel {
+  return {
+    async unary(method, request) {
+      const response = await server.unary(method, request);
+      if (Buffer.from(request).includes(SLOW_KEY)) await sleep(clock, SLOW_RESPONSE_MS);
+      return response;
+    },
+    stream(method, listener, options) {
+      if (method !== Method.KvRangeStream) return server.stream(method, listener, options);
+      const faulty: StreamListener = {
+        message(bytes) {
+          const fault = nextChunkFault();
+          if (fault === undefined) return listener.message(bytes);
+          stream.cancel();
+          if (fault === 'fail') listener.end(errorFromCode(EtcdErrorCode.LeaderChanged));
+        },
+        end: error => listener.end(error),
+      };
+      const stream = server.stream(method, faulty, options);
+      return stream;
+    },
+  };
+}
