@@ -1,8 +1,17 @@
 /** Namespaces, software transactions, mirrors and `tryLock`. */
 import assert from 'node:assert/strict';
-import { CompactedError, type EtcdClient, GrpcCode, type KeyValue, type Mirror, type MirrorChange } from 'kvorum';
+import {
+  CompactedError,
+  type EtcdClient,
+  EtcdError,
+  GrpcCode,
+  type KeyValue,
+  type Mirror,
+  type MirrorChange,
+} from 'kvorum';
 import { eventually } from '../support/wait.js';
 import { createDisconnectableClient } from './disconnectable-client.js';
+import { withChannel } from './servers.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
 
 const keysOf = (kvs: Iterable<KeyValue>): string[] => [...kvs].map(({ key }) => key);
@@ -219,6 +228,39 @@ againstEveryTarget({
     client.close();
     assert.equal(((await aborted(mirror.lost)) as Error).name, 'ClosedError');
     await assert.rejects(mirror.sync(), { name: 'ClosedError' });
+  },
+
+  'a range stream that breaks after each message yields every key at one revision': async target => {
+    const client = target.client();
+    const { channel } = client;
+    const keys = Array.from({ length: 35 }, (_, at) => `broken/${at + 10}`);
+    await putAll(client, keys);
+    let breaks = 3;
+    const breaking = withChannel(client, {
+      unary: (...args) => channel.unary(...args),
+      stream(method, listener) {
+        const message = (bytes: Uint8Array): void => {
+          listener.message(bytes);
+          if (breaks-- <= 0) return;
+          stream.cancel();
+          listener.end(new EtcdError(GrpcCode.Unavailable, 'disconnected'));
+        };
+        const stream = channel.stream(method, { ...listener, message });
+        return stream;
+      },
+    });
+    const seen: string[] = [];
+    for await (const { key } of breaking.stream({ prefix: 'broken/' })) {
+      if (seen.push(key) === 1) await client.delete({ prefix: 'broken/' });
+    }
+    assert.deepEqual(seen, keys);
+  },
+
+  'a lock whose name exceeds the size limit of headers is released': async target => {
+    const client = target.client();
+    const lock = await client.lock('ü'.repeat(50_000));
+    await lock.unlock();
+    assert.equal(await client.get(lock.key), undefined);
   },
 
   'every read at a compacted revision throws CompactedError': async target => {

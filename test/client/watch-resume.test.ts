@@ -121,6 +121,7 @@ test('a watch joins fragments into one batch, and requests an incomplete batch a
   const { channel, watch, stream, batches } = await open({ fragment: true });
   respond(stream, { header: { revision: 1 }, created: true });
   respond(stream, { ...events(2, 2, 2), fragment: true });
+  respond(stream, { header: { revision: 2 } });
   stream.listener.end(UNAVAILABLE);
   const second = await channel.opened(1);
   assert.equal(startRevisionOf(second), 2n);

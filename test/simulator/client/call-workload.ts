@@ -83,7 +83,7 @@ export async function mixDeadlines(world: World, client: EtcdClient): Promise<vo
     puts.push(
       put.catch(error => world.expect('calls', startMs < world.healthySinceMs, () => `a put failed with ${error}`)),
     );
-    await world.pause(5, 5);
+    await world.pause(5);
     await client.get(SLOW_KEY, { timeoutMs: 20 }).catch(() => world.note('a read timed out next to a put'));
   }
   await Promise.all(puts);
@@ -100,7 +100,7 @@ export async function callWrongEndpoints(world: World): Promise<void> {
     client.stm(tx => tx.put('key', ''), world.pick([{}, { timeoutMs: 50 }])),
   ];
   const errors = Promise.all(calls.map(call => call.catch((error: unknown) => error)));
-  for (const error of (await Promise.race([errors, world.pause(5_000, 5_000)])) ?? ['no result']) {
+  for (const error of (await Promise.race([errors, world.pause(5_000)])) ?? ['no result']) {
     const isReported = error instanceof EtcdError && !(error instanceof UnknownOutcomeError);
     world.expect('calls', isReported, () => `a call at a wrong endpoint gave ${error}`);
   }

@@ -52,7 +52,7 @@ async function mirrorTable(world: World, client: EtcdClient, store: Store): Prom
     if (syncs) await mirror.sync({ signal: NEVER });
     if (syncs && value !== undefined && value === store.value) check();
   }
-  await world.pause(SETTLE_MS, SETTLE_MS);
+  await world.pause(SETTLE_MS);
   check();
 }
 

@@ -100,8 +100,8 @@ export class World {
     return values[this.prng.nextBelow(values.length)]!;
   }
 
-  /** Waits for a random time. */
-  async pause(minMs: number, maxMs: number): Promise<void> {
+  /** Waits for a time from `minMs` to `maxMs`. */
+  async pause(minMs: number, maxMs = minMs): Promise<void> {
     await sleep(this.clock, this.between(minMs, maxMs));
   }
 
