@@ -3,8 +3,10 @@
  *
  * Invariant: an event contains no password, token, key or value. It therefore has no text that a server has chosen.
  */
+
 import { channel } from 'node:diagnostics_channel';
 import { debuglog } from 'node:util';
+import { defer } from '../runtime/clock.js';
 import { GrpcCode } from '../wire/errors.js';
 import { EtcdError } from './channel.js';
 import { findEtcdError } from './errors.js';
@@ -42,8 +44,11 @@ const debug = debuglog('kvorum');
 
 /** Publishes an event. Without a subscriber, its message is not created. */
 export function publish<Name extends keyof Events>(name: Name, createMessage: () => Events[Name]): void {
-  if (CHANNELS[name].hasSubscribers) CHANNELS[name].publish(createMessage());
   if (debug.enabled) debug('%s %j', name, createMessage());
+  if (!CHANNELS[name].hasSubscribers) return;
+  const message = createMessage();
+  // A subscriber may close the client or cancel a watch, which must not happen in the middle of a change of state.
+  defer(() => CHANNELS[name].publish(message));
 }
 
 /** Returns the message of one of etcd's errors, or else the name of the status code. */

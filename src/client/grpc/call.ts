@@ -87,7 +87,6 @@ export class GrpcCall {
 
   /** Stops reading, so that the server's flow-control window runs out. */
   pause(): void {
-    if (this.#isEnded) return;
     // A chunk is a view of an entire socket read, so 70 buffered bytes could retain 64 KiB of other calls' data. With an
     // encoding, the stream buffers copies.
     if (this.#stream.readableEncoding === null) this.#stream.setEncoding(BYTES_AS_TEXT);

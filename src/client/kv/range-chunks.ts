@@ -4,7 +4,7 @@ import { ProtoReader } from '../../base/proto.js';
 import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
-import { type Channel, EtcdError } from '../channel.js';
+import type { Channel, EtcdError } from '../channel.js';
 import { hasEtcdMessage } from '../errors.js';
 import { readStream, type StreamLimits } from '../server-stream.js';
 import type { Namespace } from './namespace.js';
@@ -33,8 +33,7 @@ export async function* readRangeChunks(
  * Returns whether an error can mean that the server has no RangeStream. etcd rejects an unknown method without reading
  * the request, and nginx sometimes passes that on as a reset of the stream.
  */
-export function mayLackRangeStream(error: unknown): boolean {
-  if (!(error instanceof EtcdError)) return false;
+export function mayLackRangeStream(error: EtcdError): boolean {
   return (
     error.code === GrpcCode.Unimplemented || (error.code === GrpcCode.Internal && error.message.includes('RST_STREAM'))
   );

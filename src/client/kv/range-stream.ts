@@ -4,7 +4,7 @@
  * All keys are read at one revision: the requested one, or the current one when the call starts. Memory use is bounded,
  * because a slow consumer applies backpressure.
  *
- *     learn the revision -> read -> the stream breaks -> check the last key -> read the keys after it
+ *     learn the revision -> read -> the stream breaks -> read on after the last key, and check that key
  *
  * RangeStream reports its revision only in its last message, so a separate read chooses the revision beforehand.
  */
@@ -102,7 +102,7 @@ class RangeReader {
   #revision: number;
   /** A copy of the last pair that was yielded. */
   #last: Pick<KeyValue, 'keyBytes' | 'valueBytes' | 'modRevision'> | undefined;
-  #firstPageKeys = FIRST_PAGE_KEYS;
+  #hasFailed = false;
   #pages: Pages | undefined;
 
   constructor(channel: Channel, namespace: Namespace, range: Range, options: RangeStreamOptions) {
@@ -135,11 +135,15 @@ class RangeReader {
     const attempts = new Attempts(clock, 'outage', Method.KvRangeStream);
     for (let rest = this.#rest; rest !== undefined; rest = this.#rest) {
       try {
-        return yield* this.#read(rest, limits);
+        for await (const kvs of this.#read(rest, limits)) {
+          if (this.#rest === rest) await this.#checkLastPair(limits);
+          this.#advance(rest, kvs);
+          yield kvs;
+        }
+        return;
       } catch (error) {
         limits.signal.throwIfAborted();
-        // The page may have been too large for a slow link.
-        this.#firstPageKeys = 1;
+        this.#hasFailed = true;
         attempts.noteResponse();
         const delayMs = this.#rest === rest ? undefined : attempts.fail(error, isTokenRejection(error));
         if (delayMs === undefined) throw error;
@@ -154,15 +158,16 @@ class RangeReader {
       const { serializable = false } = this.#options;
       const { header } = await this.#readKey(parseRange(range).key, { countOnly: true, serializable }, limits);
       this.#revision = Number(header?.revision ?? 0);
-    } else await this.#checkLastPair(limits);
+    }
     const request = this.#encode(range, Number.isFinite(this.#remaining) ? this.#remaining : 0);
     const chunks = readRangeChunks(this.#channel, request, { signal: limits.signal, idleTimeoutMs: limits.timeoutMs });
     try {
-      for await (const chunk of chunks) yield this.#advance(range, decodeChunk(chunk, this.#namespace));
+      for await (const chunk of chunks) yield decodeChunk(chunk, this.#namespace);
     } catch (error) {
+      if (this.#rest !== range || !(error instanceof EtcdError)) throw error;
       // The chosen revision was compacted at once, or this member lags. A first page brings its own revision.
-      const isBadChoice = isRevisionFree && error instanceof EtcdError && error.code === GrpcCode.OutOfRange;
-      if (this.#rest !== range || !(isBadChoice || mayLackRangeStream(error))) throw error;
+      const isBadChoice = isRevisionFree && error.code === GrpcCode.OutOfRange;
+      if (!isBadChoice && !mayLackRangeStream(error)) throw error;
       if (isRevisionFree) this.#revision = 0;
       yield* this.#paginate(limits);
     }
@@ -171,20 +176,21 @@ class RangeReader {
   /** Reads the rest with limited Range calls. */
   async *#paginate({ signal, timeoutMs = this.#options.timeoutMs }: ReadLimits): Pages {
     const options = { signal, ...(timeoutMs !== undefined && { timeoutMs }) };
-    for (let keys = this.#firstPageKeys; this.#rest !== undefined; ) {
+    // A page that has failed may have been too large for a slow link.
+    for (let keys = this.#hasFailed ? 1 : FIRST_PAGE_KEYS; this.#rest !== undefined; ) {
       const request = this.#encode(this.#rest, Math.min(keys, this.#remaining));
       const response = await this.#channel.unary(Method.KvRange, request, options);
       const { kvs, more, revision } = decodeRangeResult(response, this.#namespace);
       this.#revision ||= revision;
-      yield this.#advance(this.#rest, kvs);
+      yield kvs;
       if (!more || kvs.length === 0) return;
       if (response.length < PAGE_TARGET_BYTES) keys = Math.min(2 * keys, PAGE_KEYS_MAX);
     }
   }
 
   /**
-   * In a restored or replaced store, the same revision has other contents. The read is linearizable, so it also makes a
-   * lagging member reach the revision.
+   * In a restored or replaced store, the same revision has other contents. The check follows the first new page, because
+   * the store could change between an earlier check and that page.
    */
   async #checkLastPair(limits: ReadLimits): Promise<void> {
     if (this.#last === undefined) return;
@@ -200,19 +206,20 @@ class RangeReader {
   }
 
   #encode(range: Range, limit: number): Uint8Array {
-    return encodeRange(range, { ...this.#options, revision: this.#revision, limit }, this.#namespace);
+    // After a failover, the member may not have the revision yet.
+    const options = this.#hasFailed ? { ...this.#options, serializable: false } : this.#options;
+    return encodeRange(range, { ...options, revision: this.#revision, limit }, this.#namespace);
   }
 
-  /** Records that the caller receives `kvs`, a part of `range`, and returns them. */
-  #advance(range: Range, kvs: readonly KeyValue[]): readonly KeyValue[] {
+  /** Records that the caller receives `kvs`, a part of `range`. */
+  #advance(range: Range, kvs: readonly KeyValue[]): void {
     const last = kvs.at(-1);
-    if (last === undefined) return kvs;
+    if (last === undefined) return;
     const { keyBytes, valueBytes, modRevision } = last;
     const bounds = parseRange(range);
     const from = successorKey(keyBytes);
     this.#last = { keyBytes: cloneBytes(keyBytes), valueBytes: cloneBytes(valueBytes), modRevision };
     this.#remaining -= kvs.length;
     this.#rest = this.#remaining > 0 && containsKey(bounds, from) ? { from, to: bounds.rangeEnd } : undefined;
-    return kvs;
   }
 }

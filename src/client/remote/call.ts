@@ -63,9 +63,9 @@ export class RemoteCall extends Attempts {
     context.scopes.add(this.scope);
   }
 
-  /** False if a new call would use another connection, or wait for another login. */
+  /** False if a new call would use another connection. */
   get isCurrent(): boolean {
-    return this.isSent ? this.#connection === this.#context.balancer.connection : !this.hasFailedOver;
+    return !this.isSent || this.#connection === this.#context.balancer.connection;
   }
 
   get hasFailedOver(): boolean {

@@ -438,7 +438,6 @@ export class Watch implements AsyncIterable<WatchEvent>, Disposable {
 
   /** Handles the end of the stream or of the watcher. `etcd grpc-proxy` reports an outage in either way. */
   #onEnd(error: EtcdError | undefined): void {
-    if (this.#isEnded) return;
     const cause = error ?? streamEndedError();
     const delayMs = this.#attempts.fail(cause, this.#stream?.isLoginRefusal(cause) === true);
     if (delayMs === undefined) return this.#finish(cause);

@@ -1,7 +1,9 @@
 /** Rules and traces see all requests of the user, and none that kvorum makes for itself. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect, type EtcdClient } from 'kvorum';
+import { Method } from '../../../src/wire/methods.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { runKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
@@ -9,9 +11,11 @@ import { withDeadline } from '../../support/wait.js';
 import { startSharedCluster } from './support.js';
 
 const cluster = await startSharedCluster();
+const proxy = await cluster.proxy('visibility');
 
 const CLIENTS: Record<string, () => EtcdClient> = {
   'in process': () => cluster.client(),
+  'through a proxy': () => proxy.client(),
   'over a socket': () => connect({ endpoints: cluster.endpoints }),
 };
 
@@ -67,6 +71,12 @@ for (const [transport, createClient] of Object.entries(CLIENTS)) {
     });
   }
 }
+
+test('a rule on the name of a lock matches the release by the client of 0.2.0, which names it in field 1001', async () => {
+  const { channel } = cluster.client();
+  const request = Uint8Array.of(0xca, 0x3e, 3, ...Buffer.from('job'));
+  await expectHeld('job', 'Txn', () => channel.unary(Method.KvTxn, request));
+});
 
 test('a key matcher takes neither other keys below it nor other locks for a lock of that name', async () => {
   const client = cluster.client();

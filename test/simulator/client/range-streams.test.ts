@@ -53,6 +53,18 @@ scenario('a broken stream does not continue in a restored store', async world =>
   await assert.rejects(listValues(pairs), CompactedError);
 });
 
+scenario('a broken stream does not mix two states if the store is restored right after its check', async world => {
+  const restore = await world.checkpoint();
+  const { client, network } = await prepare(world, undefined, 'fail');
+  const pairs = client.stream(TABLE);
+  await pairs.next();
+  wrapServers(network, server => ({
+    unary: (method, request) =>
+      server.unary(method, request).finally(() => restore().then(() => writeTable(world, 'new'))),
+  }));
+  assert.ok(!(await listValues(pairs)).includes('new'));
+});
+
 scenario('a stream succeeds if the revision that it has chosen is compacted at once', async world => {
   const { client, network } = await prepare(world);
   await client.status();
