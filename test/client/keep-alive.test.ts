@@ -263,3 +263,39 @@ test('releases that come faster than responses neither starve a lease nor change
   assert.deepEqual(lost, []);
   assert.ok(channel.streams.every(stream => stream.options.failover === false));
 });
+
+test('LeaseKeeper fails over if the server responds for only one of two leases', context => {
+  const { channel, keep, advance } = start(context);
+  for (const id of [1n, 2n]) keep(id, 9);
+  advance(3_000);
+  respond(channel.streams[0]!, 1n, 9);
+  advance(1_500);
+  assert.equal(channel.streams.length, 2);
+});
+
+test('LeaseKeeper does not extend a lease for a response without a request', context => {
+  const { channel, lost, keep, advance } = start(context);
+  keep(1n, 9);
+  respond(channel.streams[0]!, 1n, 60);
+  advance(9_000);
+  assert.equal(lost.length, 1);
+});
+
+test('LeaseKeeper reports at once the leases that an advance of the clock leaves unrenewed', context => {
+  const { keeper, lost, keep } = start(context);
+  for (const id of [1n, 2n]) keep(id, 9);
+  keeper.advance(10_000, new Set([1n]));
+  assert.deepEqual([lost.length, keeper.leaseIds], [1, [2n]]);
+});
+
+test('a release replaces the stream only after a lease in the second half of its TTL is renewed', async context => {
+  const { channel, keeper, keep } = start(context);
+  keep(1n, 9);
+  keeper.keep({ id: 2n, lost() {} }, 9, keeper.nowMs() - 5_000);
+  keeper.release(1n);
+  await Promise.resolve();
+  assert.equal(channel.streams.length, 1);
+  respond(channel.streams[0]!, 2n, 9);
+  await Promise.resolve();
+  assert.equal(channel.streams.length, 2);
+});

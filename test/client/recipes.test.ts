@@ -166,6 +166,11 @@ againstEveryTarget({
     const ended = await client.stm(tx => tx);
     assert.throws(() => ended.put('unwritten', ''), { code: 'KVORUM_INVALID_ARGUMENT' });
     assert.equal(await client.get('unwritten'), undefined);
+    client.close();
+    await assert.rejects(
+      client.stm(tx => tx.put('unwritten', '')),
+      { name: 'ClosedError' },
+    );
   },
 
   'a mirror follows its range, reports each revision, and keeps its state when it is closed': async target => {

@@ -12,12 +12,16 @@ import { NEVER } from './world.js';
 scenario(
   'lock() reports a wrong endpoint after connectTimeoutMs, even if its attempts time out earlier',
   async world => {
-    for (const tokenTtlMs of [undefined, 10_000]) {
-      const { client, network } = world.connect({ tokenTtlMs, connectTimeoutMs: 45_000 });
+    for (const [tokenTtlMs, connectTimeoutMs] of [
+      [undefined, 45_000],
+      [10_000, 45_000],
+      [10_000, 500],
+    ] as const) {
+      const { client, network } = world.connect({ tokenTtlMs, connectTimeoutMs });
       for (const link of network.links) link.isFrozen = true;
       const startMs = world.nowMs;
       await assert.rejects(client.lock('job', { signal: NEVER }), { code: GrpcCode.Unavailable });
-      assert.ok(world.nowMs - startMs >= 45_000);
+      assert.ok(world.nowMs - startMs >= connectTimeoutMs);
       client.close();
     }
   },

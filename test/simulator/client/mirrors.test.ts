@@ -1,5 +1,8 @@
 /** Mirrors across reconnects, restores and stalled watches. */
 import assert from 'node:assert/strict';
+import { GrpcCode } from '../../../src/client/client.js';
+import { Method } from '../../../src/wire/methods.js';
+import { encode } from '../../../src/wire/schema.js';
 import { TABLE, TABLE_KEYS } from './call-workload.js';
 import { filterRequests } from './filter-requests.js';
 import type { ChunkFault } from './request-faults.js';
@@ -105,4 +108,57 @@ scenario('mirror() retries a watch whose creation has no response', async world 
     stream: (...args) => filterRequests(server.stream(...args), request => (requests++ === 0 ? undefined : request)),
   }));
   assert.equal((await client.mirror('key', { timeoutMs: 6_000 })).size, 0);
+});
+
+scenario('sync() waits for events that are only delayed, and does not load the range', async world => {
+  const { direct, gate, mirror, changes } = await start(world);
+  gate.hold();
+  for (const value of ['1', '2']) await direct.put('key', value);
+  await Promise.all([mirror.sync(), world.pause(1_000).then(gate.release)]);
+  assert.deepEqual(changes, ['1', '2']);
+});
+
+scenario('sync() does not poll the server during a load', async world => {
+  const { network, mirror } = await start(world);
+  const faults: ChunkFault[] = ['stall'];
+  world.nextChunkFault = () => faults.shift();
+  let reads = 0;
+  wrapServers(network, server => ({
+    unary: (method, request) => server.unary(method, request).finally(() => reads++),
+  }));
+  disconnect(network)();
+  await mirror.sync();
+  assert.ok(reads < 10, `${reads} reads`);
+});
+
+scenario('a mirror advances with a progress notification, and is lost if its watch is denied', async world => {
+  const { client, network } = world.connect();
+  let respond = (_response: object): void => {};
+  wrapServers(network, server => ({
+    stream(method, listener) {
+      if (method === Method.Watch)
+        respond = response =>
+          listener.message(encode('etcdserverpb.WatchResponse', { watch_id: 1_000_000, ...response }));
+      return server.stream(method, listener);
+    },
+  }));
+  const mirror = await client.mirror('key');
+  assert.throws(() => mirror.onChange(undefined as never), { code: 'KVORUM_INVALID_ARGUMENT' });
+  respond({ header: { revision: 7 } });
+  respond({ canceled: true, cancel_reason: 'rpc error: code = PermissionDenied desc = denied' });
+  await world.pause(100);
+  assert.deepEqual([mirror.revision, mirror.lost.reason?.code], [7, GrpcCode.PermissionDenied]);
+});
+
+scenario('a mirror cancels the watch of a load that has failed', async (world, t) => {
+  const { client, network, mirror, restore } = await start(world);
+  const watch = t.mock.method(client, 'watch');
+  const reconnect = disconnect(network);
+  await restore();
+  reconnect();
+  await mirror.sync();
+  assert.deepEqual(
+    watch.mock.calls.map(({ result }) => result?.isConnected),
+    [false, true],
+  );
 });

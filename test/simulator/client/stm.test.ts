@@ -60,3 +60,12 @@ scenario('stm sends no commit for a callback that only reads, and runs no callba
   );
   assert.equal(runs, 0);
 });
+
+scenario('stm rejects a callback that is not a function, and options of get()', async ({ direct }) => {
+  const invalid = { code: 'KVORUM_INVALID_ARGUMENT' };
+  await assert.rejects(direct.stm(undefined as never), invalid);
+  await assert.rejects(
+    direct.stm(tx => Reflect.apply(tx.get, tx, ['a', { revision: 1 }])),
+    invalid,
+  );
+});

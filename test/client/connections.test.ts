@@ -1,0 +1,200 @@
+/** The life cycle of connections and HTTP/2 streams, on a mock of Node's session. */
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { mock, type TestContext, test } from 'node:test';
+import type { InternalConnectOptions } from '../../src/client/connect-options.js';
+import { frameMessage } from '../../src/client/grpc/framing.js';
+import type { Dialed } from '../../src/client/grpc/network.js';
+import { Http2Code } from '../../src/client/grpc/status.js';
+import { RemoteChannel } from '../../src/client/remote/channel.js';
+import type { RequestOptions } from '../../src/client/retry/attempts.js';
+import { sleep } from '../../src/runtime/clock.js';
+import { GrpcCode } from '../../src/wire/errors.js';
+import { Method } from '../../src/wire/methods.js';
+import { createVirtualClock } from './virtual-clock.js';
+
+class MockStream extends EventEmitter {
+  closed = false;
+  readonly writable = true;
+  readonly write = mock.fn();
+  readonly end = mock.fn();
+  readonly close = mock.fn();
+  readonly destroy = mock.fn();
+  readonly resume = mock.fn();
+
+  constructor(
+    readonly id: number,
+    readonly headers: Record<string, string>,
+  ) {
+    super();
+  }
+
+  fail(code: number, message = ''): void {
+    this.emit('trailers', { 'grpc-status': String(code), 'grpc-message': message });
+    this.emit('end');
+  }
+}
+
+class MockSession extends EventEmitter {
+  nextId = 1;
+  readonly streams: MockStream[] = [];
+  readonly socket = { bytesRead: 0, destroy: mock.fn() };
+  readonly destroy = mock.fn();
+  readonly ping = mock.fn((_onResponse: (error: Error | null) => void) => {});
+
+  request(headers: Record<string, string>): MockStream {
+    this.streams.push(new MockStream(this.nextId, headers));
+    this.nextId += 2;
+    return this.streams.at(-1)!;
+  }
+}
+
+function start(t: TestContext, options: Partial<InternalConnectOptions> = {}, handshakeMs = 1) {
+  const { clock, advance } = createVirtualClock();
+  const sessions: MockSession[] = [];
+  const handshake = async (): Promise<Dialed> => {
+    const session = new MockSession();
+    sessions.push(session);
+    await sleep(clock, handshakeMs);
+    return { session, socket: session.socket } as unknown as Dialed;
+  };
+  const channel = new RemoteChannel(
+    { endpoints: 'etcd.test', ...options },
+    { clock, resolve: async ({ address }) => [address.target], handshake },
+  );
+  t.after(() => channel.close());
+  /** Starts a put, and returns its stream and the promise of its error code. */
+  const put = async (limits?: RequestOptions, bytes = 0) => {
+    const code = channel.unary(Method.KvPut, new Uint8Array(bytes), limits).catch(error => error.code);
+    await advance(10);
+    const session = sessions.at(-1)!;
+    return { code, session, stream: session?.streams.at(-1) as MockStream };
+  };
+  return { channel, sessions, advance, put };
+}
+
+const IGNORE = { message() {}, end() {} };
+
+test('a request carries its timeout, hints and leader requirement as metadata', async t => {
+  const { channel, put } = start(t);
+  const { session, stream } = await put({ timeoutMs: 101, isInternal: true, lockName: Uint8Array.of(0xff) });
+  assert.deepEqual(
+    ['grpc-timeout', 'kvorum-internal', 'kvorum-lock-name-bin'].map(name => stream.headers[name]),
+    ['100m', 'true', '/w=='],
+  );
+  channel.stream(Method.Watch, IGNORE, { requireLeader: true });
+  assert.equal(session.streams[1]?.headers.hasleader, 'true');
+});
+
+test('an expired call, an unknown method and a message above the limit are not sent', async t => {
+  const { channel, put, advance } = start(t, { messageLimits: { sendBytes: 1, receiveBytes: 1 } });
+  const { code, session, stream } = await put({}, 2);
+  assert.deepEqual([await code, stream.end.mock.callCount()], [GrpcCode.ResourceExhausted, 0]);
+  assert.equal(await (await put({ timeoutMs: 0 })).code, GrpcCode.DeadlineExceeded);
+  await assert.rejects(channel.unary(9_999 as Method, new Uint8Array(0)), { code: 'KVORUM_INVALID_ARGUMENT' });
+  const watch = channel.stream(Method.Watch, IGNORE);
+  for (const length of [2, 3]) watch.send(new Uint8Array(length));
+  await advance(10);
+  assert.deepEqual(
+    session.streams.map(({ write }) => write.mock.callCount()),
+    [0, 0],
+  );
+});
+
+test('a response above the limit fails its call, whose stream is reset and then freed', async t => {
+  const { put, advance } = start(t, { messageLimits: { sendBytes: 1, receiveBytes: 1 } });
+  const { code, stream } = await put();
+  stream.emit('data', frameMessage(new Uint8Array(2)));
+  await advance(10);
+  assert.deepEqual([stream.close.mock.callCount(), await code], [1, GrpcCode.ResourceExhausted]);
+  stream.closed = true;
+  stream.emit('end');
+  await advance(10);
+  assert.equal(stream.destroy.mock.callCount(), 1);
+});
+
+test('a deadline that the server notices first is a timeout, and closes the idle connection', async t => {
+  const { put, advance } = start(t);
+  const { code, session, stream } = await put();
+  await advance(100);
+  stream.fail(GrpcCode.Unknown, 'context deadline exceeded');
+  await advance(10);
+  assert.deepEqual([await code, session.destroy.mock.callCount()], [GrpcCode.DeadlineExceeded, 1]);
+});
+
+test('a connection is closed after the call with its last stream id, and after a GOAWAY while it is idle', async t => {
+  const { put, advance, sessions } = start(t);
+  (await put()).stream.fail(GrpcCode.NotFound);
+  sessions[0]!.nextId = 2 ** 31 - 3;
+  for (let count = 0; count < 2; count++) (await put()).stream.fail(GrpcCode.NotFound);
+  sessions[1]!.emit('goaway', Http2Code.NoError, 1);
+  sessions[1]!.emit('close');
+  await advance(10);
+  assert.deepEqual(
+    sessions.map(({ destroy }) => destroy.mock.callCount()),
+    [1, 1],
+  );
+});
+
+test('an idle connection is not pinged until its next call, and a canceled ping is no response', async t => {
+  const { put, advance } = start(t);
+  const { session, stream } = await put();
+  stream.fail(GrpcCode.NotFound);
+  await advance(11_000);
+  assert.equal(session.ping.mock.callCount(), 0);
+  await put();
+  session.ping.mock.calls[0]!.arguments[0](new Error('canceled'));
+  await advance(6_000);
+  assert.equal(session.destroy.mock.callCount(), 1);
+});
+
+test('the interval of pings doubles after the server has complained about them', async t => {
+  const { put, advance } = start(t);
+  (await put()).session.emit('goaway', Http2Code.EnhanceYourCalm, 1, Buffer.from('too_many_pings'));
+  const { session } = await put();
+  for (const pings of [0, 1]) {
+    await advance(11_000);
+    assert.equal(session.ping.mock.callCount(), pings);
+  }
+});
+
+test('of two handshakes that race, the later one is closed', async t => {
+  const { put, advance, sessions } = start(t, {}, 1_500);
+  await put();
+  await advance(3_000);
+  assert.deepEqual(
+    sessions.map(({ socket }) => socket.destroy.mock.callCount()),
+    [0, 1],
+  );
+});
+
+for (const afterMs of [100, 2_000]) {
+  test(`a client that is closed ${afterMs} ms into its handshakes leaves no socket`, async t => {
+    const { channel, put, advance, sessions } = start(t, {}, 1_500);
+    await put();
+    await advance(afterMs);
+    channel.close();
+    await advance(3_000);
+    assert.ok(sessions.every(({ socket }) => socket.destroy.mock.callCount() === 1));
+  });
+}
+
+test('attempts to connect to a failing endpoint back off', async t => {
+  const checkEndpoint = mock.fn(() => Promise.reject(new Error('unhealthy')));
+  const { put, advance, sessions } = start(t, { checkEndpoint });
+  await put();
+  await advance(4_000);
+  assert.equal(sessions.length, 0);
+  assert.ok(checkEndpoint.mock.callCount() < 10);
+});
+
+test('a stream with the option failover uses a new connection, and sends nothing after its half-close', async t => {
+  const { channel, put, advance, sessions } = start(t);
+  await put();
+  const stream = channel.stream(Method.Watch, IGNORE, { failover: true });
+  stream.halfClose();
+  stream.send(new Uint8Array(1));
+  await advance(10);
+  const { write, end } = sessions[1]!.streams[0]!;
+  assert.deepEqual([write.mock.callCount(), end.mock.callCount()], [0, 1]);
+});
