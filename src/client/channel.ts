@@ -3,6 +3,7 @@ import type { Clock } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { GrpcCode } from '../wire/errors.js';
 import type { Method } from '../wire/methods.js';
+import type { RequestHints } from '../wire/request-hints.js';
 
 /** The options that every call accepts. Without them, only the server's request timeout limits a call. */
 export interface CallOptions {
@@ -101,6 +102,8 @@ export interface StreamOptions {
   readonly failover?: boolean;
   /** @deprecated Use {@link StreamOptions.failover}. */
   readonly elsewhere?: boolean;
+  /** @internal */
+  readonly hints?: RequestHints | undefined;
 }
 
 /**

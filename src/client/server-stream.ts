@@ -8,13 +8,15 @@
 import type { Timer } from '../runtime/clock.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import type { Method } from '../wire/methods.js';
+import type { RequestHints } from '../wire/request-hints.js';
 import { type CallOptions, type Channel, clockOf, type EtcdError, type StreamListener } from './channel.js';
 import { errorFromCode, isTimeout } from './errors.js';
 import { Scope } from './scope.js';
 
-export interface StreamLimits extends CallOptions {
+export interface ReadStreamOptions extends CallOptions {
   /** How long the reader waits while no byte arrives. A large message on a slow link may take longer. */
   readonly idleTimeoutMs?: number | undefined;
+  readonly hints?: RequestHints;
 }
 
 /** The number of unread messages at which the stream is paused. */
@@ -25,7 +27,7 @@ export async function* readStream(
   channel: Channel,
   method: Method,
   request: Uint8Array,
-  options?: StreamLimits,
+  options?: ReadStreamOptions,
 ): AsyncGenerator<Uint8Array, void> {
   const scope = new Scope(clockOf(channel), options);
   const messages: Uint8Array[] = [];
@@ -44,7 +46,7 @@ export async function* readStream(
       wake();
     },
   };
-  const stream = channel.stream(method, listener);
+  const stream = channel.stream(method, listener, { hints: options?.hints });
   stream.send(request);
   stream.halfClose();
   const onAbort = (): void => {

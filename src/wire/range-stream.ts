@@ -2,7 +2,7 @@
  * The wire format of KV.RangeStream: splits a range response into messages without decoding its keys and values.
  *
  *     RangeResponse        [ header | kvs | more | count ]     as a member encodes it
- *     intermediate message          [ kvs ]
+ *     intermediate message          [ kvs ]                    the first has a header if kvorum's client asks for it
  *     last message         [ header | kvs | more | count ]     header of the first chunk, count of the whole range
  */
 import { concatBytes, EMPTY_BYTES } from '../base/bytes.js';
@@ -46,17 +46,21 @@ export function readChunk(response: Uint8Array): RangeChunk {
 }
 
 /** Encodes the RangeStreamResponse for any chunk but the last. */
-export function encodeIntermediate({ kvs }: RangeChunk): Uint8Array {
-  return encodeStreamResponse(EMPTY_BYTES, kvs, EMPTY_BYTES);
+export function encodeIntermediate({ header, kvs }: RangeChunk, hasHeader: boolean): Uint8Array {
+  return encodeStreamResponse(hasHeader ? encodeHeaderField(header) : EMPTY_BYTES, kvs, EMPTY_BYTES);
 }
 
 /** Encodes the last RangeStreamResponse, with the first chunk's `header` and the `count` of the whole range. */
 export function encodeLast(chunk: RangeChunk, header: Uint8Array, count: number): Uint8Array {
-  const head = new ProtoWriter(64);
-  head.messageField(1, header);
   const end = new ProtoWriter(64);
   writeRangeSummary(end, { ...chunk, count });
-  return encodeStreamResponse(head.finish(), chunk.kvs, end.finish());
+  return encodeStreamResponse(encodeHeaderField(header), chunk.kvs, end.finish());
+}
+
+function encodeHeaderField(header: Uint8Array): Uint8Array {
+  const field = new ProtoWriter(64);
+  field.messageField(1, header);
+  return field.finish();
 }
 
 /** Returns an exactly sized buffer, because chunks may be megabytes. */

@@ -1,6 +1,6 @@
 /**
- * What kvorum's client tells the rules and traces of a cluster about a request, beyond etcd's protocol. Hints are gRPC
- * metadata, which etcd neither interprets nor stores.
+ * What kvorum's client tells kvorum's server about a request, beyond etcd's protocol. Hints are gRPC metadata, which
+ * etcd neither interprets nor stores.
  */
 import { ProtoReader, WireType } from '../base/proto.js';
 
@@ -9,10 +9,14 @@ export interface RequestHints {
   readonly isInternal?: boolean;
   /** The name of the lock or election that the request releases. */
   readonly lockName?: Uint8Array | undefined;
+  /** Asks for a header in the first message of a range stream. The client needs its revision if the stream breaks. */
+  readonly wantsRevisionFirst?: boolean;
 }
 
 /** Its value is `true`. */
 export const INTERNAL_METADATA = 'kvorum-internal';
+/** Its value is `true`. */
+export const REVISION_FIRST_METADATA = 'kvorum-revision-first';
 export const LOCK_NAME_METADATA = 'kvorum-lock-name-bin';
 
 /** Servers and proxies limit the size of headers. The beginning of a longer name still matches the rules on a prefix. */

@@ -5,13 +5,13 @@ import { EMPTY_BYTES } from '../../src/base/bytes.js';
 import { errorFromCode } from '../../src/client/errors.js';
 import { readRangeChunks } from '../../src/client/kv/range-chunks.js';
 import { withRetries } from '../../src/client/retry/in-process.js';
-import type { StreamLimits } from '../../src/client/server-stream.js';
+import type { ReadStreamOptions } from '../../src/client/server-stream.js';
 import { EtcdErrorCode, GrpcCode } from '../../src/wire/errors.js';
 import { Method } from '../../src/wire/methods.js';
 import { ScriptedChannel } from './scripted-channel.js';
 import { createVirtualClock } from './virtual-clock.js';
 
-function start(limits: StreamLimits = {}) {
+function start(limits: ReadStreamOptions = {}) {
   const { clock, advance } = createVirtualClock();
   const channel = Object.assign(new ScriptedChannel(), { clock });
   const chunks = readRangeChunks(channel, EMPTY_BYTES, limits);
@@ -46,6 +46,7 @@ test('a range stream ignores only an outdated auth revision, and only after its 
   for (const [range_response, code, isIgnored] of [
     [{ header: { revision: 1 } }, EtcdErrorCode.AuthOldRevision, true],
     [{ header: { revision: 1 } }, EtcdErrorCode.PermissionDenied, false],
+    [{ header: { revision: 1 }, kvs: [{}] }, EtcdErrorCode.AuthOldRevision, false],
     [{}, EtcdErrorCode.AuthOldRevision, false],
   ] as const) {
     const { chunks, stream } = start();

@@ -8,7 +8,7 @@ import { connect } from '../../src/client/connect.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { decode, encode } from '../../src/wire/schema.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
-import { type Handler, respondWith, serve, succeed } from './scripted-server.js';
+import { type Handler, respondWith, serve } from './scripted-server.js';
 
 test('pages grow until they have 4 MiB or 10,000 keys', async () => {
   for (const [bytesPerKey, expected] of [
@@ -23,10 +23,9 @@ test('pages grow until they have 4 MiB or 10,000 keys', async () => {
       },
       async unary(_method, request) {
         const limit = Number(decode('etcdserverpb.RangeRequest', request).limit);
-        // The read that chooses the revision.
-        if (limit === 0) return new Uint8Array(0);
-        // One pair has the size of the entire page.
-        const kvs = [{ key: Uint8Array.of(1), value: new Uint8Array(limit * bytesPerKey) }];
+        // One pair has the size of the entire page. The last pair is the first of the next page.
+        const pair = { key: Uint8Array.of(1) };
+        const kvs = [pair, { ...pair, value: new Uint8Array(limit * bytesPerKey) }, pair];
         return encode('etcdserverpb.RangeResponse', { kvs, more: limits.push(limit) < 13 });
       },
     });
@@ -38,9 +37,6 @@ test('pages grow until they have 4 MiB or 10,000 keys', async () => {
 test('stream falls back to pagination if a proxy resets the RangeStream call', async t => {
   const reset: Handler = stream => stream.close(constants.NGHTTP2_INTERNAL_ERROR);
   const page = respondWith(encode('etcdserverpb.RangeResponse', { kvs: [{ key: Buffer.from('a') }] }));
-  using client = connect({
-    endpoints: `127.0.0.1:${await serve(t, succeed, reset, page)}`,
-    connectTimeoutMs: HANG_TIMEOUT_MS,
-  });
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t, reset, page)}`, connectTimeoutMs: HANG_TIMEOUT_MS });
   assert.equal((await client.stream({ prefix: '' }).next()).value?.key, 'a');
 });

@@ -12,7 +12,13 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { encodeLockName, INTERNAL_METADATA, LOCK_NAME_METADATA, type RequestHints } from '../../wire/request-hints.js';
+import {
+  encodeLockName,
+  INTERNAL_METADATA,
+  LOCK_NAME_METADATA,
+  REVISION_FIRST_METADATA,
+  type RequestHints,
+} from '../../wire/request-hints.js';
 import type { MessageLimits } from '../connect-options.js';
 import { type CallListener, type CallOwner, GrpcCall } from './call.js';
 import { Keepalive } from './keepalive.js';
@@ -103,6 +109,7 @@ export class Connection implements CallOwner {
     if (token !== '') headers.token = token;
     if (requireLeader === true) headers.hasleader = 'true';
     if (this.#settings.isInternal === true || hints?.isInternal === true) headers[INTERNAL_METADATA] = 'true';
+    if (hints?.wantsRevisionFirst === true) headers[REVISION_FIRST_METADATA] = 'true';
     if (hints?.lockName !== undefined) headers[LOCK_NAME_METADATA] = encodeLockName(hints.lockName);
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
       headers['grpc-timeout'] = formatTimeout(timeoutMs);

@@ -4,28 +4,28 @@
  * All keys are read at one revision: the requested one, or the current one when the call starts. Memory use is bounded,
  * because a slow consumer applies backpressure.
  *
- *     learn the revision -> read -> the stream breaks -> read on after the last key, and check that key
+ * A stream that breaks continues at its revision. Every request after the first starts at the last key that was read, and
+ * compares that pair, because a restored or replaced store has other contents at the same revision.
  *
- * RangeStream reports its revision only in its last message, so a separate read chooses the revision beforehand.
+ * Invariant: the revision is known before the first key is yielded. kvorum reports it in the first message of a stream.
+ * etcd reports it only in the last, so there a Range call reads the first page, and the stream follows at its revision.
  */
 import { cloneBytes, equalBytes, successorKey } from '../../base/bytes.js';
 import { sleep } from '../../runtime/clock.js';
 import { optionRules } from '../../runtime/option-rules.js';
-import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import { CALL_RULES, checkOptions } from '../arguments.js';
 import { setCallerStack } from '../call.js';
-import { type CallOptions, type Channel, clockOf, EtcdError } from '../channel.js';
+import { type CallOptions, type Channel, clockOf } from '../channel.js';
 import { CompactedError, fromReadError } from '../errors.js';
 import { Attempts } from '../retry/attempts.js';
 import { isTokenRejection } from '../retry/failure.js';
 import { type RetryPolicy, retryTransient } from '../retry/steps.js';
 import { Scope } from '../scope.js';
-import { readInternally } from './internal-read.js';
 import type { Namespace } from './namespace.js';
 import { decodeChunk, mayLackRangeStream, readRangeChunks } from './range-chunks.js';
 import { containsKey, copyRange, parseRange, type Range } from './ranges.js';
-import { encodeRange, FLAG, type GetSettings, LIMIT, type RangeSettings, REVISION } from './requests.js';
+import { encodeRange, FLAG, type GetSettings, LIMIT, REVISION } from './requests.js';
 import { decodeRangeResult, type KeyValue } from './results.js';
 
 /** The options of `client.stream()`. */
@@ -52,8 +52,13 @@ const STREAM_OPTIONS = optionRules<RangeStreamOptions>({
 const FIRST_PAGE_KEYS = 10;
 /** Each page takes a round trip, so small pages are slow over distance. */
 const PAGE_TARGET_BYTES = 4 * 1024 * 1024;
+/** The repeated pair and a new one. */
+const PAGE_KEYS_MIN = 2;
 /** Limits a page of large values that follows many small ones. Kubernetes' pages have the same limit. */
 const PAGE_KEYS_MAX = 10_000;
+
+/** The channels whose server has sent a first message without a revision. */
+const CHANNELS_WITH_LATE_REVISION = new WeakSet<Channel>();
 
 type Pages = AsyncGenerator<readonly KeyValue[], void>;
 
@@ -95,7 +100,7 @@ class RangeReader {
   readonly #channel: Channel;
   readonly #namespace: Namespace;
   readonly #options: RangeStreamOptions;
-  /** The keys that are still to be read, if there can be any. */
+  /** The last key that was read and the keys after it. Undefined if no key can follow. */
   #rest: Range | undefined;
   #remaining: number;
   /** 0 until it is known. */
@@ -111,7 +116,7 @@ class RangeReader {
     this.#options = options;
     this.#rest = copyRange(range);
     this.#remaining = options.limit || Number.POSITIVE_INFINITY;
-    this.#revision = options.revision ?? 0;
+    this.#revision = Math.max(0, options.revision ?? 0);
   }
 
   /** Reads the next page. After a failure, the next call continues at the same key with its own `limits`. */
@@ -135,8 +140,7 @@ class RangeReader {
     const attempts = new Attempts(clock, 'outage', Method.KvRangeStream);
     for (let rest = this.#rest; rest !== undefined; rest = this.#rest) {
       try {
-        for await (const kvs of this.#read(rest, limits)) {
-          if (this.#rest === rest) await this.#checkLastPair(limits);
+        for await (const kvs of this.#read(limits)) {
           this.#advance(rest, kvs);
           yield kvs;
         }
@@ -152,60 +156,61 @@ class RangeReader {
     }
   }
 
-  async *#read(range: Range, limits: ReadLimits): Pages {
-    const isRevisionFree = this.#last === undefined && (this.#options.revision ?? 0) <= 0;
-    if (isRevisionFree) {
-      const { serializable = false } = this.#options;
-      const { header } = await this.#readKey(parseRange(range).key, { countOnly: true, serializable }, limits);
-      this.#revision = Number(header?.revision ?? 0);
-    }
-    const request = this.#encode(range, Number.isFinite(this.#remaining) ? this.#remaining : 0);
-    const chunks = readRangeChunks(this.#channel, request, { signal: limits.signal, idleTimeoutMs: limits.timeoutMs });
+  async *#read(limits: ReadLimits): Pages {
+    const isRevisionLate = CHANNELS_WITH_LATE_REVISION.has(this.#channel);
+    if (this.#revision === 0 && isRevisionLate) yield* this.#paginate(limits, 1);
+    const range = this.#rest;
+    if (range === undefined) return;
+    const options = { signal: limits.signal, idleTimeoutMs: limits.timeoutMs, hints: { wantsRevisionFirst: true } };
+    let isFirst = true;
     try {
-      for await (const chunk of chunks) yield decodeChunk(chunk, this.#namespace);
+      for await (const chunk of readRangeChunks(this.#channel, this.#encode(range), options)) {
+        const { kvs, revision } = decodeChunk(chunk, this.#namespace);
+        this.#revision ||= revision;
+        if (this.#revision === 0 && !isRevisionLate) break;
+        yield isFirst ? this.#skipLastPair(kvs) : kvs;
+        isFirst = false;
+      }
     } catch (error) {
-      if (this.#rest !== range || !(error instanceof EtcdError)) throw error;
-      // The chosen revision was compacted at once, or this member lags. A first page brings its own revision.
-      const isBadChoice = isRevisionFree && error.code === GrpcCode.OutOfRange;
-      if (!isBadChoice && !mayLackRangeStream(error)) throw error;
-      if (isRevisionFree) this.#revision = 0;
-      yield* this.#paginate(limits);
+      if (!isFirst || !mayLackRangeStream(error)) throw error;
+      return yield* this.#paginate(limits);
     }
+    if (this.#revision > 0 || isRevisionLate) return;
+    CHANNELS_WITH_LATE_REVISION.add(this.#channel);
+    yield* this.#read(limits);
   }
 
-  /** Reads the rest with limited Range calls. */
-  async *#paginate({ signal, timeoutMs = this.#options.timeoutMs }: ReadLimits): Pages {
+  /** Reads on with limited Range calls. */
+  async *#paginate(limits: ReadLimits, maxPages = Number.POSITIVE_INFINITY): Pages {
+    const { signal, timeoutMs = this.#options.timeoutMs } = limits;
     const options = { signal, ...(timeoutMs !== undefined && { timeoutMs }) };
     // A page that has failed may have been too large for a slow link.
-    for (let keys = this.#hasFailed ? 1 : FIRST_PAGE_KEYS; this.#rest !== undefined; ) {
-      const request = this.#encode(this.#rest, Math.min(keys, this.#remaining));
-      const response = await this.#channel.unary(Method.KvRange, request, options);
+    let keys = this.#hasFailed ? PAGE_KEYS_MIN : FIRST_PAGE_KEYS;
+    for (let pages = 0; pages < maxPages && this.#rest !== undefined; pages++) {
+      const response = await this.#channel.unary(Method.KvRange, this.#encode(this.#rest, keys), options);
       const { kvs, more, revision } = decodeRangeResult(response, this.#namespace);
+      const page = this.#skipLastPair(kvs);
       this.#revision ||= revision;
-      yield kvs;
-      if (!more || kvs.length === 0) return;
+      yield page;
+      if (!more || page.length === 0) this.#rest = undefined;
       if (response.length < PAGE_TARGET_BYTES) keys = Math.min(2 * keys, PAGE_KEYS_MAX);
     }
   }
 
-  /**
-   * In a restored or replaced store, the same revision has other contents. The check follows the first new page, because
-   * the store could change between an earlier check and that page.
-   */
-  async #checkLastPair(limits: ReadLimits): Promise<void> {
-    if (this.#last === undefined) return;
+  /** Returns the new pairs of a request's first response. Throws CompactedError if the repeated pair has changed. */
+  #skipLastPair(kvs: readonly KeyValue[]): readonly KeyValue[] {
+    if (this.#last === undefined) return kvs;
     const { keyBytes, valueBytes, modRevision } = this.#last;
-    const { keysOnly = false } = this.#options;
-    const [kv] = (await this.#readKey(keyBytes, { revision: this.#revision, keysOnly }, limits)).kvs;
-    const isSame = kv !== undefined && Number(kv.mod_revision) === modRevision && equalBytes(kv.value, valueBytes);
+    const [kv] = kvs;
+    const isSame =
+      kv?.modRevision === modRevision && equalBytes(kv.keyBytes, keyBytes) && equalBytes(kv.valueBytes, valueBytes);
     if (!isSame) throw new CompactedError(0);
+    return kvs.slice(1);
   }
 
-  #readKey(key: Uint8Array, settings: RangeSettings, { signal, timeoutMs = Number.POSITIVE_INFINITY }: ReadLimits) {
-    return readInternally(this.#channel, this.#namespace.toStoreKey(key), settings, { signal, timeoutMs });
-  }
-
-  #encode(range: Range, limit: number): Uint8Array {
+  #encode(range: Range, maxKeys = Number.POSITIVE_INFINITY): Uint8Array {
+    const keys = Math.min(maxKeys, this.#remaining + (this.#last === undefined ? 0 : 1));
+    const limit = Number.isFinite(keys) ? keys : 0;
     // After a failover, the member may not have the revision yet.
     const options = this.#hasFailed ? { ...this.#options, serializable: false } : this.#options;
     return encodeRange(range, { ...options, revision: this.#revision, limit }, this.#namespace);
@@ -217,9 +222,10 @@ class RangeReader {
     if (last === undefined) return;
     const { keyBytes, valueBytes, modRevision } = last;
     const bounds = parseRange(range);
-    const from = successorKey(keyBytes);
-    this.#last = { keyBytes: cloneBytes(keyBytes), valueBytes: cloneBytes(valueBytes), modRevision };
+    const from = cloneBytes(keyBytes);
+    this.#last = { keyBytes: from, valueBytes: cloneBytes(valueBytes), modRevision };
     this.#remaining -= kvs.length;
-    this.#rest = this.#remaining > 0 && containsKey(bounds, from) ? { from, to: bounds.rangeEnd } : undefined;
+    const hasMore = this.#remaining > 0 && containsKey(bounds, successorKey(from));
+    this.#rest = hasMore ? { from, to: bounds.rangeEnd } : undefined;
   }
 }

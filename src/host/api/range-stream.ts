@@ -119,10 +119,11 @@ class RangeStreamCall implements CallListener, Waiter {
       this.#finish(GrpcCode.Ok, '');
       return;
     }
+    const hasHeader = this.#sentKeys === 0 && this.#context.wantsRevisionFirst === true;
     this.#sentKeys += chunk.keys;
     this.#chunkKeys = nextChunkKeys(chunk.keys, response.length, this.#port.maxRequestBytes);
     this.#continueAfter(chunk.lastKey);
-    if (this.#call.sendMessage(encodeIntermediate(chunk), true)) this.#requestChunk();
+    if (this.#call.sendMessage(encodeIntermediate(chunk, hasHeader), true)) this.#requestChunk();
   }
 
   end(code: EtcdErrorCode, detail: string): void {

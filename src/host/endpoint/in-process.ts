@@ -58,11 +58,16 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
   const rejectClosed = closedRejections(clock);
   const streams = new Set<OpenStream>();
   const callsTo = (port: () => MemberPort): Route['channel'] => ({
-    stream: (method, listener, { requireLeader = false } = {}) => {
+    stream: (method, listener, { requireLeader = false, hints } = {}) => {
       if (closed || isClosed()) return closedStream(listener);
       const open = HOST_STREAMS.get(method);
+      const wantsRevisionFirst = hints?.wantsRevisionFirst === true;
       if (open !== undefined)
-        return new HostStream(call => open(call, port(), { ...context, requireLeader }), listener, streams);
+        return new HostStream(
+          call => open(call, port(), { ...context, requireLeader, wantsRevisionFirst }),
+          listener,
+          streams,
+        );
       return new InProcessStream(port(), method, { ...context, requireLeader, failsOver }, listener, streams, isClosed);
     },
     unary: (method, request, options = {}) => {

@@ -19,6 +19,7 @@ import {
   TRACE,
   unknownMethodText,
 } from '../../wire/methods.js';
+import { REVISION_FIRST_METADATA } from '../../wire/request-hints.js';
 import { isConcurrency, openConcurrency } from '../api/concurrency.js';
 import { openHealth } from '../api/health.js';
 import { openRangeStream } from '../api/range-stream.js';
@@ -118,7 +119,12 @@ function open(
     return new PromisedCall(call, request => replaceMemberCall(replace, port, request, { principal }));
   }
   if (method === Method.KvRangeStream) {
-    return openRangeStream(call, port, { principal, requireLeader: requiresLeader(call), source: sourceOf(call.peer) });
+    return openRangeStream(call, port, {
+      principal,
+      requireLeader: requiresLeader(call),
+      source: sourceOf(call.peer),
+      wantsRevisionFirst: call.metadata.get(REVISION_FIRST_METADATA) === 'true',
+    });
   }
   if (info.kind !== MethodKind.Unary) return new StreamCall(call, method, port, principal);
   if (!isPasswordMethod(method)) return new UnaryCall(call, method, port, principal);

@@ -22,6 +22,8 @@ export interface CallContext {
   readonly isInternal?: boolean;
   /** The request fails at once if there is no leader. */
   readonly requireLeader?: boolean;
+  /** A range stream has a header in its first message too. */
+  readonly wantsRevisionFirst?: boolean;
   /** The client's connection. Reads of different connections are scheduled round-robin. */
   readonly source?: number | undefined;
   /** The proxy of an in-process client. */

@@ -13,8 +13,9 @@ import { eventually, withDeadline } from '../../support/wait.js';
 import { startSharedCluster } from '../intercept/support.js';
 
 const DELAY_MS = 1_000;
-const VALUE_BYTES = 1_000_000;
-const KEY_COUNT = 10;
+const VALUE_BYTES = 500_000;
+/** A range stream sends them in several messages. */
+const KEY_COUNT = 20;
 const RANGE = { prefix: 'large/' };
 
 const cluster = await startSharedCluster();

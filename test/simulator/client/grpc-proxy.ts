@@ -14,7 +14,8 @@ export function behindGrpcProxy(server: Channel, clock: Clock, prng: Prng, ignor
   return {
     unary: (method, request) => server.unary(method, request),
     stream(method, listener, options) {
-      if (method !== Method.Watch) return server.stream(method, listener, options);
+      // Without hints, a range stream reports its revision last, as in etcd.
+      if (method !== Method.Watch) return server.stream(method, listener, { ...options, hints: undefined });
       const stream = server.stream(method, delayCreations(listener, clock, prng), options);
       return filterRequests(stream, request => {
         const { create_request: create } = decode('etcdserverpb.WatchRequest', request);

@@ -53,30 +53,32 @@ scenario('a broken stream does not continue in a restored store', async world =>
   await assert.rejects(listValues(pairs), CompactedError);
 });
 
-scenario('a broken stream does not mix two states if the store is restored right after its check', async world => {
-  const restore = await world.checkpoint();
-  const { client, network } = await prepare(world, undefined, 'fail');
-  const pairs = client.stream(TABLE);
-  await pairs.next();
-  wrapServers(network, server => ({
-    unary: (method, request) =>
-      server.unary(method, request).finally(() => restore().then(() => writeTable(world, 'new'))),
-  }));
-  assert.ok(!(await listValues(pairs)).includes('new'));
-});
-
-scenario('a stream succeeds if the revision that it has chosen is compacted at once', async world => {
+scenario('a stream takes one round trip', async world => {
   const { client, network } = await prepare(world);
   await client.status();
   network.links[0]!.delayMs = 500;
-  const values = listValues(client.stream(TABLE));
-  await world.pause(700);
+  const startMs = world.nowMs;
+  assert.equal((await listValues(client.stream(TABLE))).length, TABLE_KEYS.length);
+  assert.equal(Math.round((world.nowMs - startMs) / 1_000), 1);
+});
+
+scenario('a stream keeps its revision at a server that reports it last', async world => {
+  const { client, network } = await prepare(world);
+  let streams = 0;
+  wrapServers(network, server => ({
+    stream(method, listener) {
+      streams += 1;
+      return server.stream(method, listener);
+    },
+  }));
+  assert.equal((await listValues(client.stream(TABLE))).length, TABLE_KEYS.length);
+  assert.equal(streams, 2);
+  const pairs = client.stream(TABLE);
+  await pairs.next();
   await writeTable(world, 'new');
-  await world.direct.compact((await world.direct.status()).revision);
-  assert.deepEqual(
-    await values,
-    TABLE_KEYS.map(() => 'new'),
-  );
+  assert.deepEqual(await listValues(pairs), Array(TABLE_KEYS.length - 1).fill('old'));
+  assert.deepEqual(await listValues(client.stream({ prefix: 'none' })), []);
+  assert.equal(streams, 3, 'only the first stream is canceled, and a single page needs none');
 });
 
 scenario('a stream fails if its retries make no progress', async world => {

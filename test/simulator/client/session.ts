@@ -8,6 +8,7 @@ import type { OutgoingHttpHeaders } from 'node:http2';
 import type { ClientStream, EtcdError } from '../../../src/client/channel.js';
 import { frameMessage, MessageReader } from '../../../src/client/grpc/framing.js';
 import { Method, methodByPath } from '../../../src/wire/methods.js';
+import { REVISION_FIRST_METADATA } from '../../../src/wire/request-hints.js';
 import { type Link, type LinkConnection, Pipe } from './link.js';
 
 const STREAMING: ReadonlySet<number> = new Set([Method.Watch, Method.LeaseKeepAlive, Method.KvRangeStream]);
@@ -153,7 +154,8 @@ class SimulatedStream extends EventEmitter {
           );
     } else if (!isConnectionClosed) {
       const listener = { message, end: (error: EtcdError | undefined) => this.#end(error) };
-      const stream = server.stream(method, listener, { requireLeader: this.#headers.hasleader === 'true' });
+      const hints = { wantsRevisionFirst: this.#headers[REVISION_FIRST_METADATA] === 'true' };
+      const stream = server.stream(method, listener, { requireLeader: this.#headers.hasleader === 'true', hints });
       served.add(stream);
       this.#served = stream;
       this.#onRequest = request => stream.send(request);
