@@ -31,8 +31,8 @@ export interface RemoteContext {
 
 /** Minimum time that a retry has to connect, so that the call's error is the server's. */
 const RECONNECT_MS_MIN = 500;
-/** The part of its time that a call may have waited for a connection, for its timeout to count against that connection. */
-const HANDSHAKE_SHARE_MAX = 0.1;
+/** The part of its time that a call may have spent before its request, for its timeout to count against the connection. */
+const SETUP_SHARE_MAX = 0.1;
 /** A server may send this message with the code Unknown. */
 const DEADLINE_EXCEEDED = etcdError(EtcdErrorCode.ContextDeadlineExceeded).message;
 
@@ -48,7 +48,8 @@ export class RemoteCall extends Attempts {
   #connection: Connection | undefined;
   /** The balancer's epoch in which the attempt has begun to wait: for a token, a connection or the response. */
   #epoch: number;
-  #connectingMs = 0;
+  /** The time before the latest request was sent, plus the time to connect since then. */
+  #setupMs = 0;
 
   constructor(context: RemoteContext, method: Method, options?: RequestOptions) {
     super(context.clock, 'remote', method, options);
@@ -86,12 +87,13 @@ export class RemoteCall extends Attempts {
     const giveUpAtMs = nowMs + Math.max(balancer.connectTimeoutMs, this.failures > 0 ? RECONNECT_MS_MIN : 0);
     for (; balancer.connection === undefined; nowMs = this.clock.nowMs()) {
       await balancer.connect(giveUpAtMs, this.scope.signal);
-      this.#connectingMs += this.clock.nowMs() - nowMs;
+      this.#setupMs += this.clock.nowMs() - nowMs;
     }
     this.scope.throwIfAborted();
     const timeoutMs = this.#deadlineMs - nowMs;
     if (timeoutMs <= 0) throw errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
     this.isSent = true;
+    this.#setupMs = nowMs - this.#startMs;
     this.endpoint = balancer.endpointName;
     this.#epoch = balancer.epoch;
     this.#connection = balancer.connection;
@@ -136,11 +138,11 @@ export class RemoteCall extends Attempts {
     if (isTimeout && balancer.connection === undefined && error instanceof EtcdError) {
       error.cause ??= balancer.describeFailures();
     }
-    // A call that has spent much of its time on the handshake proves nothing about the connection. Replacing it would
-    // leave the next call with a handshake too, and on a slow link no call would succeed again.
-    const wasConnecting = this.#connectingMs > (this.clock.nowMs() - this.#startMs) * HANDSHAKE_SHARE_MAX;
+    // A call that has spent much of its time on a handshake or login proves nothing about the connection. Replacing it
+    // would leave the next call with a handshake, and on a slow link no call would succeed again.
+    const wasSentLate = this.#setupMs > (this.clock.nowMs() - this.#startMs) * SETUP_SHARE_MAX;
     // A pending login waits for the same silent server.
-    if (balancer.failOver(this.#epoch, reason, isTimeout && wasConnecting) && isTimeout) login?.abandon();
+    if (balancer.failOver(this.#epoch, reason, isTimeout && wasSentLate) && isTimeout) login?.abandon();
   }
 
   protected override timeLeftMs(): number {

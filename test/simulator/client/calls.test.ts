@@ -38,6 +38,17 @@ scenario('a call outlasts the failure of a login that an earlier call has starte
   await second;
 });
 
+scenario('a call that times out after a slow login keeps its connection', async (world, t) => {
+  const { client, network } = world.connect({ endpoints: '10.0.0.1', tokenTtlMs: 10_000 });
+  await client.status();
+  await world.pause(10_000);
+  const connections = collect(t, 'connected');
+  network.links[0]!.delayMs = 500;
+  await assert.rejects(client.get('a', { timeoutMs: 2_500 }), { code: GrpcCode.DeadlineExceeded });
+  await client.get('a', { timeoutMs: 1_500 });
+  assert.deepEqual(connections, []);
+});
+
 scenario('timeouts fail no other call, and keep a bounded number of connections open', async world => {
   const { client, network } = world.connect({ endpoints: '10.0.0.1' });
   const { connections } = network.links[0]!;
