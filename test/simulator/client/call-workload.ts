@@ -22,7 +22,7 @@ export function writeTable(world: World, value: string): Promise<unknown> {
 }
 
 /** Streams the table with a slow reader, while its value changes. */
-export async function scan(world: World, client: EtcdClient): Promise<void> {
+export async function scan(world: World, client: EtcdClient, mayLoseHistory: () => boolean): Promise<void> {
   for (; world.isRunning; await world.pause(0, 15_000)) {
     const startMs = world.nowMs;
     const keys: string[] = [];
@@ -35,7 +35,7 @@ export async function scan(world: World, client: EtcdClient): Promise<void> {
       world.note('a range was streamed');
       world.expect('ranges', String(keys) === String(TABLE_KEYS), () => `a stream had the keys ${keys}`);
     } catch (error) {
-      const isHistoryLost = error instanceof EtcdError && error.code === GrpcCode.OutOfRange;
+      const isHistoryLost = error instanceof EtcdError && error.code === GrpcCode.OutOfRange && mayLoseHistory();
       const hasCause = isHistoryLost || isTimeout(error) || (isTransient(error) && startMs < world.healthySinceMs);
       world.expect('ranges', hasCause, () => `a stream failed with ${error}`);
     }

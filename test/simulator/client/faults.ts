@@ -116,9 +116,11 @@ function beginFault(world: World, allLinks: readonly Link[], forMs: number, hasO
   const [name, begin] = world.pick(Object.entries(scope === 'harmless' ? HARMLESS : BLOCKING));
   world.note(`fault of ${scope === 'link' ? 'one link' : 'all links'}: ${name}`, detail);
   const end = begin(scope === 'link' ? linksTo(world, member) : allLinks, world);
+  const roundTripMs = 2 * allLinks[0]!.delayMs;
   // The last item that enters a delayed or frozen link leaves it after the end of the fault.
-  const lateMs = Math.max(2 * allLinks[0]!.delayMs, RETRANSMIT_MS_MAX);
+  const lateMs = Math.max(roundTripMs, RETRANSMIT_MS_MAX);
   if (scope === 'outage') world.outages.push({ fromMs: world.nowMs, toMs: world.nowMs + forMs + lateMs });
+  if (name === 'delay') world.slowLinks = { roundTripMs, untilMs: world.nowMs + forMs + lateMs };
   return end;
 }
 

@@ -7,7 +7,7 @@ import { isTransient } from '../../../src/client/retry/failure.js';
 import { retryTransient } from '../../../src/client/retry/steps.js';
 import { Method } from '../../../src/wire/methods.js';
 import { type History, stateAt } from './history.js';
-import { type Check, NEVER, type World } from './world.js';
+import { type Application, type Check, NEVER, type World } from './world.js';
 
 /** The default of a lock. */
 const TTL_SECONDS = 10;
@@ -45,8 +45,9 @@ export async function holdLeases(world: World, client: EtcdClient): Promise<void
   }
 }
 
-/** Acquires locks and leaderships, and writes with their fencing tokens. `client` is in the namespace `QUEUES`. */
-export async function takeTurns(world: World, client: EtcdClient): Promise<void> {
+/** Acquires locks and leaderships, and writes with their fencing tokens. */
+export async function takeTurns(world: World, application: Application): Promise<void> {
+  const client = application.client.namespace(QUEUES);
   await world.pause(0, 5_000);
   const lease = world.between(0, 1) === 0 ? await grant(world, client, LONG_TTL_SECONDS) : undefined;
   for (let name = ''; world.isRunning; await world.pause(0, world.pick([0, 0, 20_000]))) {
@@ -60,8 +61,9 @@ export async function takeTurns(world: World, client: EtcdClient): Promise<void>
     } catch (error) {
       const waitedMs = world.nowMs - startMs;
       world.note('a turn failed', `${name} ${lease?.id.toString(16)} ${error}`);
+      const hasCause = isExcusable(world, application, error, limits, waitedMs);
       if (error instanceof LeaseLostError) expectLossHasCause(world, 'leases', error);
-      else world.expect('locks', isExcusable(world, error, limits, waitedMs), () => `${name} failed with ${error}`);
+      else world.expect('locks', hasCause, () => `${name} failed with ${error}`);
     }
   }
 }
@@ -75,12 +77,23 @@ function chooseLimits(world: World): LockOptions {
   ]);
 }
 
-function isExcusable(world: World, error: unknown, { signal, timeoutMs }: LockOptions, waitedMs: number): boolean {
+function isExcusable(
+  world: World,
+  { settings }: Application,
+  error: unknown,
+  { signal, timeoutMs }: LockOptions,
+  waitedMs: number,
+): boolean {
   if (timeoutMs !== undefined && isTimeout(error) && waitedMs >= timeoutMs - 1) return true;
   // The lease expired during an outage, and a response said so before a renewal did.
   const isExpired = /lease not found|session is expired|not leader/.test(String(error));
   if (isExpired) return world.hadOutage(SURVIVED_OUTAGE_MS, 2 * TTL_MS);
-  return signal === undefined && timeoutMs === undefined && isTransient(error) && world.hadOutage(TTL_MS, TTL_MS);
+  if (signal !== undefined || timeoutMs !== undefined || !isTransient(error)) return false;
+  // Such a call gives up after attempts of 5, 5 and 10 s. With an expired token, an attempt can take four round trips:
+  // the rejected request, the login, a new connection and the request.
+  const { roundTripMs, untilMs } = world.slowLinks;
+  const isLoginTooSlow = settings.tokenTtlMs !== undefined && 4 * roundTripMs > 10_000 && world.nowMs <= untilMs;
+  return world.hadOutage(TTL_MS, TTL_MS) || (isLoginTooSlow && waitedMs >= 20_000);
 }
 
 async function takeTurn(world: World, client: EtcdClient, name: string, options: LockOptions): Promise<void> {

@@ -8,6 +8,7 @@ import { Method } from '../../../src/wire/methods.js';
 /** The key whose puts and reads take `SLOW_RESPONSE_MS`. */
 export const SLOW_KEY = 'slow-key';
 const SLOW_RESPONSE_MS = 2_000;
+const WATCH_DELAY_MS = 300;
 
 /** What a range stream does in place of its next message. */
 export type ChunkFault = 'fail' | 'stall' | undefined;
@@ -32,6 +33,26 @@ export function withRequestFaults(server: Channel, clock: Clock, nextChunkFault:
       };
       const stream = server.stream(method, faulty, options);
       return stream;
+    },
+  };
+}
+
+/** Delays the responses of watch streams, so that later reads overtake their events. */
+export function withLateWatches(server: Channel, clock: Clock): Channel {
+  return {
+    ...server,
+    stream(method, listener, options) {
+      if (method !== Method.Watch) return server.stream(method, listener, options);
+      const queue: (() => void)[] = [];
+      const delay = (deliver: () => void): void => {
+        queue.push(deliver);
+        clock.setTimeout(() => queue.shift()?.(), WATCH_DELAY_MS);
+      };
+      const late: StreamListener = {
+        message: bytes => delay(() => listener.message(bytes)),
+        end: error => delay(() => listener.end(error)),
+      };
+      return server.stream(method, late, options);
     },
   };
 }

@@ -4,7 +4,7 @@
  */
 import { CompactedError, type EtcdClient, type KeyValue } from '../../../src/client/client.js';
 import { scan, TABLE, writeTable } from './call-workload.js';
-import { NEVER, type World } from './world.js';
+import { type Application, NEVER, type World } from './world.js';
 
 /** The time after the faults in which a mirror must become right without `sync()`. */
 const SETTLE_MS = 30_000;
@@ -17,8 +17,8 @@ interface Store {
 export async function runRestores(world: World, faults: () => Promise<void>): Promise<void> {
   const restore = await world.checkpoint();
   const store: Store = { value: undefined };
-  const mirrors = world.applications.map(({ client }) => world.spawn(mirrorTable(world, client, store)));
-  const scans = world.applications.map(({ client }) => world.spawn(scan(world, client)));
+  const mirrors = world.applications.map(application => world.spawn(mirrorTable(world, application, store)));
+  const scans = world.applications.map(({ client }) => world.spawn(scan(world, client, () => true)));
   for (const { client } of world.applications) void world.spawn(watchTable(world, client));
   void world.spawn(faults());
   for (let count = 1; world.isRunning; count++) {
@@ -35,7 +35,7 @@ function listValues(pairs: Iterable<KeyValue | undefined>): string {
   return String([...new Set(Array.from(pairs, kv => kv?.value))]);
 }
 
-async function mirrorTable(world: World, client: EtcdClient, store: Store): Promise<void> {
+async function mirrorTable(world: World, { client, settings }: Application, store: Store): Promise<void> {
   using mirror = await client.mirror(TABLE, { signal: NEVER });
   let reported = listValues(mirror.values());
   mirror.onChange(changes => {
@@ -47,7 +47,9 @@ async function mirrorTable(world: World, client: EtcdClient, store: Store): Prom
     const isRight = mirrored === store.value && reported === store.value;
     world.expect('mirror', isRight, () => `the map has ${mirrored} and reported ${reported}, not ${store.value}`);
   };
-  for (const syncs = world.between(0, 1) === 0; world.isRunning; await world.pause(0, 3_000)) {
+  // Only the watch tells a connected mirror about a restore, so `sync()` cannot know of one before a late watch does.
+  const syncs = world.between(0, 1) === 0 && !settings.hasLateWatches;
+  for (; world.isRunning; await world.pause(0, 3_000)) {
     const { value } = store;
     if (syncs) await mirror.sync({ signal: NEVER });
     if (syncs && value !== undefined && value === store.value) check();
@@ -66,7 +68,8 @@ async function watchTable(world: World, client: EtcdClient): Promise<void> {
         last = revision;
       }
     } catch (error) {
-      if (!(error instanceof CompactedError)) throw error;
+      if (!(error instanceof CompactedError))
+        return world.expect('watches', false, () => `a watch failed with ${error}`);
     }
   }
 }

@@ -30,7 +30,7 @@ export interface RunResult {
 
 /** Runs one seed. Rejects with CheckFailure, or with an unexpected error of the client. */
 export function runClients(seed: number, trace?: (line: string) => void): Promise<RunResult> {
-  return runScenario(runRandomScenario, new World(seed, trace));
+  return runScenario(world => runRandomScenario(world, seed % 4 === 1), new World(seed, trace));
 }
 
 /** Starts the cluster of `world`, and runs `scenario` in virtual time. */
@@ -61,8 +61,8 @@ export async function runScenario(scenario: (world: World) => Promise<void>, wor
   return { hash: cluster.trace.hash, counts };
 }
 
-async function runRandomScenario(world: World): Promise<void> {
-  for (const name of ['a', 'b']) world.addApplication(name);
+async function runRandomScenario(world: World, hasLateWatches: boolean): Promise<void> {
+  for (const name of ['a', 'b']) world.addApplication(name, hasLateWatches);
   // A lock or mirror does not wait for a client's first connection.
   for (const { client } of world.applications) await client.status();
   await writeTable(world, '0');
@@ -102,12 +102,15 @@ async function runWorkloads(world: World, faults: () => Promise<void>): Promise<
   };
   void world.spawn(history.record());
   for (const { client } of world.applications) repeat(() => holdLeases(world, client));
-  const turns = world.applications.flatMap(({ client }) => repeat(() => takeTurns(world, client.namespace(QUEUES))));
+  const turns = world.applications.flatMap(application => repeat(() => takeTurns(world, application)));
   const writing = world.spawn(write(world, history, acknowledged));
   const work = world.applications.flatMap(startWork);
   const reading = world.applications.flatMap(startReaders);
   const { client } = world.pick(world.applications);
-  const calls = [world.spawn(changeTable(world)), world.spawn(scan(world, client))];
+  const calls = [
+    world.spawn(changeTable(world)),
+    world.spawn(scan(world, client, () => history.compactedRevision > 0)),
+  ];
   if (world.between(0, 3) === 0) calls.push(world.spawn(mixDeadlines(world, client)));
   if (world.between(0, 5) === 0) reading.push(world.spawn(readSlowly(world, client, readers.signal)));
   await faults();

@@ -16,7 +16,7 @@ import { Method } from '../../../src/wire/methods.js';
 import { decode, encode, type MessageInput } from '../../../src/wire/schema.js';
 import { behindGrpcProxy } from './grpc-proxy.js';
 import { SimulatedNetwork, TOPOLOGIES } from './network.js';
-import { type ChunkFault, withRequestFaults } from './request-faults.js';
+import { type ChunkFault, withLateWatches, withRequestFaults } from './request-faults.js';
 import { CREDENTIALS, checkingToken } from './tokens.js';
 
 /** The promises that a run checks. A failure names one of them. */
@@ -36,6 +36,7 @@ export interface Application {
   readonly name: string;
   readonly client: EtcdClient;
   readonly network: SimulatedNetwork;
+  readonly settings: ApplicationSettings;
 }
 
 /** The surroundings of a client. By default it has three endpoints, no proxy and no login. */
@@ -43,6 +44,7 @@ export interface ApplicationSettings extends Partial<ConnectOptions> {
   readonly proxy?: 'no proxy' | 'a proxy' | 'an old proxy';
   /** Makes the servers require a login. */
   readonly tokenTtlMs?: number | undefined;
+  readonly hasLateWatches?: boolean;
 }
 
 /** A time in which no client could reach a quorum promptly. */
@@ -70,6 +72,8 @@ export class World {
   isRunning = true;
   /** Since when no fault has had an effect. In the future during a fault. */
   healthySinceMs = 0;
+  /** The latest delay of all links. */
+  slowLinks = { roundTripMs: 0, untilMs: 0 };
   /** Decides the fate of each message of a range stream. */
   nextChunkFault: () => ChunkFault = () => undefined;
   failure: { readonly error: unknown } | undefined;
@@ -122,17 +126,18 @@ export class World {
   }
 
   /** Creates a client that the faults of a run affect, with random surroundings. */
-  addApplication(name: string): void {
+  addApplication(name: string, hasLateWatches: boolean): void {
     const proxy = this.pick(['no proxy', 'no proxy', 'a proxy', 'an old proxy'] as const);
     const [topology, endpoints] = this.pick(Object.entries(TOPOLOGIES));
     const tokenTtlMs = this.pick([undefined, this.between(10_000, 30_000)]);
     this.note(`client with ${topology} and ${proxy}`, name);
     if (tokenTtlMs !== undefined) this.note('client with expiring tokens', name);
-    this.applications.push({ name, ...this.connect({ proxy, endpoints, tokenTtlMs }) });
+    this.applications.push({ name, ...this.connect({ proxy, endpoints, tokenTtlMs, hasLateWatches }) });
   }
 
   /** Creates a client with its own network. */
-  connect({ proxy = 'no proxy', tokenTtlMs, ...options }: ApplicationSettings = {}): Omit<Application, 'name'> {
+  connect(settings: ApplicationSettings = {}): Omit<Application, 'name'> {
+    const { proxy = 'no proxy', tokenTtlMs, hasLateWatches, ...options } = settings;
     const { clock, prng } = this;
     const servers = this.cluster.members.map(({ port }) => {
       const member = withRequestFaults(
@@ -141,7 +146,8 @@ export class World {
         () => this.nextChunkFault(),
       );
       return (token: string) => {
-        const server = tokenTtlMs === undefined ? member : checkingToken(member, clock, tokenTtlMs, token);
+        const checked = tokenTtlMs === undefined ? member : checkingToken(member, clock, tokenTtlMs, token);
+        const server = hasLateWatches ? withLateWatches(checked, clock) : checked;
         return proxy === 'no proxy' ? server : behindGrpcProxy(server, clock, prng, proxy === 'an old proxy');
       };
     });
@@ -149,7 +155,7 @@ export class World {
     const defaults = { endpoints: TOPOLOGIES['three endpoints'], ...(tokenTtlMs !== undefined && CREDENTIALS) };
     const client = new EtcdClient(new RemoteChannel({ ...defaults, ...options }, network));
     this.#clients.push(client);
-    return { client, network };
+    return { client, network, settings };
   }
 
   /** Retries a request of `direct` until it succeeds. */
