@@ -42,7 +42,11 @@ test('a member that keeps dying stays down until it is replaced, and the log, st
   await using cluster = await Cluster.start(withTestDefaults({ dataDir, logLevel: 'error', logOutputs: [log] }));
   await eventually(() => CAUSE_AND_COMMAND.test(readFileSync(log, 'utf8')));
   const assertStatus = async () => {
-    const { sentence, members } = await untilStatus(['--data-dir', dataDir], ({ hasQuorum }) => hasQuorum);
+    // One response proves a quorum, while the other healthy member may have missed the command's timeout.
+    const { sentence, members } = await untilStatus(
+      ['--data-dir', dataDir],
+      report => report.hasQuorum && report.members.filter(({ role }) => role !== null).length === 2,
+    );
     assert.match(sentence, CAUSE_AND_COMMAND);
     assert.equal(members[2]?.failure?.cause, cluster.member('m3').damage);
   };
