@@ -127,3 +127,19 @@ scenario(
     assert.doesNotMatch(JSON.stringify(events), /secret/);
   },
 );
+
+scenario('after a timeout, the next call does not wait for the login at a hung server', async world => {
+  const { client, network } = world.connect({ tokenTtlMs: 10_000 });
+  let calls = 0;
+  wrapServers(network, server => ({
+    unary: (method, request) => (calls++ === 0 ? new Promise(() => {}) : server.unary(method, request)),
+  }));
+  await assert.rejects(client.get('a', { timeoutMs: 1_000 }), { code: GrpcCode.DeadlineExceeded });
+  assert.equal(await client.get('a', { timeoutMs: 1_000 }), undefined);
+});
+
+scenario('a call without a connection reports the error of the socket', async world => {
+  const { client, network } = world.connect();
+  disconnect(network);
+  await assert.rejects(client.get('a'), { code: GrpcCode.Unavailable, message: /connection refused/ });
+});
