@@ -26,6 +26,7 @@ const OMITTED_METRICS: readonly (readonly [names: RegExp, reason: string])[] = [
 /** The series whose values depend on more than the requests. All others must be equal. */
 const UNCOMPARED_SERIES: readonly (readonly [series: RegExp, reason: string])[] = [
   [/seconds_(bucket|sum)/, 'durations'],
+  [/^etcd_server_slow_(apply|read_indexes)_total/, 'they count durations above a threshold'],
   [/db_compaction_last/, 'the time of day'],
   [/^(process|os)_/, 'resources of the process'],
   [/^etcd_(server_(id|version|go_version)|network_known_peers)\{/, 'the labels identify the server'],

@@ -148,7 +148,9 @@ export class MemberMetrics implements SendTimes {
     this.#tickedMs = nowMs;
     this.#cells.set(Scalar.tickedMs, nowMs + SHARED_CLOCK_OFFSET_MS);
     if (lateMs >= 0) this.#cells.observe(Histogram.loopLag, lateMs / 1_000);
-    if (raft.isLeader && lateMs > this.#tickMs) this.#cells.add(Scalar.heartbeatSendFailures);
+    const { voters, learners } = raft.confState;
+    const sendsHeartbeats = raft.isLeader && voters.length + learners.length > 1;
+    if (sendsHeartbeats && lateMs > this.#tickMs) this.#cells.add(Scalar.heartbeatSendFailures);
     this.#publishSlow(sources);
   }
 
