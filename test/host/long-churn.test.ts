@@ -14,6 +14,8 @@ const OBJECTS_PER_ROUND = 100;
 const ROUNDS = Number(process.env.CHURN_ROUNDS ?? 4);
 /** Bounded caches fill up in the first periods. A leak shows in every period. */
 const PERIODS_MAX = 6;
+/** The number of ended leases that a member remembers for each keep-alive stream. */
+const REMEMBERED_LEASES = 4_096;
 
 /** Asserts that each thread has a period in which it grows by less than half an item for each of `objects`. */
 async function assertRetainsNothing(objects: number, runPeriod: () => Promise<void>): Promise<void> {
@@ -91,6 +93,12 @@ test('a long connection retains nothing for leases, watches, locks, streams and 
       await Promise.all([client.get(name), rule.next().then(held => held.release())]);
     },
   };
+
+  // The lifecycles would take six periods to fill this cache.
+  const endLease = async () => (await client.lease({ ttlSeconds: 600 })).revoke();
+  for (let ended = 0; ended < REMEMBERED_LEASES; ended += OBJECTS_PER_ROUND) {
+    await Promise.all(Array.from({ length: OBJECTS_PER_ROUND }, endLease));
+  }
 
   let count = 0;
   await assertRetainsNothing(ROUNDS * OBJECTS_PER_ROUND, async () => {
