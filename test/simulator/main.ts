@@ -13,9 +13,9 @@
  */
 import './compile-early.js';
 import { spawnSync } from 'node:child_process';
-import { register } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { importWithMutant } from './mutant-loader.js';
 import { DEFAULT_CALLS, MUTANTS } from './mutants.js';
 
 const { values } = parseArgs({
@@ -43,13 +43,9 @@ if (mutantName === 'all') {
   const { printStats } = await import('./stats.js');
   process.exitCode = printStats(seed, values.count === '1' ? 300 : Number(values.count));
 } else {
-  if (mutantName !== undefined) {
-    const mutant = MUTANTS[mutantName];
-    if (mutant === undefined)
-      throw new Error(`unknown mutant ${mutantName}; the mutants are:\n${Object.keys(MUTANTS).join('\n')}`);
-    register('./mutant-loader.js', import.meta.url, { data: mutant });
-  }
-  const { run } = await import('./run.js');
+  if (mutantName !== undefined && recorded === undefined)
+    throw new Error(`unknown mutant ${mutantName}; the mutants are:\n${Object.keys(MUTANTS).join('\n')}`);
+  const { run } = await importWithMutant<typeof import('./run.js')>(new URL('./run.js', import.meta.url), recorded);
   process.exitCode = run({
     ...values,
     mutant: mutantName,

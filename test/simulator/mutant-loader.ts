@@ -1,21 +1,42 @@
-/** Module hooks that apply one mutant (mutants.ts, client/mutants.ts) while kvorum is loaded. */
-import type { LoadHook } from 'node:module';
-import { posix } from 'node:path';
+/** Loads a simulation with one mutant (mutants.ts, client/mutants.ts). A bundle loads much faster than module hooks do. */
+import { readFileSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'esbuild';
+import { packageRoot } from '../support/package-root.js';
 import type { Mutant } from './mutants.js';
 
 type Edit = Pick<Mutant, 'file' | 'from' | 'to'>;
 
-let active: Edit;
-
-export function initialize(mutant: Edit): void {
-  active = mutant;
+/** Imports the module `entry`, with the mutant if there is one. */
+export async function importWithMutant<Module>(entry: URL, mutant: Edit | undefined): Promise<Module> {
+  if (mutant === undefined) return await import(entry.href);
+  // The bundled code finds packages and dist/lib from a folder of this depth.
+  const outfile = join(import.meta.dirname, `mutant-${process.pid}.js`);
+  try {
+    await build({
+      entryPoints: [fileURLToPath(entry)],
+      outfile,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      packages: 'external',
+      plugins: [createPlugin(mutant)],
+    });
+    return await import(pathToFileURL(outfile).href);
+  } finally {
+    rmSync(outfile, { force: true });
+  }
 }
 
-export const load: LoadHook = async (url, context, next) => {
-  const loaded = await next(url, context);
-  if (!url.endsWith(posix.join('/src/member', `${active.file}.js`))) return loaded;
-  const source = Buffer.from(loaded.source as Uint8Array).toString();
-  if (source.split(active.from).length !== 2)
-    throw new Error(`${active.file} must contain this text exactly once: ${active.from}`);
-  return { ...loaded, source: source.replace(active.from, () => active.to) };
-};
+function createPlugin({ file, from, to }: Edit): Plugin {
+  const target = join(packageRoot, 'dist', 'src', 'member', `${file}.js`);
+  const parts = readFileSync(target, 'utf8').split(from);
+  if (parts.length !== 2) throw new Error(`${file} must contain this text exactly once: ${from}`);
+  const filter = new RegExp(`${basename(file)}\\.js$`);
+  return {
+    name: 'mutant',
+    setup: ({ onLoad }) =>
+      onLoad({ filter }, ({ path }) => (path === target ? { contents: parts.join(to) } : undefined)),
+  };
+}

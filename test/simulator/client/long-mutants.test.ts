@@ -12,7 +12,8 @@ const MAX_RUNS = '200';
 
 for (const [name, { by }] of Object.entries(CLIENT_MUTANTS)) {
   test(`the client's simulation finds the mutant: ${name}`, async t => {
-    const args = [PROGRAM, '--mutant', name, '--count', MAX_RUNS];
+    // In a single run, the optimizing compiler takes more CPU time than it saves.
+    const args = ['--no-opt', PROGRAM, '--mutant', name, '--count', MAX_RUNS];
     const { stdout, stderr } = await runCommand(process.execPath, args, { timeoutMs: SLOW_STEP_TIMEOUT_MS });
     const remedy = `record the seed that this command finds: npm run simulate:client -- --mutant '${name}' --count 5000`;
     const [found = `${stdout}${stderr}${remedy}`, check] = /seed \d+ failed: (\w+):.*/.exec(stdout) ?? [];

@@ -5,8 +5,8 @@
  *   --trace              prints faults and the events of the workloads
  *   --mutant NAME        injects a bug and runs until a check finds it
  */
-import { register } from 'node:module';
 import { parseArgs } from 'node:util';
+import { importWithMutant } from '../mutant-loader.js';
 import { CLIENT_MUTANTS } from './mutants.js';
 
 const { values } = parseArgs({
@@ -19,11 +19,10 @@ const { values } = parseArgs({
 });
 
 const mutant = CLIENT_MUTANTS[values.mutant ?? ''];
-if (mutant !== undefined) register('../mutant-loader.js', import.meta.url, { data: mutant });
-else if (values.mutant !== undefined) {
+if (values.mutant !== undefined && mutant === undefined) {
   throw new Error(`unknown mutant ${values.mutant}; the mutants are:\n${Object.keys(CLIENT_MUTANTS).join('\n')}`);
 }
-const { runClients } = await import('./run.js');
+const { runClients } = await importWithMutant<typeof import('./run.js')>(new URL('./run.js', import.meta.url), mutant);
 
 const first = Number(values.seed ?? mutant?.seed ?? 1);
 const totals = new Map<string, number>();
