@@ -299,3 +299,13 @@ test('a release replaces the stream only after a lease in the second half of its
   await Promise.resolve();
   assert.equal(channel.streams.length, 2);
 });
+
+test('LeaseKeeper checks its leases once when many are released while a renewal is overdue', async context => {
+  const { keeper, keep, advance } = start(context);
+  for (let id = 1n; id <= 10n; id++) keep(id, 9);
+  advance(5_000);
+  const nowMs = context.mock.method(keeper, 'nowMs');
+  for (let id = 2n; id <= 10n; id++) keeper.release(id);
+  await Promise.resolve();
+  assert.equal(nowMs.mock.callCount(), 1);
+});

@@ -62,3 +62,15 @@ test('after a GOAWAY, a connection stays open while its server responds, and is 
   due.shift()?.();
   assert.equal(onTimeout.mock.callCount(), 1);
 });
+
+test('the timeout of a ping is ignored if it is handled after the keepalive has stopped', t => {
+  const { clock, due } = createManualClock();
+  const session = { socket: { bytesRead: 0 }, ping: t.mock.fn() };
+  const onTimeout = t.mock.fn();
+  const keepalive = new Keepalive(clock, session as unknown as ClientHttp2Session, PING_INTERVAL_MS, onTimeout);
+  keepalive.setHasCalls(true);
+  due.shift()?.();
+  keepalive.stop();
+  due.shift()?.();
+  assert.deepEqual([session.ping.mock.callCount(), onTimeout.mock.callCount()], [1, 0]);
+});

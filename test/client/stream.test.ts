@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { EtcdError } from '../../src/client/channel.js';
 import { createClient } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { mayLackRangeStream } from '../../src/client/kv/range-chunks.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { decode, encode } from '../../src/wire/schema.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
@@ -39,4 +40,9 @@ test('stream falls back to pagination if a proxy resets the RangeStream call', a
   const page = respondWith(encode('etcdserverpb.RangeResponse', { kvs: [{ key: Buffer.from('a') }] }));
   using client = connect({ endpoints: `127.0.0.1:${await serve(t, reset, page)}`, connectTimeoutMs: HANG_TIMEOUT_MS });
   assert.equal((await client.stream({ prefix: '' }).next()).value?.key, 'a');
+});
+
+test("a server's Unimplemented starts the pagination, and a signal's reason with the same code does not", () => {
+  const errors = [new EtcdError(GrpcCode.Unimplemented, ''), { code: GrpcCode.Unimplemented }, null];
+  assert.deepEqual(errors.map(mayLackRangeStream), [true, false, false]);
 });

@@ -1,11 +1,12 @@
 /** The gRPC transport, against a scripted HTTP/2 server, and with TLS against a cluster. */
 import assert from 'node:assert/strict';
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
-import { once } from 'node:events';
-import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { EventEmitter, once } from 'node:events';
+import { type ClientHttp2Stream, constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, createConnection, createServer as createTcpServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/connect.js';
+import { GrpcCall } from '../../src/client/grpc/call.js';
 import { frameMessage, MessageReader } from '../../src/client/grpc/framing.js';
 import { openStream } from '../../src/client/grpc/open-stream.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
@@ -17,6 +18,7 @@ import { needsPosix } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type Handler, serve, succeed } from './scripted-server.js';
 import { assertConnectionFails } from './servers.js';
+import { createVirtualClock } from './virtual-clock.js';
 
 // Node emits each warning only once per process.
 const warnings: string[] = [];
@@ -235,4 +237,15 @@ test('messages are reassembled from chunks of any size', () => {
     for (let at = 0; at < data.length; at += size) read.push(...reader.read(data.subarray(at, at + size))!);
     assert.deepEqual(read.map(String), messages);
   }
+});
+
+test('a canceled call is released once, and does not buffer the data that still arrives', t => {
+  const stream = new EventEmitter() as ClientHttp2Stream;
+  const release = t.mock.fn();
+  const owner = { clock: createVirtualClock().clock, statusOfLostStream: () => undefined, release };
+  const call = new GrpcCall(stream, owner, { message: () => assert.fail(), end: () => assert.fail() });
+  call.cancel();
+  call.cancel();
+  stream.emit('data', frameMessage(new Uint8Array(8)));
+  assert.deepEqual([release.mock.callCount(), call.bytesRead], [1, 0]);
 });

@@ -124,3 +124,29 @@ test('an in-process watch is not probed', async () => {
   await advance(60_000);
   assert.equal(stream.requests.length, 1);
 });
+
+test("a watch resumes if its stream ends during the removal of another watch's compacted watcher", async () => {
+  const { channel, stream, respond, advance } = start(2);
+  respond({ canceled: true, compact_revision: 5 });
+  stream.listener.end(errorFromCode(EtcdErrorCode.NoLeader));
+  await advance(1_000);
+  assert.equal(channel.streams.length, 2);
+});
+
+test('a stream that is not paused is not resumed when watches come and go', t => {
+  const { channel, stream } = start(1);
+  const resume = t.mock.method(stream, 'resume');
+  new Watch(channel, 'other', {}).cancel();
+  assert.equal(resume.mock.callCount(), 0);
+});
+
+test('followFailovers() starts a timer only for a remote watch that has not ended', t => {
+  const ended = start(1);
+  ended.watch.cancel();
+  const timers = [start(1), start(1, false), ended].map(({ channel, watch }) => {
+    const setInterval = t.mock.method(channel.clock, 'setInterval');
+    watch.followFailovers();
+    return setInterval.mock.callCount();
+  });
+  assert.deepEqual(timers, [1, 0, 0]);
+});

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { EtcdError, GrpcCode } from '../../../src/client/client.js';
 import { errorFromCode } from '../../../src/client/errors.js';
+import { Balancer } from '../../../src/client/remote/balancer.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
@@ -142,4 +143,14 @@ scenario('a call without a connection reports the error of the socket', async wo
   const { client, network } = world.connect();
   disconnect(network);
   await assert.rejects(client.get('a'), { code: GrpcCode.Unavailable, message: /connection refused/ });
+});
+
+scenario('a round of the endpoints that a failover interrupts does not fail, even at its deadline', async world => {
+  const { network } = world.connect();
+  network.links[0]!.isFrozen = true;
+  const balancer = new Balancer({ endpoints: '10.0.0.1,10.0.0.2' }, network);
+  const round = balancer.connect(network.clock.nowMs(), NEVER);
+  balancer.failOver(balancer.epoch, 'no-connection', true);
+  await assert.doesNotReject(round);
+  balancer.close();
 });

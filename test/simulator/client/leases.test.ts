@@ -39,3 +39,11 @@ scenario('a failed revocation replaces the stream that has renewed the lease', a
   await world.pause(1_000);
   assert.deepEqual(methods, [Method.LeaseKeepAlive]);
 });
+
+scenario('a lease expires after release(), and after a revoke() that fails', async world => {
+  const { client } = world.connect();
+  (await client.lease({ ttlSeconds: 5 })).release();
+  await assert.rejects((await client.lease({ ttlSeconds: 5 })).revoke({ timeoutMs: 0 }));
+  await world.pause(8_000);
+  assert.deepEqual(await client.leases(), []);
+});

@@ -1,4 +1,4 @@
-/** Leases, locks and elections of the remote client under exact faults. */
+/** Locks and elections of the remote client under exact faults. */
 import assert from 'node:assert/strict';
 import { GrpcCode } from '../../../src/client/client.js';
 import { errorFromCode } from '../../../src/client/errors.js';
@@ -13,14 +13,6 @@ scenario('the timeouts of a step grow until a slow server responds', async world
     unary: (method, request) => world.pause(7_000).then(() => server.unary(method, request)),
   }));
   assert.equal(await client.election('e').leader({ timeoutMs: 20_000 }), undefined);
-});
-
-scenario('a lease expires after release(), and after a revoke() that fails', async world => {
-  const { client } = world.connect();
-  (await client.lease({ ttlSeconds: 5 })).release();
-  await assert.rejects((await client.lease({ ttlSeconds: 5 })).revoke({ timeoutMs: 0 }));
-  await world.pause(8_000);
-  assert.deepEqual(await client.leases(), []);
 });
 
 scenario('a lease whose grant arrives after its TTL is lost, and lock() takes another one', async world => {

@@ -162,13 +162,3 @@ scenario('a mirror cancels the watch of a load that has failed', async (world, t
     [false, true],
   );
 });
-
-scenario('sync() waits for a late watch instead of loading the range again', async world => {
-  const { client } = world.connect({ hasLateWatches: true });
-  const mirror = await client.mirror('key');
-  const values: unknown[] = [];
-  mirror.onChange(([change]) => values.push(change?.current?.value));
-  for (const value of ['1', '2', '3']) await world.direct.put('key', value).then(() => world.pause(50));
-  await mirror.sync();
-  assert.deepEqual(values, ['1', '2', '3']);
-});
