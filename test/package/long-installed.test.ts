@@ -90,7 +90,7 @@ test('a strict TypeScript project compiles without skipLibCheck, with the resolu
 });
 
 test('jest runs a cluster in a CommonJS project', async t => {
-  const jest = await requirePackage(t, 'jest', 'bin/jest.js');
+  const jest = await requirePackage(t, 'jest@30', 'bin/jest.js');
   if (jest === undefined) return;
   const directory = temporaryDirectory();
   await installPackage(directory, 'commonjs');

@@ -49,7 +49,8 @@ export async function projectOf(
   await mkdir(temporary);
   const options = {
     cwd: directory,
-    env: { NO_COLOR: '1', ...temporaryDirectoryVariables(temporary) },
+    // A runner downloads nothing, and each of its processes would load the extra certificates.
+    env: { NO_COLOR: '1', NODE_EXTRA_CA_CERTS: undefined, ...temporaryDirectoryVariables(temporary) },
     timeoutMs: SLOW_STEP_TIMEOUT_MS,
   };
   return {

@@ -2,9 +2,10 @@
  * Installs the package as users get it: packed by npm and laid out as pnpm does, so that it can only resolve itself and
  * its declared dependencies. Nothing is downloaded, because the dependencies are symlinks into this checkout.
  */
-import { mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { readOutput } from './command.js';
+import { temporaryDirectory } from './directory.js';
 import { packageRoot } from './package-root.js';
 import { npmCommand } from './platform.js';
 
@@ -21,17 +22,21 @@ export function parsePackOutput(output: string): PackedPackage {
   return Object.values(packed)[0] as PackedPackage;
 }
 
-/** Packs the output of the last `npm run build` into `directory`, and returns the path of the tarball. */
+let packing: Promise<string> | undefined;
+
+/** Writes a tarball of the last `npm run build` into `directory`, and returns its path. A process packs only once. */
 export async function packPackage(directory: string): Promise<string> {
+  packing ??= runNpmPack(temporaryDirectory());
+  const original = await packing;
+  const tarball = join(directory, basename(original));
+  await copyFile(original, tarball);
+  return tarball;
+}
+
+async function runNpmPack(directory: string): Promise<string> {
   const [npm, ...npmArgs] = npmCommand();
-  const packed = await readOutput(
-    npm,
-    [...npmArgs, 'pack', '--ignore-scripts', '--json', '--pack-destination', directory],
-    {
-      cwd: packageRoot,
-    },
-  );
-  return join(directory, parsePackOutput(packed).filename);
+  const args = [...npmArgs, 'pack', '--ignore-scripts', '--json', '--pack-destination', directory];
+  return join(directory, parsePackOutput(await readOutput(npm, args, { cwd: packageRoot })).filename);
 }
 
 /**

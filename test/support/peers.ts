@@ -86,7 +86,7 @@ export async function requirePackage(
   mkdirSync(dirname(cache), { recursive: true });
   const staging = mkdtempSync(`${cache}.`);
   try {
-    const flags = ['--no-save', '--ignore-scripts', '--no-audit', '--no-fund'];
+    const flags = ['--no-save', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
     const [npm, ...npmArgs] = npmCommand();
     const args = [...npmArgs, 'install', '--prefix', staging, ...flags, spec, ...companions];
     await readOutput(npm, args, { timeoutMs: SLOW_STEP_TIMEOUT_MS });
