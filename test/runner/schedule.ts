@@ -31,6 +31,7 @@ export const CPU_BOUND = [
   'host/endpoint/long-large-puts',
   'host/grpc/long-one-connection',
   'interop/long-etcdctl-check',
+  'key-file/random-format',
   'kubernetes/long-load',
   'snapshot/random-converters',
   'crash/long-faulty-disk',
