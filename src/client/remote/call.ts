@@ -48,7 +48,9 @@ export class RemoteCall extends Attempts {
   #connection: Connection | undefined;
   /** The balancer's epoch in which the attempt has begun to wait: for a token, a connection or the response. */
   #epoch: number;
-  /** The time before the latest request was sent, plus the time to connect since then. */
+  /** The call's start or its latest failover. Time at an earlier server says nothing about the current connection. */
+  #setupStartMs = this.#startMs;
+  /** The time from `#setupStartMs` until the latest request was sent, plus the time to connect since then. */
   #setupMs = 0;
 
   constructor(context: RemoteContext, method: Method, options?: RequestOptions) {
@@ -93,7 +95,7 @@ export class RemoteCall extends Attempts {
     const timeoutMs = this.#deadlineMs - nowMs;
     if (timeoutMs <= 0) throw errorFromCode(EtcdErrorCode.ContextDeadlineExceeded);
     this.isSent = true;
-    this.#setupMs = nowMs - this.#startMs;
+    this.#setupMs = nowMs - this.#setupStartMs;
     this.endpoint = balancer.endpointName;
     this.#epoch = balancer.epoch;
     this.#connection = balancer.connection;
@@ -140,7 +142,8 @@ export class RemoteCall extends Attempts {
     }
     // A call that has spent much of its time on a handshake or login proves nothing about the connection. Replacing it
     // would leave the next call with a handshake, and on a slow link no call would succeed again.
-    const wasSentLate = this.#setupMs > (this.clock.nowMs() - this.#startMs) * SETUP_SHARE_MAX;
+    const wasSentLate = this.#setupMs > (this.clock.nowMs() - this.#setupStartMs) * SETUP_SHARE_MAX;
+    this.#setupStartMs = this.clock.nowMs();
     // A pending login waits for the same silent server.
     if (balancer.failOver(this.#epoch, reason, isTimeout && wasSentLate) && isTimeout) login?.abandon();
   }

@@ -50,6 +50,23 @@ scenario('a call that times out after a slow login keeps its connection', async 
   assert.deepEqual(connections, []);
 });
 
+scenario('a call that times out after a slow failure at another server replaces its connection', async (world, t) => {
+  const { client, network } = world.connect({ endpoints: '10.0.0.1' });
+  let requests = 0;
+  wrapServers(network, server => ({
+    async unary(method, request) {
+      if (++requests > 1) return await server.unary(method, request);
+      await world.pause(200);
+      throw errorFromCode(EtcdErrorCode.LeaderChanged);
+    },
+  }));
+  await assert.rejects(client.get(SLOW_KEY, { timeoutMs: 800 }), { code: GrpcCode.DeadlineExceeded });
+  assert.equal(requests, 2);
+  const connections = collect(t, 'connected');
+  await client.get('a');
+  assert.equal(connections.length, 1);
+});
+
 scenario('timeouts fail no other call, and keep a bounded number of connections open', async world => {
   const { client, network } = world.connect({ endpoints: '10.0.0.1' });
   const { connections } = network.links[0]!;
