@@ -2,6 +2,7 @@
 import './compile-early.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { seeds } from '../support/seeds.js';
 import { generatePlan, type Plan } from './plan.js';
 import { runWorkload } from './workload.js';
@@ -13,16 +14,18 @@ test('a leader whose last WAL record has a flipped bit loses no acknowledged wri
   assert.deepEqual([events['last records with a flipped bit'], events['starts with an uncertain log']], [1, 1]);
 });
 
-test('short simulation runs with random faults pass all checkers', () => {
-  const calls = 50;
-  for (const seed of seeds(8, 500)) {
+for (const seed of seeds(8, 500)) {
+  test(`a short simulation run with random faults passes all checkers, SEEDS=${seed}`, async () => {
+    // Lets the report of the previous seed reach the runner, whose watchdog waits for progress.
+    await setImmediate();
+    const calls = 50;
     try {
       runWorkload(generatePlan(seed, calls));
     } catch (error) {
       throw new Error(`npm run simulate -- --seed ${seed} --calls ${calls}`, { cause: error });
     }
-  }
-});
+  });
+}
 
 test('a simulation run does not depend on the runs before it', () => {
   const plans = Array.from({ length: 6 }, (_, at) => ({
