@@ -129,8 +129,12 @@ export const ACTIONS = {
     { checkpoint: { kind: 'text', description: 'checkpoint name (default: the latest)', isOptional: true } },
     () => 'await before.release();',
   ),
-  // A recorded test starts a cluster without Kubernetes, so the call is a comment.
-  reset: defineAction('reset Kubernetes to the latest checkpoint, or to its start', {}, () => '// await k8s.reset();'),
+  // In a recorded test, the fixture resets the cluster.
+  reset: defineAction(
+    'reset the cluster or Kubernetes to the latest checkpoint, or to its start',
+    {},
+    () => '// Begin the next test here.',
+  ),
   revoke: defineAction(
     'revoke a lease and delete its keys',
     { lease: { kind: 'lease', description: 'lease ID in hexadecimal' } },

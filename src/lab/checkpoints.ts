@@ -14,7 +14,7 @@ interface NamedCheckpoint {
 }
 
 /** A checkpoint of Kubernetes needs no release. */
-type AnyCheckpoint = Omit<Checkpoint, 'release'> & Partial<Checkpoint>;
+export type AnyCheckpoint = Omit<Checkpoint, 'release'> & Partial<Checkpoint>;
 
 /** The Kubernetes that runs on the cluster. Its checkpoints replace the cluster's, which would break its API server. */
 export interface LabKubernetes {
@@ -26,12 +26,15 @@ export interface LabKubernetes {
 export class Checkpoints {
   readonly #source: Pick<LabKubernetes, 'checkpoint'>;
   readonly #initial: AnyCheckpoint | undefined;
+  readonly #hasKubernetes: boolean;
   readonly #byName = new Map<string, AnyCheckpoint>();
   #taken = 0;
 
-  constructor(cluster: Pick<Cluster, 'checkpoint'>, kubernetes?: LabKubernetes) {
+  /** `initial` is the state to which `reset` returns while there is no checkpoint. */
+  constructor(cluster: Pick<Cluster, 'checkpoint'>, kubernetes?: LabKubernetes, initial?: AnyCheckpoint) {
     this.#source = kubernetes ?? cluster;
-    this.#initial = kubernetes?.initial;
+    this.#initial = kubernetes?.initial ?? initial;
+    this.#hasKubernetes = kubernetes !== undefined;
   }
 
   /** Name of the latest checkpoint, or null if there is none. */
@@ -40,7 +43,7 @@ export class Checkpoints {
   }
 
   get state(): CheckpointState[] {
-    const retainsHistory = this.#initial === undefined;
+    const retainsHistory = !this.#hasKubernetes;
     return [...this.#byName].map(([name, { revision }]) => ({ name, revision, retainsHistory }));
   }
 
@@ -63,14 +66,18 @@ export class Checkpoints {
     return { checkpoint: name, revision: checkpoint.revision };
   }
 
-  /** Resets Kubernetes to the last checkpoint, or to its state after the start if there is none. */
-  async reset(): Promise<{ readonly checkpoint?: string }> {
-    if (this.#initial === undefined) {
-      const remedy = 'start it with --kubernetes, or use checkpoint and restore for etcd data';
-      throw new LabError(409, 'kubernetes', `cannot reset Kubernetes: the cluster runs without it; ${remedy}`);
+  /**
+   * Restores the last checkpoint, or the state after the start if there is none. Without Kubernetes, whose reset leaves
+   * the cluster alone, `recover` first clears the faults.
+   */
+  async reset(recover: () => Promise<unknown>): Promise<{ readonly checkpoint?: string }> {
+    if (this.last === null && this.#initial === undefined) {
+      const remedy = 'create one with kvorum lab checkpoint, or use kvorum exec, which saves the state at the start';
+      throw new LabError(409, 'kubernetes', `cannot reset: the cluster has no checkpoint and no Kubernetes; ${remedy}`);
     }
+    if (!this.#hasKubernetes) await recover();
     if (this.last !== null) return { checkpoint: (await this.restore()).checkpoint };
-    await this.#initial.restore();
+    await this.#initial?.restore();
     return {};
   }
 

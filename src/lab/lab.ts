@@ -20,7 +20,7 @@ import {
   isAction,
   LISTED_ACTIONS,
 } from './actions.js';
-import { Checkpoints, type LabKubernetes } from './checkpoints.js';
+import { type AnyCheckpoint, Checkpoints, type LabKubernetes } from './checkpoints.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events } from './events.js';
@@ -67,6 +67,14 @@ export interface RequestContext {
   readonly signal: AbortSignal;
 }
 
+export interface LabOptions {
+  readonly kubernetes?: LabKubernetes | undefined;
+  /** The state to which `reset` returns without Kubernetes. */
+  readonly initial?: AnyCheckpoint | undefined;
+  /** The proxy whose endpoints the lab reports in place of the members' own. */
+  readonly proxy?: LabContext['proxy'];
+}
+
 type QueryHandlers = {
   readonly [Name in QueryName]: (params: QueryParams<Name>, requester: RequestContext) => Promise<unknown>;
 };
@@ -78,7 +86,7 @@ export class Lab {
   readonly #events: Events;
   readonly #queryHandlers: QueryHandlers = {
     state: async () => this.state(),
-    leader: (params, { signal }) => waitForLeader(this.cluster, params, signal),
+    leader: (params, { signal }) => waitForLeader(this.#context, params, signal),
     log: async ({ limit, before = Number.MAX_SAFE_INTEGER }, requester) => {
       await this.#checkFullReadAccess(requester);
       return await readLog(listMembers(this.cluster), clampLimit(limit), before);
@@ -103,12 +111,13 @@ export class Lab {
   };
   #lastActionId = 0;
 
-  constructor(cluster: Cluster, kubernetes?: LabKubernetes) {
+  constructor(cluster: Cluster, { kubernetes, initial, proxy }: LabOptions = {}) {
     this.cluster = cluster;
     const load = new LoadGenerator(cluster, () => listMembers(cluster));
     this.#context = {
       cluster,
-      checkpoints: new Checkpoints(cluster, kubernetes),
+      checkpoints: new Checkpoints(cluster, kubernetes, initial),
+      proxy,
       load,
       rules: new Rules(cluster),
       advancedSeconds: 0,

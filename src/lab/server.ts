@@ -6,33 +6,26 @@
  *     /lab/trace         the request trace    any other path     the console's static files
  *     GET /lab/export    a key file           POST /lab/import   loads a key file
  */
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { TraceBatch } from '../base/trace-json.js';
 import type { Cluster } from '../host/cluster/cluster.js';
-import { listenAt } from '../host/endpoint/listening.js';
 import { serveGateway } from '../host/gateway/gateway.js';
 import { Http1Exchange, headersOf } from '../host/gateway/http1.js';
 import { realClock } from '../runtime/real-clock.js';
-import { checkCredentials, checkHost } from './access.js';
-import type { LabKubernetes } from './checkpoints.js';
+import { checkCredentials } from './access.js';
 import { LabError, toLabError } from './error.js';
 import { formatEvent } from './event-stream.js';
-import type { AnyBody } from './fields.js';
 import type { ExportedFile } from './key-files.js';
-import { Lab, type RequestContext } from './lab.js';
+import { Lab, type LabOptions, type RequestContext } from './lab.js';
+import { type LocalAddress, readBody, readBytes, send, sendBody, serveLocally } from './local-server.js';
 import { IMPORT_BYTES_MAX } from './queries.js';
 import type { LabEventListener } from './responses.js';
 import { findServingMember } from './state.js';
 import { serveStaticFile } from './static-files.js';
 
-const BODY_BYTES_MAX = 1_000_000;
 /** Maximum size of the buffered events. Further events are dropped until a slow reader has caught up. */
 const UNSENT_BYTES_MAX = 1_000_000;
-/** A query may hold a key of etcd's default request limit, percent-encoded. */
-const HEADER_BYTES_MAX = 5 << 20;
-const TOKEN_BYTES = 18;
 /** An idle trace sends a comment this often. Many clients give up on a silent response; `fetch` does after 5 minutes. */
 const HEARTBEAT_MS = 30_000;
 const STREAM_HEADERS = { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store' };
@@ -49,35 +42,13 @@ export interface LabServer {
 }
 
 /** Starts a lab server for `cluster` at `address`, or on a free port with a new token. Rejects with StartError. */
-export async function openLab(
-  cluster: Cluster,
-  address?: { readonly port: number; readonly token: string },
-  kubernetes?: LabKubernetes,
-): Promise<LabServer> {
-  const lab = new Lab(cluster, kubernetes);
-  const token = address?.token ?? randomBytes(TOKEN_BYTES).toString('base64url');
-  const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
-    handleRequest(request, response).catch((error: unknown) => sendError(response, error));
-  });
-  let boundPort = 0;
+export async function openLab(cluster: Cluster, address?: LocalAddress, options?: LabOptions): Promise<LabServer> {
+  const lab = new Lab(cluster, options);
   const actionListeners: (() => void)[] = [];
-  await listenAt(
-    { host: '127.0.0.1', port: address?.port ?? 0, secure: false },
-    'listenClientUrls',
-    async (host, port) => {
-      await listen(server, host, port);
-      boundPort = (server.address() as { port: number }).port;
-    },
-  );
-  // The lab must not keep the process alive; the owner of the cluster controls that.
-  server.unref();
+  const server = await serveLocally(handleRequest, address);
+  const { port, token } = server;
 
-  async function handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    checkHost(request.headers, boundPort);
-    const { url: target = '/' } = request;
-    const base = `http://127.0.0.1:${boundPort}`;
-    if (!URL.canParse(target, base)) throw new LabError(400, 'path', `invalid path ${target}`);
-    const url = new URL(target, base);
+  async function handleRequest(request: IncomingMessage, response: ServerResponse, url: URL): Promise<void> {
     const [, api, name = ''] = /^\/(lab|v3)\/(.*)$/.exec(url.pathname) ?? [];
     if (api === undefined) return await serveStaticFile(url.pathname, response);
     checkCredentials(request.headers, token);
@@ -108,25 +79,11 @@ export async function openLab(
   }
 
   return {
-    url: `http://127.0.0.1:${boundPort}/#${token}`,
-    variable: `http://lab:${token}@127.0.0.1:${boundPort}`,
+    url: `http://127.0.0.1:${port}/#${token}`,
+    variable: server.url,
     onAction: listener => void actionListeners.push(listener),
-    close: async () => {
-      const closed = new Promise(resolve => server.close(resolve));
-      server.closeAllConnections();
-      await Promise.all([closed, lab.close()]);
-    },
+    close: async () => void (await Promise.all([server.close(), lab.close()])),
   };
-}
-
-function listen(server: Server, host: string, port: number | undefined): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(port, host, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
 }
 
 /** Serves etcd's JSON API from the leader, or from any running member. */
@@ -187,52 +144,7 @@ async function serveTrace(
   }
 }
 
-async function readBytes(request: IncomingMessage, bytesMax: number, remedy = ''): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  // Keep the connection open, so that the client receives the error for an oversized body.
-  for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new LabError(413, 'size', `request body must be at most ${bytesMax} bytes${remedy}`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
-}
-
-async function readBody(request: IncomingMessage): Promise<AnyBody> {
-  const text = (await readBytes(request, BODY_BYTES_MAX)).toString();
-  if (text.trim() === '') return {};
-  let body: unknown;
-  try {
-    body = JSON.parse(text);
-  } catch {
-    throw new LabError(400, 'json', 'request body is not valid JSON');
-  }
-  if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body as AnyBody;
-  throw new LabError(400, 'json', 'request body must be a JSON object, such as {"member":"m2"}');
-}
-
-function sendError(response: ServerResponse, error: unknown): void {
-  if (response.headersSent || response.destroyed) return void response.destroy();
-  const { status, code, message } = toLabError(error);
-  send(response, status, { error: { code, message } });
-}
-
-function send(response: ServerResponse, status: number, value: unknown): void {
-  sendBody(response, status, `${JSON.stringify(value)}\n`, { 'Content-Type': 'application/json' });
-}
-
 function sendFile(response: ServerResponse, { contentType, contents, exported, leased }: ExportedFile): void {
   const headers = { 'Content-Type': contentType, 'Kvorum-Exported': exported, 'Kvorum-Leased': leased };
   sendBody(response, 200, contents, headers);
-}
-
-function sendBody(response: ServerResponse, status: number, body: string | Uint8Array, headers: object): void {
-  response.writeHead(status, {
-    ...headers,
-    'Content-Length': Buffer.byteLength(body),
-    'Cache-Control': 'no-store',
-    'X-Content-Type-Options': 'nosniff',
-  });
-  response.end(body);
 }

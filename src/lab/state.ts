@@ -3,6 +3,7 @@
  */
 import { findMember as findByNameOrId } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import type { ClusterProxy } from '../host/cluster/proxy.js';
 import { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { MemberView } from '../host/metrics/member-view.js';
 import { sleep } from '../runtime/clock.js';
@@ -23,6 +24,7 @@ import type { Rules } from './rules.js';
 export interface LabContext {
   readonly cluster: Cluster;
   readonly checkpoints: Checkpoints;
+  readonly proxy?: ClusterProxy | undefined;
   readonly load: LoadGenerator;
   readonly rules: Rules;
   /** Total time by which the clock has been advanced. */
@@ -52,6 +54,11 @@ const DISCARDED_MAX = 200;
 /** Returns the objects of `cluster.members` with their internal type. */
 export function listMembers({ members }: Pick<Cluster, 'members'>): readonly MemberSupervisor[] {
   return members.filter(member => member instanceof MemberSupervisor);
+}
+
+/** Returns the URL at which the lab's users reach a member. It is empty while the proxy has none for a new member. */
+export function endpointOf(member: MemberSupervisor, proxy: ClusterProxy | undefined): string {
+  return proxy === undefined ? member.endpoint : (proxy.endpointOf(member.id) ?? '');
 }
 
 /** Returns the current leader, if one is known. */
@@ -85,12 +92,12 @@ export function queryMember<Result>(
 }
 
 export function readState(
-  { cluster, checkpoints, load, rules, advancedSeconds }: LabContext,
+  { cluster, checkpoints, proxy, load, rules, advancedSeconds }: LabContext,
   windows: HistogramWindows,
 ): ClusterState {
   const supervisors = listMembers(cluster);
   const leader = findLeader(cluster);
-  const members = supervisors.map(member => readMemberState(member, supervisors));
+  const members = supervisors.map(member => readMemberState(member, supervisors, proxy));
   const voters = supervisors.filter(member => !member.isLearner).length;
   // Use the most up-to-date member: the leader, or else the one with the highest applied index.
   const appliedBy = ({ handle }: MemberSupervisor): number => handle.metrics.get(Scalar.proposalsApplied);
@@ -122,7 +129,11 @@ export function readSizeBytes({ handle, running }: MemberSupervisor, scalar: num
   return running && handle.metrics.get(Scalar.dbSizeBytes) > 0 ? handle.metrics.get(scalar) : null;
 }
 
-function readMemberState(member: MemberSupervisor, supervisors: readonly MemberSupervisor[]): MemberState {
+function readMemberState(
+  member: MemberSupervisor,
+  supervisors: readonly MemberSupervisor[],
+  proxy: ClusterProxy | undefined,
+): MemberState {
   const { handle, running, paused } = member;
   const { cells, metrics, diskFaults } = handle;
   const { responsive, diskFull } = new MemberView(handle);
@@ -140,7 +151,7 @@ function readMemberState(member: MemberSupervisor, supervisors: readonly MemberS
   return {
     name: member.name,
     id: member.id,
-    endpoint: member.endpoint,
+    endpoint: endpointOf(member, proxy),
     state: paused ? 'paused' : running ? 'running' : 'down',
     role: running ? (role ?? null) : null,
     term: cells.get(Cell.term),

@@ -3,10 +3,15 @@
  * process or file is left over after a kill.
  */
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { connect } from 'kvorum';
+import { requestLab } from '../lab/lab-request.js';
 import { runKvorum, startKvorum } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
+import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 
 /** A script that prints the endpoints and then waits for SIGTERM. */
@@ -57,4 +62,26 @@ test('exec reports an unknown or missing command in one line', async t => {
     [none.code, none.stderr],
     [1, 'kvorum: no command to run; add it after --: kvorum exec -- COMMAND\n'],
   );
+});
+
+test('under exec --lab, every reset returns to the initial keys, whatever the test before it has left', async t => {
+  const keys = join(temporaryDirectory(t), 'keys.json');
+  writeFileSync(keys, '{"mode":"test"}');
+  const script = `console.log(process.env.KVORUM_ENDPOINTS, process.env.KVORUM_LAB); process.stdin.resume();`;
+  const flags = ['--lab', '--members=1', '--initial-keys', keys, ...NO_ELECTIONS_FLAGS];
+  const exec = startKvorum(t, ['exec', ...flags, '--', process.execPath, '-e', script]);
+  const [endpoints = '', lab = ''] = (await exec.waitForLine('http', 'stdout')).split(' ');
+  using client = connect({ endpoints });
+  const resetAndRead = async (): Promise<string[]> => {
+    assert.equal((await requestLab(lab, '/lab/reset', { post: {} })).status, 200);
+    return (await client.getAll({ prefix: '' })).kvs.map(({ key, value }) => `${key}=${value}`);
+  };
+  await client.put('left', 'behind');
+  assert.deepEqual(await resetAndRead(), ['mode=test']);
+  await client.compact((await client.put('mode', 'changed')).revision, { physical: true });
+  await requestLab(lab, '/lab/disk', { post: { member: 'm1', full: true } });
+  assert.deepEqual(await resetAndRead(), ['mode=test']);
+  await client.put('writable', 'again');
+  exec.child.stdin.end();
+  assert.equal((await exec.waitForExit()).code, 0);
 });

@@ -1,10 +1,12 @@
 /** The lab's load generator, the write statistics, and `reset`. test/cli/kubernetes/ resets a real API server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { GrpcCode } from '../../src/client/client.js';
+import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { Checkpoints } from '../../src/lab/checkpoints.js';
 import { listMembers } from '../../src/lab/state.js';
 import { WriteSampler } from '../../src/lab/writes.js';
-import { Histogram } from '../../src/transport/metric-cells.js';
+import { Histogram, Scalar } from '../../src/transport/metric-cells.js';
 import { eventually } from '../support/wait.js';
 import { startTestLab, type TestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
@@ -126,13 +128,57 @@ test('a write sample has the latency of writes through each member, and reports 
   assert.equal(sampler.read(cluster).puts, 0, 'a cluster without a leader has a sample too');
 });
 
-test('reset without Kubernetes fails with the code kubernetes, and does not restore a checkpoint', async t => {
+test('reset fails without a saved state, and otherwise clears the faults and restores the checkpoint', async t => {
   const { cluster, lab } = await startTestLab(t, { members: 1 });
-  await requestLab(lab.variable, '/lab/checkpoint', { post: {} });
+  const act = (name: string, post = {}) => requestLab(lab.variable, `/lab/${name}`, { post });
   await cluster.client().put('kept', '1');
-  const { status, body } = await requestLab(lab.variable, '/lab/reset', { post: {} });
+  const { status, body } = await act('reset');
   assert.deepEqual([status, (body as { error: { code: string } }).error.code], [409, 'kubernetes']);
-  assert.equal((await cluster.client().get('kept'))?.value, '1');
+  await act('checkpoint');
+  await cluster.client().put('lost', '1');
+  const proxy = await cluster.proxy('app');
+  proxy.cut();
+  const held = assert.rejects(proxy.client().put('held', '1'), { code: GrpcCode.Unavailable });
+  await act('load');
+  await act('inject', { method: 'Range', error: 'no-leader', always: true });
+  await act('kill', { member: 'm1' });
+  assert.equal(((await act('reset')).body as { checkpoint: string }).checkpoint, 'c1');
+  await held;
+  const { kvs } = await proxy.client().getAll({ prefix: '' });
+  assert.deepEqual(
+    kvs.map(({ key }) => key),
+    ['kept'],
+  );
+  assert.equal(((await requestLab(lab.variable, '/lab/state')).body as { load: unknown }).load, null);
+});
+
+test('a provisional checkpoint holds back compactions only from its first restore on, also after a restart', async t => {
+  const { cluster } = await startTestLab(t, { members: 1 });
+  const client = cluster.client();
+  const [member] = listMembers(cluster) as [MemberSupervisor];
+  const restart = () => member.stop().then(() => member.start());
+  const overwriteAndCompact = async (): Promise<void> => {
+    await client.put('key', 'second');
+    await client.compact((await client.put('key', 'third')).revision, { physical: true });
+  };
+  await client.put('key', 'first');
+  const used = await cluster.internals.createProvisionalCheckpoint();
+  await used.restore();
+  await restart();
+  await overwriteAndCompact();
+  await used.restore();
+  assert.equal((await client.get('key'))?.value, 'first');
+  await used.release();
+
+  const unused = await cluster.internals.createProvisionalCheckpoint();
+  await restart();
+  await overwriteAndCompact();
+  await eventually(
+    () => member.handle.metrics.get(Scalar.compactedRecords),
+    records => records === 2,
+  );
+  await assert.rejects(unused.restore(), { code: 'KVORUM_CHECKPOINT_RELEASED' });
+  assert.equal((await client.get('key'))?.value, 'third');
 });
 
 test("with Kubernetes, reset returns to its latest remaining checkpoint, and never uses the cluster's", async () => {
@@ -140,14 +186,15 @@ test("with Kubernetes, reset returns to its latest remaining checkpoint, and nev
   let taken = 0;
   const create = (revision: number) => ({ revision, restore: async () => void restored.push(revision) });
   const kubernetes = { initial: create(0), checkpoint: async () => create(++taken) };
+  const recover = () => assert.fail('a recovery of the cluster');
   const checkpoints = new Checkpoints({ checkpoint: () => assert.fail('a checkpoint of the cluster') }, kubernetes);
-  assert.deepEqual(await checkpoints.reset(), {});
+  assert.deepEqual(await checkpoints.reset(recover), {});
   await checkpoints.take();
   await checkpoints.take();
-  assert.deepEqual(await checkpoints.reset(), { checkpoint: 'c2' });
+  assert.deepEqual(await checkpoints.reset(recover), { checkpoint: 'c2' });
   await checkpoints.restore('c1');
-  assert.deepEqual(await checkpoints.reset(), { checkpoint: 'c1' });
+  assert.deepEqual(await checkpoints.reset(recover), { checkpoint: 'c1' });
   await checkpoints.release();
-  assert.deepEqual(await checkpoints.reset(), {});
+  assert.deepEqual(await checkpoints.reset(recover), {});
   assert.deepEqual(restored, [0, 2, 1, 1, 0]);
 });

@@ -39,6 +39,8 @@ def leader(after=0):
 
 description = read('openapi')
 
+put('earlier', '1')
+act('reset')
 put('kept', '1')
 before = act('checkpoint')
 put('lost', '1')
@@ -46,8 +48,6 @@ assert {item['key'] for item in read('keys')['items']} == {'kept', 'lost'}
 act('restore', checkpoint=before['checkpoint'])
 assert act('release')['checkpoint'] == before['checkpoint']
 assert read('state')['checkpoint'] is None
-assert requests.post(f'{lab}/lab/reset').json()['error']['code'] == 'kubernetes'
-done.add('reset')
 assert [item['key'] for item in read('keys')['items']] == ['kept']
 assert [each['type'] for each in read('history', key='kept')['revisions']] == ['put']
 

@@ -94,7 +94,9 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
   const kubernetes = await controlPlane?.start(cluster, { endpoints: proxy?.endpoints });
   void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
-  const lab = wantsLab ? await (await import('../start/serve-lab.js')).serveLab(cluster, kubernetes) : undefined;
+  const lab = wantsLab
+    ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster, kubernetes)
+    : undefined;
   const runCommand = (endpoints: readonly string[]): Promise<number> =>
     run(command, rest, { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment }, workspace, print);
   if (seed === undefined) return await runCommand(cluster.endpoints);

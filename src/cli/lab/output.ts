@@ -84,8 +84,7 @@ const ACTION_SENTENCES: { readonly [Name in ActionName]: (result: ActionResult) 
   checkpoint: ({ checkpoint }) => `created checkpoint ${checkpoint}`,
   restore: ({ body }) => `restored ${describeCheckpoint(body.checkpoint)}`,
   release: ({ body }) => `released ${describeCheckpoint(body.checkpoint)}`,
-  reset: ({ checkpoint }) =>
-    `reset Kubernetes to ${checkpoint === undefined ? 'its start' : `checkpoint ${checkpoint}`}`,
+  reset: ({ checkpoint }) => `reset to ${checkpoint === undefined ? 'the start' : `checkpoint ${checkpoint}`}`,
   revoke: ({ body }) => `revoked lease ${body.lease}`,
   load: ({ body: { rate = LOAD_LIMITS.rate.default, seconds = LOAD_LIMITS.seconds.default } }) =>
     `writing ${rate} keys per second for ${seconds} s`,

@@ -10,6 +10,7 @@ import type { Cluster } from '../../host/cluster/cluster.js';
 import { describeFileError } from '../../host/data/files.js';
 import { LAB_ADDRESS_FILE, writePrivateFile } from '../../host/data/running-record.js';
 import type { LabKubernetes } from '../../lab/checkpoints.js';
+import type { LabOptions } from '../../lab/lab.js';
 import { type LabServer, openLab } from '../../lab/server.js';
 import { listMembers } from '../../lab/state.js';
 import { writeGitIgnore } from './git-ignore.js';
@@ -18,16 +19,24 @@ import { writeGitIgnore } from './git-ignore.js';
 type Users = { readonly exist: boolean; readonly isEnabled: boolean } | undefined;
 
 /** Opens the lab and adds it to the cluster's record. Rejects with StartError. */
-export async function serveLab(cluster: Cluster, kubernetes?: LabKubernetes): Promise<LabServer> {
+export async function serveLab(cluster: Cluster, options: LabOptions = {}): Promise<LabServer> {
   writeGitIgnore(cluster);
-  const lab = (await reopenLab(cluster, kubernetes)) ?? (await openNewLab(cluster, kubernetes));
+  const lab = (await reopenLab(cluster, options)) ?? (await openNewLab(cluster, options));
   await cluster.internals.record(lab.url);
   return lab;
 }
 
+/** Like {@link serveLab}, for a test suite: `reset` returns to the current state, also without Kubernetes. */
+export async function serveLabForTests(cluster: Cluster, kubernetes?: LabKubernetes): Promise<LabServer> {
+  if (kubernetes !== undefined) return await serveLab(cluster, { kubernetes });
+  // If the state is too large for a checkpoint, only `reset` fails.
+  const initial = await cluster.internals.createProvisionalCheckpoint().catch(() => undefined);
+  return await serveLab(cluster, { initial });
+}
+
 /** Like {@link serveLab}, and prints the addresses on stdout. The token must not appear in the log. */
 export async function serveLabForPrograms(cluster: Cluster, kubernetes?: LabKubernetes): Promise<void> {
-  const { url, variable } = await serveLab(cluster, kubernetes);
+  const { url, variable } = await serveLab(cluster, { kubernetes });
   process.stdout.write(`${url}\nKVORUM_LAB=${variable}\n`);
 }
 
@@ -53,11 +62,11 @@ export async function readUsers(cluster: Cluster): Promise<Users> {
   }
 }
 
-async function reopenLab(cluster: Cluster, kubernetes: LabKubernetes | undefined): Promise<LabServer | undefined> {
+async function reopenLab(cluster: Cluster, options: LabOptions): Promise<LabServer | undefined> {
   const address = readAddress(cluster.dataDir);
   if (address === undefined) return undefined;
   try {
-    return await openLab(cluster, address, kubernetes);
+    return await openLab(cluster, address, options);
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
     // The program on that port may have received the token from an open console, so the token changes, too.
@@ -66,8 +75,8 @@ async function reopenLab(cluster: Cluster, kubernetes: LabKubernetes | undefined
   }
 }
 
-async function openNewLab(cluster: Cluster, kubernetes: LabKubernetes | undefined): Promise<LabServer> {
-  const lab = await openLab(cluster, undefined, kubernetes);
+async function openNewLab(cluster: Cluster, options: LabOptions): Promise<LabServer> {
+  const lab = await openLab(cluster, undefined, options);
   const { port, hash } = new URL(lab.url);
   const path = join(cluster.dataDir, LAB_ADDRESS_FILE);
   try {

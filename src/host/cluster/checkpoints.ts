@@ -8,7 +8,6 @@ import { StartError } from '../../base/start-error.js';
 import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
-import type { ClusterInternals } from './internals.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
@@ -38,12 +37,17 @@ export interface Checkpoint {
   release(): Promise<void>;
 }
 
+/** The programs that keep their state in the cluster, and therefore forbid a restore. */
+interface Dependents {
+  readonly dependents: readonly { createRestoreError(): Error }[];
+}
+
 export class Checkpoints {
   readonly #requests: LabRequests<MemberSupervisor>;
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
-  readonly #internals: Pick<ClusterInternals, 'dependents'>;
+  readonly #internals: Dependents;
   #number = 0;
 
   constructor(
@@ -51,7 +55,7 @@ export class Checkpoints {
     membership: MembershipManager,
     { tokens }: HostAuth,
     session: bigint,
-    internals: Pick<ClusterInternals, 'dependents'>,
+    internals: Dependents,
   ) {
     this.#requests = requests;
     this.#membership = membership;
@@ -60,10 +64,11 @@ export class Checkpoints {
     this.#internals = internals;
   }
 
-  create(): Promise<Checkpoint> {
+  /** A provisional checkpoint holds back no compaction until its first restore, which fails after a compaction. */
+  create({ isProvisional = false } = {}): Promise<Checkpoint> {
     const requests = this.#requests;
     return requests.enqueue(async () => {
-      const { revision } = await this.#propose({ keep: true }).catch(error => {
+      const { revision } = await this.#propose({ keep: true, is_provisional: isProvisional }).catch(error => {
         // The entry may still be committed, and its checkpoint would then hold back compactions without an owner.
         void requests.sendEventually({ session: this.#session, release: this.#number });
         throw error;

@@ -202,6 +202,9 @@ export class Cluster implements TestCluster {
       interception: this.#interception,
       isClosed: () => this.closed,
       clientWith: this.#clientWith.bind(this),
+      listProxies: () => this.proxies,
+      healAll: options => this.healAll(options),
+      createCheckpoint: options => this.#checkpoints.create(options),
     });
     this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session, this.#internals);
     this.#replacer = new Replacer({

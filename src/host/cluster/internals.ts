@@ -10,11 +10,13 @@ import { ReadAccess } from '../auth/read-access.js';
 import type { Interception } from '../endpoint/in-process.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
+import type { Checkpoint } from './checkpoints.js';
 import type { ClusterControls } from './controls.js';
 import type { PendingChanges } from './pending-changes.js';
 import type { Recorder } from './recorder.js';
 import { ResourceScope } from './resource-scope.js';
 import type { MemberRef, MemberSupervisor } from './supervisor.js';
+import type { HealAllOptions, TestProxy } from './test-cluster.js';
 
 /** A program that keeps its state in the cluster, and that a restored checkpoint would leave with stale caches. */
 export interface Dependent {
@@ -34,6 +36,9 @@ interface InternalsContext {
   readonly interception: Interception;
   isClosed(): boolean;
   clientWith(context: CallContext, pinned?: MemberPort, interception?: Interception): EtcdClient;
+  listProxies(): readonly TestProxy[];
+  healAll(options: HealAllOptions): Promise<void>;
+  createCheckpoint(options: { isProvisional: boolean }): Promise<Checkpoint>;
 }
 
 export class ClusterInternals {
@@ -72,6 +77,18 @@ export class ClusterInternals {
   openScope(): ResourceScope {
     this.#latestScope = new ResourceScope();
     return this.#latestScope;
+  }
+
+  /** Clears all faults before a reset, and resolves when every member has caught up. Proxies stay open. */
+  recover(options: HealAllOptions = {}): Promise<void> {
+    // Writes that a proxy holds must not reach the next test.
+    for (const proxy of this.#context.listProxies()) if (proxy.isCut) proxy.reset();
+    return this.#context.healAll(options);
+  }
+
+  /** Creates a checkpoint that has no effect on compactions unless it is restored, and is lost by one before that. */
+  createProvisionalCheckpoint(): Promise<Checkpoint> {
+    return this.#context.createCheckpoint({ isProvisional: true });
   }
 
   /**

@@ -30,6 +30,12 @@ export interface ClusterProxy extends TestProxy {
   readonly endpoints: string[];
   /** The number of open TCP connections to the proxy's endpoints. */
   readonly connections: number;
+  /**
+   * Returns the client URL for the member with this hexadecimal id, if the proxy has one.
+   *
+   * @internal
+   */
+  endpointOf(memberId: string): string | undefined;
 }
 
 /** What a proxy needs of its cluster. */
@@ -64,6 +70,10 @@ export class RunningProxy implements ClusterProxy {
 
   get endpoints(): string[] {
     return [...this.#listeners.values()].map(({ url }) => url);
+  }
+
+  endpointOf(memberId: string): string | undefined {
+    return this.#listeners.get(BigInt(`0x${memberId}`))?.url;
   }
 
   get isCut(): boolean {

@@ -9,11 +9,15 @@
  * ordinary entry: term and index keep increasing. While a checkpoint exists, compactions above it succeed but remove
  * nothing.
  *
+ * A provisional checkpoint may never be used, so it holds back no compaction, and cannot be restored after one. Its
+ * first restore makes it an ordinary checkpoint.
+ *
  * The host retries a request whose outcome is unknown, and the first copy may still be applied later. The requests of
  * one host process (a session) have ascending numbers, and a number that is not above the last one has no effect.
  * Checkpoints expire with their session: the next leader releases them.
  *
- * Invariants: all records of a checkpoint's revision still exist. Membership belongs to Raft and is never rolled back.
+ * Invariants: all records of a restored checkpoint's revision still exist. Membership belongs to Raft and is never
+ * rolled back.
  */
 import { compareBytes, utf8Encode } from '../../base/bytes.js';
 import { BODY_BYTES_MAX } from '../../transport/layout.js';
@@ -41,6 +45,7 @@ export interface KeySpaceRevisions {
 export interface Checkpoint extends KeySpaceRevisions {
   readonly session: bigint;
   readonly number: number;
+  isProvisional: boolean;
   /** The logins at the time of the checkpoint. A member loses them when it restarts, as in etcd. */
   logins?: readonly Login[];
 }
@@ -66,6 +71,10 @@ const GONE: Outcome = {
   rejection: 'this checkpoint is gone: it was released, or an older one was restored',
   isGone: true,
 };
+const COMPACTED: Outcome = {
+  rejection: 'the state at the start was compacted; reset once before the first test, which retains that state',
+  isGone: true,
+};
 const TOO_LARGE: Outcome = {
   rejection: 'the users, roles and leases are too large for a checkpoint; delete some, or save a snapshot instead',
 };
@@ -86,14 +95,16 @@ export class Checkpoints {
     this.#history = decode('kvorumpb.LabHistory', storage.get('lab', HISTORY_KEY)?.slice() ?? new Uint8Array());
     for (const [key, value] of storage.list('lab')) {
       if (compareBytes(key, HISTORY_KEY) === 0) continue;
-      const { session, number, revision, compact_revision } = decode('kvorumpb.Checkpoint', value);
-      this.#add({ session, number, revision: Number(revision), compactRevision: Number(compact_revision) });
+      const { session, number, revision, compact_revision, is_provisional } = decode('kvorumpb.Checkpoint', value);
+      const revisions = { revision: Number(revision), compactRevision: Number(compact_revision) };
+      this.#add({ session, number, ...revisions, isProvisional: is_provisional });
     }
   }
 
   /** Compactions above this revision may remove nothing. Infinite without checkpoints. */
   get holdsAbove(): number {
-    return Math.min(...[...this.#checkpoints.values()].map(({ compactRevision }) => compactRevision));
+    const holding = [...this.#checkpoints.values()].filter(({ isProvisional }) => !isProvisional);
+    return Math.min(...holding.map(({ compactRevision }) => compactRevision));
   }
 
   /** Number of restores so far. */
@@ -133,12 +144,16 @@ export class Checkpoints {
     }
     if (isRepeated) return checkpoint === undefined ? GONE : { checkpoint };
     if (request.keep !== undefined) {
-      const created = this.#create({ session, number, ...now }, request.lease_times);
+      const created = this.#create(
+        { session, number, ...now, isProvisional: request.is_provisional },
+        request.lease_times,
+      );
       if (created === undefined) return TOO_LARGE;
       this.#record({ session, number });
       return { checkpoint: created };
     }
     if (checkpoint === undefined) return GONE;
+    if (checkpoint.isProvisional && now.compactRevision > checkpoint.compactRevision) return COMPACTED;
     const timesLeft = this.#restore(checkpoint, members);
     if (typeof timesLeft === 'string') return { rejection: timesLeft };
     this.#record({ session, number, restores: this.restores + 1 });
@@ -153,9 +168,9 @@ export class Checkpoints {
     const rows = copies.flatMap(table => table.rows);
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length + ROW_OVERHEAD_BYTES, 0);
     if (bytes > BODY_BYTES_MAX) return undefined;
-    const { compactRevision: compact_revision, ...numbers } = checkpoint;
-    const encoded = encode('kvorumpb.Checkpoint', { ...numbers, compact_revision, tables: copies, lease_times });
-    this.#storage.put('lab', checkpointKey(checkpoint), encoded);
+    const { compactRevision: compact_revision, isProvisional: is_provisional, ...numbers } = checkpoint;
+    const row = { ...numbers, compact_revision, is_provisional, tables: copies, lease_times };
+    this.#storage.put('lab', checkpointKey(checkpoint), encode('kvorumpb.Checkpoint', row));
     return this.#add(checkpoint);
   }
 
@@ -165,11 +180,20 @@ export class Checkpoints {
    */
   #restore(checkpoint: Checkpoint, members: Members): RestoredCheckpoint['timesLeft'] | string {
     const stored = this.#storage.get('lab', checkpointKey(checkpoint))?.slice();
-    const { tables: copies, lease_times: times } = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
+    const row = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
+    const { tables: copies, lease_times: times } = row;
     const rowsOf = (table: CheckpointTable) => copies.find(({ name }) => name === table)?.rows ?? [];
     const rejection = members.restore(rowsOf('members').map(({ value }) => value));
     if (rejection !== undefined) return rejection;
     for (const table of RESTORED_TABLES) this.#restoreTable(table, rowsOf(table));
+    if (checkpoint.isProvisional) {
+      checkpoint.isProvisional = false;
+      this.#storage.put(
+        'lab',
+        checkpointKey(checkpoint),
+        encode('kvorumpb.Checkpoint', { ...row, is_provisional: false }),
+      );
+    }
     // Release later checkpoints: they depend on records, or a compaction, that are about to be undone.
     for (const other of [...this.#checkpoints.values()]) {
       if (other.revision > checkpoint.revision || other.compactRevision > checkpoint.compactRevision)

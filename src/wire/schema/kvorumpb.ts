@@ -25,6 +25,8 @@ export const kvorumpb = {
     cut_streams: [12, 'uint64', 'packed'],
     /** Sent with `keep`: the remaining lease times, which only the leader knows. */
     lease_times: [9, 'kvorumpb.LeaseTimes'],
+    /** Sent with `keep`: the checkpoint holds back no compaction until it is first restored. */
+    is_provisional: [20, 'bool'],
   },
   /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
@@ -69,6 +71,7 @@ export const kvorumpb = {
     compact_revision: [4, 'int64'],
     tables: [5, 'kvorumpb.CheckpointTable', 'repeated'],
     lease_times: [6, 'kvorumpb.LeaseTimes'],
+    is_provisional: [7, 'bool'],
   },
   'kvorumpb.CheckpointTable': { name: [1, 'string'], rows: [2, 'kvorumpb.CheckpointRow', 'repeated'] },
   'kvorumpb.CheckpointRow': { key: [1, 'bytes'], value: [2, 'bytes'] },

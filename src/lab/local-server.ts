@@ -1,0 +1,108 @@
+/** An HTTP server on loopback with a token, JSON bodies and the lab's errors. The lab and the pool each run one. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { listenAt } from '../host/endpoint/listening.js';
+import { checkHost } from './access.js';
+import { LabError, toLabError } from './error.js';
+import type { AnyBody } from './fields.js';
+
+const BODY_BYTES_MAX = 1_000_000;
+/** A query may hold a key of etcd's default request limit, percent-encoded. */
+const HEADER_BYTES_MAX = 5 << 20;
+const TOKEN_BYTES = 18;
+
+export interface LocalAddress {
+  readonly port: number;
+  readonly token: string;
+}
+
+export interface LocalServer extends LocalAddress {
+  /** URL for programs: `http://lab:TOKEN@127.0.0.1:PORT`. */
+  readonly url: string;
+  /** Stops listening, and closes all connections. */
+  close(): Promise<void>;
+}
+
+/** Serves a request whose Host header is valid, and must check its credentials. A rejection is sent as an error. */
+type Handler = (request: IncomingMessage, response: ServerResponse, url: URL) => Promise<void>;
+
+/** Listens at `address`, or on a free port with a new token. Rejects with StartError. */
+export async function serveLocally(handle: Handler, address?: LocalAddress): Promise<LocalServer> {
+  const token = address?.token ?? randomBytes(TOKEN_BYTES).toString('base64url');
+  let port = 0;
+  const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    checkHost(request.headers, port);
+    const { url: target = '/' } = request;
+    const base = `http://127.0.0.1:${port}`;
+    if (!URL.canParse(target, base)) throw new LabError(400, 'path', `invalid path ${target}`);
+    await handle(request, response, new URL(target, base));
+  };
+  const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
+    serve(request, response).catch((error: unknown) => sendError(response, error));
+  });
+  // Closing an idle connection races with the client's next POST, which the client cannot retry.
+  server.keepAliveTimeout = 0;
+  // The server must not keep the process alive; its owner controls that.
+  server.unref().on('connection', socket => socket.unref());
+  const wanted = { host: '127.0.0.1', port: address?.port ?? 0, secure: false };
+  await listenAt(wanted, 'listenClientUrls', async (host, candidate) => {
+    await once(server.listen(candidate, host), 'listening');
+    port = (server.address() as { port: number }).port;
+  });
+  return {
+    port,
+    token,
+    url: `http://lab:${token}@127.0.0.1:${port}`,
+    close: async () => {
+      const closed = new Promise(resolve => server.close(resolve));
+      server.closeAllConnections();
+      await closed;
+    },
+  };
+}
+
+export async function readBytes(request: IncomingMessage, bytesMax: number, remedy = ''): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  // Keep the connection open, so that the client receives the error for an oversized body.
+  for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new LabError(413, 'size', `request body must be at most ${bytesMax} bytes${remedy}`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+export async function readBody(request: IncomingMessage): Promise<AnyBody> {
+  const text = (await readBytes(request, BODY_BYTES_MAX)).toString();
+  if (text.trim() === '') return {};
+  let body: unknown;
+  try {
+    body = JSON.parse(text);
+  } catch {
+    throw new LabError(400, 'json', 'request body is not valid JSON');
+  }
+  if (typeof body === 'object' && body !== null && !Array.isArray(body)) return body as AnyBody;
+  throw new LabError(400, 'json', 'request body must be a JSON object, such as {"member":"m2"}');
+}
+
+function sendError(response: ServerResponse, error: unknown): void {
+  if (response.headersSent || response.destroyed) return void response.destroy();
+  const { status, code, message } = toLabError(error);
+  send(response, status, { error: { code, message } });
+}
+
+export function send(response: ServerResponse, status: number, value: unknown): void {
+  sendBody(response, status, `${JSON.stringify(value)}\n`, { 'Content-Type': 'application/json' });
+}
+
+export function sendBody(response: ServerResponse, status: number, body: string | Uint8Array, headers: object): void {
+  response.writeHead(status, {
+    ...headers,
+    'Content-Length': Buffer.byteLength(body),
+    'Cache-Control': 'no-store',
+    'X-Content-Type-Options': 'nosniff',
+  });
+  response.end(body);
+}
