@@ -4,7 +4,7 @@
  *
  *     node build.js
  */
-import { chmodSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findUninstalledPackages, LIB, MANIFEST, ROOT, TYPES } from './scripts/build/project.js';
 import { fingerprintSources, isBuildCurrent, recordBuild } from './scripts/build/staleness.js';
@@ -18,6 +18,8 @@ async function build() {
   for (const folder of [LIB, TYPES]) rmSync(folder, { recursive: true, force: true });
   const [bundled, inConsole] = await Promise.all([bundleAll(), bundleConsole(), emitDeclarations()]);
   for (const folder of [LIB, TYPES]) writeFileSync(join(folder, 'package.json'), '{"type":"commonjs"}\n');
+  // Without the underscore, `go test ./...` would take this folder of node_modules for a package of the user.
+  cpSync(join(ROOT, 'src/cli/fixture/templates'), join(LIB, '_templates'), { recursive: true });
   // Package managers link to these files, so they must be executable.
   for (const file of Object.values(MANIFEST.bin)) chmodSync(join(ROOT, file), 0o755);
   recordBuild(sources, [...bundled, ...inConsole]);

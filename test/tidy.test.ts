@@ -100,8 +100,10 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   'src/loader': ['src/loader'],
   'src/kubernetes': ['src/kubernetes', 'src/host', 'src/client', 'src/wire', 'src/runtime', 'src/base'],
   'src/testing': ['src/testing', 'src/runtime', 'src/base'],
+  'src/pool': ['src/pool', 'src/testing/core', 'src/lab', 'src/kubernetes', 'src/host', 'src/runtime', 'src/base'],
   'src/cli': [
     'src/cli',
+    'src/pool',
     'src/kubernetes',
     'src/loader',
     'src/lab',

@@ -29,6 +29,8 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   console: async () => (await import('./console/command.js')).consoleCommand,
   reclaim: async () => (await import('./reclaim/command.js')).reclaimCommand,
   exec: async () => (await import('./exec/command.js')).execCommand,
+  fixture: async () => (await import('./fixture/command.js')).fixtureCommand,
+  pool: async () => (await import('./pool/command.js')).poolCommand,
   member: async () => (await import('./member/command.js')).memberCommand,
   export: async () => (await import('./key-file/export.js')).exportCommand,
   import: async () => (await import('./key-file/import.js')).importCommand,
@@ -71,7 +73,8 @@ export async function main(args: readonly string[]): Promise<void> {
 }
 
 async function dispatch(given: readonly string[]): Promise<void> {
-  enableFlagNames();
+  // The callers of a pool send options, not flags.
+  if (given[0] !== 'pool') enableFlagNames();
   const args = await withCommandFirst(given);
   const forEtcd = argumentsForEtcd(process.argv[1] ?? '', args);
   if (forEtcd !== undefined) return await etcdCommand(forEtcd);

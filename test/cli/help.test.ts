@@ -9,12 +9,14 @@ import { consoleCommand } from '../../src/cli/console/command.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
 import { execCommand } from '../../src/cli/exec/command.js';
+import { fixtureCommand } from '../../src/cli/fixture/command.js';
 import { exportCommand } from '../../src/cli/key-file/export.js';
 import { importCommand } from '../../src/cli/key-file/import.js';
 import { kubernetesCommand } from '../../src/cli/kubernetes/command.js';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { migrateCommand, moveOutCommand } from '../../src/cli/migrate/command.js';
+import { poolCommand } from '../../src/cli/pool/command.js';
 import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { startHelp } from '../../src/cli/start/help.js';
@@ -34,6 +36,8 @@ const commands: Readonly<Record<string, Command>> = {
   console: consoleCommand,
   reclaim: reclaimCommand,
   exec: execCommand,
+  fixture: fixtureCommand,
+  pool: poolCommand,
   member: memberCommand,
   snapshot: snapshotCommand,
   export: exportCommand,
@@ -115,6 +119,7 @@ test('a mistyped subcommand or flag is rejected with a suggestion', async () => 
     ['member', ['lst'], /^unknown command member lst; did you mean list\?$/],
     ['member', ['--endpoint', 'x', 'list'], /^unknown flag --endpoint; did you mean --endpoints\?$/],
     ['snapshot', ['restor', 'x'], /^unknown command snapshot restor; did you mean restore\?$/],
+    ['fixture', ['pytets'], /^unknown command fixture pytets; did you mean pytest\?$/],
     ['bench', ['rnage'], /^unknown command bench rnage; did you mean range\?$/],
     ['dashboards', ['--uot', 'x'], /^unknown flag --uot; did you mean --out\?$/],
   ];

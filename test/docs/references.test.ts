@@ -139,6 +139,7 @@ async function readCliFlags(): Promise<Set<string>> {
     help(),
     help('status'),
     help('exec'),
+    help('pool'),
     ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(subcommand => help(subcommand)),
     ...['compact', 'defrag', 'reclaim', 'stop'].map(subcommand => help(subcommand)),
     help('member'),

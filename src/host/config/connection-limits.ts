@@ -59,7 +59,7 @@ export function connectionsPerListener(filesMax: number, members: number, listen
 }
 
 /** Returns the process's limit of open files, or Infinity if the system does not report it. */
-function openFilesMax(): number {
+export function openFilesMax(): number {
   return readSoftLimit('Max open files') ?? Number.POSITIVE_INFINITY;
 }
 

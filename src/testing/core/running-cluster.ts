@@ -15,7 +15,7 @@ import { type Baseline, takeSnapshot } from './baseline.js';
 import { ClusterLog } from './cluster-log.js';
 import { RecentRequests } from './recent-requests.js';
 
-type Scope = ReturnType<Cluster['internals']['openScope']>;
+export type Scope = ReturnType<Cluster['internals']['openScope']>;
 
 /** A cluster that has not recovered after this time is replaced. */
 const RECOVERY_TIMEOUT_MS = 20_000;
@@ -30,9 +30,9 @@ interface Saved {
 export class RunningCluster {
   readonly cluster: Cluster;
   readonly kubernetes: Kubernetes | undefined;
-  readonly log: ClusterLog | undefined;
+  readonly #log: ClusterLog | undefined;
   /** What the clients did during a test. Under Kubernetes, the cluster's only client is the API server. */
-  readonly requests: RecentRequests | ApiServerLog;
+  readonly #requests: RecentRequests | ApiServerLog;
   /** The endpoints at the start, before a test changed the membership. */
   readonly initialEndpoints: readonly string[];
   /** Belongs to no scope, and is not given to tests. */
@@ -47,8 +47,8 @@ export class RunningCluster {
   private constructor(cluster: Cluster, log: ClusterLog | undefined, kubernetes: Kubernetes | undefined) {
     this.cluster = cluster;
     this.kubernetes = kubernetes;
-    this.log = log;
-    this.requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
+    this.#log = log;
+    this.#requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
     this.initialEndpoints = cluster.endpoints;
     this.#client = cluster.internals.client();
   }
@@ -73,6 +73,11 @@ export class RunningCluster {
   /** Whether the cluster has a checkpoint of `baseline`. */
   has(baseline: Baseline): boolean {
     return this.#saved.some(saved => saved.baseline === baseline);
+  }
+
+  /** Returns the checkpoint of a baseline that the cluster {@link has}. */
+  checkpointOf(baseline: Baseline): Saved['checkpoint'] {
+    return (this.#saved.find(saved => saved.baseline === baseline) as Saved).checkpoint;
   }
 
   /** Clears all faults, and waits until every member has caught up. */
@@ -128,6 +133,19 @@ export class RunningCluster {
     throw new KvorumError('KVORUM_MEMBERS_DIVERGED', `the members' hashes differ (${list}); report this bug in kvorum`);
   }
 
+  /** Opens the scope of a test, and begins its report. */
+  beginTest(): Scope {
+    this.#log?.mark();
+    this.#requests.mark();
+    return this.cluster.internals.openScope();
+  }
+
+  /** Returns the cluster's log and its last requests since the test began, or an empty string if there are none. */
+  report(): string {
+    const title = this.kubernetes === undefined ? 'Cluster log' : 'kubernetes.cluster log';
+    return [this.#log?.read(title), this.#requests.read()].filter(Boolean).join('\n');
+  }
+
   /** Opens a scope that lasts until `closeSuiteScopes`. */
   openSuiteScope(): void {
     this.#suiteScopes.push(this.cluster.internals.openScope());
@@ -147,7 +165,7 @@ export class RunningCluster {
     try {
       await Promise.all([(this.kubernetes ?? this.cluster).close(), this.#disposals]);
     } finally {
-      this.log?.close();
+      this.#log?.close();
     }
   }
 
@@ -167,9 +185,7 @@ export class RunningCluster {
   }
 
   async #heal(): Promise<void> {
-    // The proxies of hooks stay open. Writes that they hold must not reach the next test.
-    for (const proxy of this.cluster.proxies) if (proxy.isCut) proxy.reset();
-    await Promise.all([this.cluster.healAll({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
+    await Promise.all([this.cluster.internals.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
   }
 
   /** Describes the members, as the host and as the cluster list them. Needs no quorum. */

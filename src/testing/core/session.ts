@@ -6,7 +6,7 @@ import type { Baseline } from './baseline.js';
 import { endedError, KubernetesSession } from './kubernetes-session.js';
 import { createLazyKubernetes, type KubernetesSource } from './lazy-kubernetes.js';
 import type { ClusterPool, Slot, StartingPoint } from './pool.js';
-import type { RunningCluster } from './running-cluster.js';
+import type { RunningCluster, Scope } from './running-cluster.js';
 
 async function acquire(pool: ClusterPool, { baseline, slot: preferred }: StartingPoint) {
   const slot = pool.reserve(baseline, preferred);
@@ -37,15 +37,13 @@ export class TestSession implements FixtureGetters {
   readonly running: RunningCluster;
   readonly #slot: Slot;
   readonly #kubernetes: KubernetesSession<TestSession>;
-  readonly #scope: ReturnType<Cluster['internals']['openScope']>;
+  readonly #scope: Scope;
 
   private constructor(slot: Slot, running: RunningCluster, kubernetes: KubernetesSession<TestSession>) {
     this.#slot = slot;
     this.#kubernetes = kubernetes;
     this.running = running;
-    this.#scope = running.cluster.internals.openScope();
-    running.log?.mark();
-    running.requests.mark();
+    this.#scope = running.beginTest();
   }
 
   static async begin(pool: ClusterPool, from: StartingPoint): Promise<TestSession> {
@@ -84,15 +82,9 @@ export class TestSession implements FixtureGetters {
 
   /** Returns the report for the failed test `name`, or an empty string if the test has ended or has done nothing. */
   report(name: string | undefined): string {
-    const log = this.#scope.isClosed ? '' : this.#readLogs();
+    if (this.#scope.isClosed) return '';
+    const log = [this.running.report(), this.#kubernetes.session?.report(undefined)].filter(Boolean).join('\n');
     return log === '' || name === undefined ? log : `Failed test: ${escapeLine(name)}\n\n${log}`;
-  }
-
-  /** Returns the cluster's log and its last requests since the test began. */
-  #readLogs(): string {
-    const { log, requests, kubernetes } = this.running;
-    const title = kubernetes === undefined ? 'Cluster log' : 'kubernetes.cluster log';
-    return [log?.read(title), requests.read(), this.#kubernetes.session?.report(undefined)].filter(Boolean).join('\n');
   }
 
   /** Closes the test's clients and returns the cluster to the pool. */

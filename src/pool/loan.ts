@@ -1,0 +1,79 @@
+/**
+ * The use of one cluster by one test.
+ *
+ * Invariant: every address that the test learns belongs to its loan, and is closed with it. The endpoints are those of
+ * a proxy, the lab has a new port and token, and the API server is behind a relay. A client that the test has leaked
+ * therefore cannot reach the cluster again.
+ */
+import { randomUUID } from 'node:crypto';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import type { ResourceScope } from '../host/cluster/resource-scope.js';
+import { ExtraAddress } from '../host/endpoint/extra-address.js';
+import { ProxyLink } from '../host/proxy/link.js';
+import { Relay } from '../host/proxy/relay.js';
+import type { Kubernetes } from '../kubernetes/types.js';
+import { openLab } from '../lab/server.js';
+import { realClock } from '../runtime/real-clock.js';
+import { portOf } from '../testing/core/options.js';
+import type { RunningCluster } from '../testing/core/running-cluster.js';
+import { INITIAL } from './clusters.js';
+import type { UsedPorts } from './used-ports.js';
+
+const PROXY_NAME = 'default';
+
+/** The response to `POST /clusters`. */
+export interface Loan {
+  readonly endpoints: readonly string[];
+  /** The lab's URL with its token. */
+  readonly lab: string;
+  /** Identifies the loan in `GET /clusters/ID/report`. */
+  readonly id: string;
+  /** The paths of the generated certificates, with the option `tls`. */
+  readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
+  /** The path of a kubeconfig, with the option `kubernetes`. */
+  readonly kubeconfig: string | undefined;
+}
+
+/** Opens the addresses for a test. They close with `scope`, which must be the open scope of the cluster. */
+export async function openLoan(running: RunningCluster, scope: ResourceScope, usedPorts: UsedPorts): Promise<Loan> {
+  const { cluster, kubernetes } = running;
+  const id = randomUUID();
+  const proxy = await cluster.proxy(PROXY_NAME);
+  const initial = running.checkpointOf(INITIAL);
+  const lab = await openLab(cluster, undefined, {
+    proxy,
+    initial,
+    kubernetes: kubernetes && { initial, checkpoint: () => kubernetes.checkpoint() },
+  });
+  scope.add(() => lab.close());
+  // The exit of the process would wait for a delayed fsync.
+  scope.add(() => cluster.members.map(member => member.disk({})));
+  const recordPorts = (): void => usedPorts.add(cluster.proxies.flatMap(({ endpoints }) => endpoints));
+  // An action can open further endpoints, and close them before the end of the test.
+  lab.onAction(recordPorts);
+  recordPorts();
+  const kubeconfig = kubernetes && (await relayApiServer(kubernetes, id, scope, usedPorts));
+  return { endpoints: proxy.endpoints, lab: lab.variable, id, tls: cluster.tls?.files, kubeconfig };
+}
+
+/** Opens a port that relays to the API server, and returns the path of a kubeconfig for that port. */
+async function relayApiServer(
+  { url, kubeconfig }: Kubernetes,
+  id: string,
+  scope: ResourceScope,
+  usedPorts: UsedPorts,
+): Promise<string> {
+  const link = new ProxyLink(PROXY_NAME, realClock);
+  const listener = new ExtraAddress({ host: '127.0.0.1', port: 0, secure: true });
+  await listener.open(undefined, socket => void new Relay(link, socket, portOf(url)));
+  const path = `${kubeconfig}-${id}`;
+  scope.add(() => {
+    listener.close();
+    link.reset();
+    return rm(path, { force: true });
+  });
+  const relayUrl = `https://127.0.0.1:${listener.address.port}`;
+  usedPorts.add([relayUrl]);
+  await writeFile(path, (await readFile(kubeconfig, 'utf8')).replace(url, relayUrl), { mode: 0o600 });
+  return path;
+}

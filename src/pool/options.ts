@@ -1,0 +1,48 @@
+/** Checks the body of `POST /clusters`: the options of `startCluster`, and `kubernetes`. */
+import { invalidOption } from '../base/start-error.js';
+import type { ClusterOptions } from '../host/config/options.js';
+import { resolveOptions } from '../host/resolve-options.js';
+import { checkKubernetesOptions } from '../kubernetes/options.js';
+import type { KubernetesOptions } from '../kubernetes/types.js';
+import { isRecord, mustBe } from '../runtime/value-rules.js';
+
+export interface LoanOptions {
+  readonly cluster: ClusterOptions;
+  /** Undefined for a cluster without Kubernetes. */
+  readonly kubernetes: KubernetesOptions | undefined;
+}
+
+const FREE_PORTS = 'each test gets free ports';
+const TEMPORARY_DATA = 'each cluster has temporary data; load data with initialKeys or fromSnapshot';
+
+/** The options that two clusters cannot share, with the reason for the error message. */
+const UNSUPPORTED: Readonly<Record<string, string>> = {
+  ports: FREE_PORTS,
+  nextFreePorts: FREE_PORTS,
+  listenClientUrls: FREE_PORTS,
+  advertiseClientUrls: FREE_PORTS,
+  listenMetricsUrls: FREE_PORTS,
+  initialMembers: FREE_PORTS,
+  founders: FREE_PORTS,
+  dataDir: TEMPORARY_DATA,
+  backupDir: TEMPORARY_DATA,
+  'kubernetes.port': FREE_PORTS,
+  'kubernetes.cluster': 'put the options of the cluster next to kubernetes',
+} satisfies { readonly [Name in keyof ClusterOptions | `kubernetes.${keyof KubernetesOptions}`]?: string };
+
+/** Throws StartError for an invalid option. As in `startCluster`, an option that is null counts as absent. */
+export function parseLoanOptions({ kubernetes: wanted, ...given }: Readonly<Record<string, unknown>>): LoanOptions {
+  if (typeof (wanted ?? false) !== 'boolean' && !isRecord(wanted)) {
+    throw invalidOption(`kubernetes ${mustBe('true or an object, as in {"manifests":["crd"]}', wanted)}`);
+  }
+  const kubernetes = wanted ? checkKubernetesOptions(wanted === true ? {} : wanted) : undefined;
+  const cluster: ClusterOptions = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== null));
+  const names = [...Object.keys(cluster), ...Object.keys(kubernetes ?? {}).map(name => `kubernetes.${name}`)];
+  const unsupported = names.find(name => Object.hasOwn(UNSUPPORTED, name));
+  if (unsupported !== undefined)
+    throw invalidOption(`cannot set ${unsupported} in a pool: ${UNSUPPORTED[unsupported]}`);
+  if (resolveOptions(cluster).log.outputs.includes('stdout')) {
+    throw invalidOption('cannot log to stdout in a pool, which prints its URL there; use stderr or a file');
+  }
+  return { cluster, kubernetes };
+}

@@ -1,0 +1,33 @@
+/** Starts `kvorum pool`, and borrows its clusters as the fixtures do. */
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { createInterface } from 'node:readline';
+import type { TestContext } from 'node:test';
+import type { Loan } from '../../src/pool/loan.js';
+import { type CommandOptions, startKvorum } from '../support/command.js';
+import { withDeadline } from '../support/wait.js';
+
+export interface BorrowedCluster extends Loan {
+  /** Returns the cluster to the pool. */
+  release(): void;
+}
+
+/** The pool ends with `t`. Without `t`, it ends with this process. */
+export async function startPool(t: TestContext | undefined, flags: readonly string[] = [], options?: CommandOptions) {
+  const command = startKvorum(t, ['pool', ...flags], options);
+  return { command, url: await command.waitForLine('http://', 'stdout') };
+}
+
+/** Rejects with the pool's error if it lends no cluster. Aborting `signal` closes the request. */
+export async function borrow(poolUrl: string, options: object, signal?: AbortSignal): Promise<BorrowedCluster> {
+  const sent = request(`${poolUrl}/clusters`, { method: 'POST', agent: false, ...(signal && { signal }) });
+  sent.on('error', () => {}).end(JSON.stringify(options));
+  const [response] = (await withDeadline(once(sent, 'response'), 'a cluster of the pool')) as [IncomingMessage];
+  const [line] = await once(
+    createInterface(response).on('error', () => {}),
+    'line',
+  );
+  const { error, ...loan } = JSON.parse(line);
+  if (error !== undefined) throw Object.assign(new Error(error.message), error, { status: response.statusCode });
+  return { ...loan, release: () => void sent.destroy() };
+}

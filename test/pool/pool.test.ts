@@ -1,0 +1,182 @@
+/** `kvorum pool` as a child process, over HTTP. long-fixtures.test.ts runs its clients in Go, Python and Java. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect as connectSocket } from 'node:net';
+import { after, type TestContext, test } from 'node:test';
+import { connect } from 'kvorum';
+import { isPortFree } from '../../src/host/endpoint/ports.js';
+import type { ClusterState, Leader } from '../../src/lab/responses.js';
+import { portOf } from '../../src/testing/core/options.js';
+import { requestLab } from '../lab/lab-request.js';
+import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
+import { needsPosix } from '../support/platform.js';
+import { NO_ELECTIONS } from '../support/timeouts.js';
+import { type BorrowedCluster, borrow, startPool } from './pool-client.js';
+
+const ONE_MEMBER = { ...NO_ELECTIONS, members: 1 };
+
+// With one cluster, a caller gets it only after the previous loan has ended.
+const pool = await startPool(undefined, ['--max-clusters=1']);
+after(() => pool.command.stop());
+
+function connectTo(t: TestContext, { endpoints }: Pick<BorrowedCluster, 'endpoints'>) {
+  const client = connect({ endpoints: [...endpoints] });
+  t.after(() => client.close());
+  return client;
+}
+
+async function act({ lab }: BorrowedCluster, name: string, post: object = {}): Promise<unknown> {
+  const { status, body } = await requestLab(lab, `/lab/${name}`, { post });
+  assert.equal(status, 200, JSON.stringify(body));
+  return body;
+}
+
+const readState = async ({ lab }: BorrowedCluster) => (await requestLab(lab, '/lab/state')).body as ClusterState;
+
+test('a returned cluster is reused with its initial data, and without the faults of the previous test', async t => {
+  const options = { ...NO_ELECTIONS, initialKeys: { mode: 'test' } };
+  const first = await borrow(pool.url, options);
+  await connectTo(t, first).put('mode', 'changed');
+  await act(first, 'checkpoint');
+  await act(first, 'proxy', { name: 'a' });
+  await act(first, 'inject', { method: 'Range', error: 'no-leader', always: true });
+  const { leader, members } = await readState(first);
+  const commitIndex = Math.max(...members.map(member => member.commitIndex));
+  for (const { name } of members) if (name !== leader) await act(first, 'pause', { member: name });
+  first.release();
+
+  const second = await borrow(pool.url, options);
+  t.after(second.release);
+  const state = await readState(second);
+  assert.ok(
+    state.members.every(member => member.state === 'running' && member.lastIndex > commitIndex),
+    'the same members run, and their logs have continued',
+  );
+  assert.deepEqual([state.rules, state.checkpoints, state.proxies.map(({ name }) => name)], [[], [], ['default']]);
+  const client = connectTo(t, second);
+  assert.equal((await client.get('mode'))?.value, 'test');
+  await client.put('mode', 'changed');
+  await act(second, 'reset');
+  assert.equal((await client.get('mode'))?.value, 'test');
+});
+
+test('every address that a test has learned is closed with its loan, and stays reserved', async t => {
+  const first = await borrow(pool.url, ONE_MEMBER);
+  const openProxy = async (name: string) => ((await act(first, 'proxy', { name })) as BorrowedCluster).endpoints;
+  const learned = new Set([
+    ...first.endpoints,
+    ((await requestLab(first.lab, '/lab/leader')).body as Leader).endpoint,
+    ...(await readState(first)).members.map(({ endpoint }) => endpoint),
+    ...(await connectTo(t, first).memberList()).flatMap(({ clientUrls }) => clientUrls),
+    ...(await openProxy('open')),
+    ...(await openProxy('closed')),
+  ]);
+  assert.equal(learned.size, 3);
+  await act(first, 'close-proxy', { name: 'closed' });
+  const leaked = connectTo(t, first);
+  const rule = (await act(first, 'inject', { method: 'Put', hold: true })) as { rule: number };
+  const write = assert.rejects(leaked.put('leaked', '1', { timeoutMs: 60_000 }));
+  await requestLab(first.lab, `/lab/held?rule=${rule.rule}&timeoutMs=60000`);
+  first.release();
+
+  const second = await borrow(pool.url, ONE_MEMBER);
+  t.after(second.release);
+  for (const port of [...learned, first.lab].map(portOf)) {
+    await assert.rejects(once(connectSocket(port, '127.0.0.1'), 'connect'), { code: 'ECONNREFUSED' });
+  }
+  for (const url of learned) assert.equal(await isPortFree(portOf(url)), false, url);
+  await write;
+  assert.equal(await connectTo(t, second).get('leaked'), undefined);
+});
+
+test('a cluster whose membership has changed is replaced', async t => {
+  const first = await borrow(pool.url, ONE_MEMBER);
+  await act(first, 'add', { learner: true });
+  assert.notEqual((await readState(first)).members[1]?.endpoint, '');
+  first.release();
+  const second = await borrow(pool.url, ONE_MEMBER);
+  t.after(second.release);
+  assert.equal((await connectTo(t, second).memberList()).length, 1);
+});
+
+test('the report has the requests of its own loan, and ends with that loan', async t => {
+  const readReport = ({ id }: BorrowedCluster) => {
+    const { origin, password } = new URL(pool.url);
+    return fetch(`${origin}/clusters/${id}/report`, { headers: { authorization: `Bearer ${password}` } });
+  };
+  const first = await borrow(pool.url, ONE_MEMBER);
+  await connectTo(t, first).put('earlier', '1');
+  first.release();
+  const second = await borrow(pool.url, ONE_MEMBER);
+  t.after(second.release);
+  await connectTo(t, second).put('later', '1');
+  assert.deepEqual((await (await readReport(second)).text()).match(/Put \w+/g), ['Put later']);
+  assert.equal((await readReport(first)).status, 404);
+});
+
+test('invalid options get status 400 with their cause, and use up no cluster', async () => {
+  const cases: readonly (readonly [options: object, cause: RegExp])[] = [
+    [{ members: 9 }, /^members must be/],
+    [{ membrs: 1 }, /did you mean members/],
+    [{ dataDir: 'data' }, /dataDir/],
+    [{ ports: [2379] }, /ports/],
+    [{ logOutputs: ['stdout'] }, /stdout/],
+    [{ initialKeys: 'missing.yaml' }, /missing\.yaml/],
+    [{ members: 1, fromSnapshot: 'missing.db' }, /missing\.db/],
+    [{ kubernetes: 'yes' }, /^kubernetes must be/],
+    [{ kubernetes: { cluster: {} } }, /kubernetes\.cluster/],
+    [[], /JSON object/],
+  ];
+  for (const [options, message] of cases) await assert.rejects(borrow(pool.url, options), { status: 400, message });
+  (await borrow(pool.url, { ...ONE_MEMBER, dataDir: null, kubernetes: false })).release();
+});
+
+test("the pool rejects a request without its token, from another origin or for another host's name", async () => {
+  assert.match(pool.url, /^http:\/\/lab:[\w-]{24}@127\.0\.0\.1:\d+$/);
+  const statusWith = async (headers: Record<string, string | undefined>) =>
+    (await requestLab(pool.url, '/clusters', { post: {}, headers })).status;
+  assert.equal(await statusWith({ authorization: undefined }), 401);
+  assert.equal(await statusWith({ origin: 'http://example.test' }), 403);
+  assert.equal(await statusWith({ host: 'example.test' }), 421);
+  assert.equal((await requestLab(pool.url, '/clusters')).status, 404);
+});
+
+test('callers beyond the limit get the cluster one at a time, although others give up meanwhile', async t => {
+  let holders = 0;
+  const use = async (index: number): Promise<void> => {
+    const gaveUp = new AbortController();
+    void borrow(pool.url, ONE_MEMBER, gaveUp.signal).catch(() => {});
+    await requestLab(pool.url, '/');
+    gaveUp.abort();
+    const cluster = await borrow(pool.url, ONE_MEMBER);
+    assert.equal(++holders, 1);
+    assert.equal((await connectTo(t, cluster).put('key', `${index}`)).revision, 2);
+    holders -= 1;
+    cluster.release();
+  };
+  await Promise.all([1, 2, 3, 4, 5].map(use));
+});
+
+test('a caller gets status 503 at the deadline, and the end of the input removes all data', async t => {
+  const directory = temporaryDirectory(t);
+  const env = { TMPDIR: directory, TEMP: directory, KVORUM_POOL_MAX_CLUSTERS: '2', KVORUM_POOL_TIMEOUT: '10ms' };
+  const { command, url } = await startPool(t, [], { env });
+  const [one, other] = await Promise.all([borrow(url, ONE_MEMBER), borrow(url, ONE_MEMBER)]);
+  await connectTo(t, one).put('key', '1');
+  assert.equal(await connectTo(t, other).get('key'), undefined);
+  await assert.rejects(borrow(url, ONE_MEMBER), { status: 503, code: 'busy' });
+  await act(one, 'pause', { member: 'm1' });
+  assert.equal(listTemporaryFiles(directory).length, 2);
+  command.child.stdin.end();
+  assert.deepEqual(await command.waitForExit(), { code: 0, signal: null, stdout: `${url}\n`, stderr: '' });
+  assert.deepEqual(listTemporaryFiles(directory), []);
+});
+
+test('the data of a pool are removed after kill -9', needsPosix('sends signals'), async t => {
+  const TMPDIR = temporaryDirectory(t);
+  const { command, url } = await startPool(t, [], { env: { TMPDIR } });
+  await borrow(url, ONE_MEMBER);
+  assert.equal(listTemporaryFiles(TMPDIR).length, 1);
+  await command.stop('SIGKILL');
+  assert.deepEqual(listTemporaryFiles(TMPDIR), []);
+});
