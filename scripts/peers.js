@@ -7,7 +7,7 @@
  * | ----------------------------------------- | ------------------------ | ------------------------------ |
  * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                     |
  * | etcd 3.7, etcdctl, etcdutl, the Go client | Go, by peers/go.mod      | node_modules/.cache/etcd       |
- * | Python clients, and Ruff                  | pip, by peers/*.txt      | node_modules/.cache/python     |
+ * | Python clients, pytest, Ruff and mypy     | pip, by peers/*.txt      | node_modules/.cache/python     |
  * | nginx                                     | apt, only unpacked       | node_modules/.cache/nginx      |
  * | Node.js 26, the newest supported release  | micromamba (conda-forge) | node_modules/.cache/node26     |
  * | Docker Compose, without an engine         | micromamba (conda-forge) | node_modules/.cache/compose    |
@@ -39,6 +39,7 @@ const DEBIAN_GROUPS = [
       'command -v g++',
       'command -v chromium',
       'command -v javac',
+      'command -v mvn',
       "python3 -c 'import ensurepip'",
     ],
     flags: [],
@@ -53,6 +54,7 @@ const DEBIAN_GROUPS = [
       'python3-venv',
       'chromium',
       'default-jdk-headless',
+      'maven',
     ],
   },
   {

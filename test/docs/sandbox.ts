@@ -14,6 +14,7 @@ export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   download: 'downloads from the internet; test/cli/kubernetes/install.test.ts runs this command against a local server',
   file: 'a file, which another test reads',
   foreground: 'runs until it is interrupted; test/cli/dashboards/long-up.test.ts runs this command',
+  languages: 'test/pool/long-fixtures.test.ts runs these blocks in the examples',
   long: 'a benchmark that takes minutes',
   machines: 'needs etcd on separate machines',
   packing: 'changes the checkout and a project next to it',

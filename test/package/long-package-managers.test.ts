@@ -100,7 +100,7 @@ async function followGuide(t: TestContext, { name, source, variables, files }: M
   };
   const [project, clone] = [join(directory, name, 'project'), join(directory, name, 'clone')];
   await mkdir(project, { recursive: true });
-  await cp(tarball, join(project, 'vendor', basename(tarball)));
+  await cp(tarball, join(project, 'third_party', basename(tarball)));
   const allFiles = {
     'package.json': JSON.stringify({ name: 'app', private: true, scripts: { test: 'node main.mjs' } }),
     'main.mjs': PROGRAM,
@@ -110,7 +110,7 @@ async function followGuide(t: TestContext, { name, source, variables, files }: M
   for (const [file, text] of Object.entries(allFiles)) await writeFile(join(project, file), text);
   await run(project, install);
   const commit = 'git -c user.name=t -c user.email=t@example.test commit --message=app';
-  for (const line of ['git init', 'git add .', 'git add -f vendor', commit, 'git clone . ../clone'])
+  for (const line of ['git init', 'git add .', 'git add -f third_party', commit, 'git clone . ../clone'])
     await run(project, line);
   await rm(project, { recursive: true });
   await run(clone, installInCi, { CI: 'true' });
