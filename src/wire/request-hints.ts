@@ -17,6 +17,11 @@ export interface RequestHints {
 export const INTERNAL_METADATA = 'kvorum-internal';
 /** Its value is `true`. */
 export const REVISION_FIRST_METADATA = 'kvorum-revision-first';
+/**
+ * Marks the lease calls of a client that renews a new lease at once, and all its leases on a new stream. Its value is
+ * `true`.
+ */
+export const PROMPT_RENEWALS_METADATA = 'kvorum-prompt-renewals';
 export const LOCK_NAME_METADATA = 'kvorum-lock-name-bin';
 
 /** Servers and proxies limit the size of headers. The beginning of a longer name still matches the rules on a prefix. */

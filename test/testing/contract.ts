@@ -86,6 +86,57 @@ export const WITH_ONE_LEADER: Contract = {
     }
   },
 
+  async 'advance keeps and expires the leases that keep and expire name, by key or by id'(cluster) {
+    const client = cluster.client();
+    const forms = [
+      (key: string) => key,
+      (key: string) => Buffer.from(key),
+      (_: string, id: bigint) => id,
+      (_: string, id: bigint) => id.toString(16),
+    ];
+    for (const [at, name] of forms.entries()) {
+      const [abandoned, held] = [await client.leaseGrant(TTL), await client.lease(TTL)];
+      await client.put('abandoned', '', { lease: abandoned });
+      await client.put('held', '', { lease: held });
+      const named = { keep: [name('abandoned', abandoned.id)], expire: [name('held', held.id)], clients: at % 2 === 0 };
+      assert.deepEqual((await cluster.advance({ seconds: 1, ...named })).expired, []);
+      assert.deepEqual(await cluster.advance({ seconds: TTL.ttlSeconds, ...named }), {
+        expired: [held.id],
+        keptAlive: [abandoned.id],
+      });
+      assert.equal(held.lost.aborted, true);
+      assert.deepEqual((await cluster.advance(TWO_TTLS)).expired, [abandoned.id]);
+    }
+  },
+
+  async 'with clients: true, a holder that is cut off does not give up a lease in keep'(cluster) {
+    const { lease } = await holdAndCutOff(cluster, CUTS.proxy!);
+    assert.deepEqual((await cluster.advance({ ...TWO_TTLS, clients: true, keep: [lease.id] })).expired, []);
+    assert.equal(lease.lost.aborted, false);
+  },
+
+  async 'advance passes no time if keep or expire names no lease, or both name the same'(cluster) {
+    const client = cluster.client();
+    const lease = await client.leaseGrant(TTL);
+    const hexadecimal = lease.id.toString(16);
+    await client.put('leased', '', { lease });
+    // A key takes precedence over the lease with that id.
+    await client.put(hexadecimal, '');
+    const invalid = [
+      ...['missing', '', 'abc', '0', hexadecimal, 0n, lease.id + 1n, 2n ** 64n, 1, null].map(name => ({
+        keep: [name],
+      })),
+      { expire: ['missing'] },
+      { expire: 'leased' },
+      { keep: ['leased'], expire: [lease.id] },
+    ];
+    for (const options of invalid) {
+      const advanced = cluster.advance({ ...TWO_TTLS, ...(options as object) });
+      await assert.rejects(advanced, { code: 'KVORUM_INVALID_OPTION' }, inspect(options));
+    }
+    assert.deepEqual(await client.leases(), [lease.id]);
+  },
+
   async 'advance tells a holder of each of many revoked leases'(cluster) {
     const [holder, other] = [cluster.client(), cluster.client()];
     const leases = await Promise.all(Array.from({ length: 300 }, () => holder.lease(TTL)));

@@ -16,6 +16,7 @@ import {
   encodeLockName,
   INTERNAL_METADATA,
   LOCK_NAME_METADATA,
+  PROMPT_RENEWALS_METADATA,
   REVISION_FIRST_METADATA,
   type RequestHints,
 } from '../../wire/request-hints.js';
@@ -30,6 +31,7 @@ import { Http2Code, RECYCLED, REFUSED, type Status } from './status.js';
 const STREAM_ID_MAX = 2 ** 31 - 3;
 /** `grpc-timeout` has at most eight digits. */
 const TIMEOUT_VALUE_MAX = 99_999_999;
+const LEASE_SERVICE_PATH = '/etcdserverpb.Lease/';
 
 const DROPPED: Status = { code: GrpcCode.Unavailable, message: 'Connection dropped' };
 const PING_TIMED_OUT: Status = { code: GrpcCode.Unavailable, message: 'Connection dropped: no response to a ping' };
@@ -110,6 +112,7 @@ export class Connection implements CallOwner {
     if (requireLeader === true) headers.hasleader = 'true';
     if (this.#settings.isInternal === true || hints?.isInternal === true) headers[INTERNAL_METADATA] = 'true';
     if (hints?.wantsRevisionFirst === true) headers[REVISION_FIRST_METADATA] = 'true';
+    if (path.startsWith(LEASE_SERVICE_PATH)) headers[PROMPT_RENEWALS_METADATA] = 'true';
     if (hints?.lockName !== undefined) headers[LOCK_NAME_METADATA] = encodeLockName(hints.lockName);
     if (timeoutMs !== undefined && timeoutMs < TIMEOUT_VALUE_MAX * 1000)
       headers['grpc-timeout'] = formatTimeout(timeoutMs);

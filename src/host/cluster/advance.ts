@@ -1,6 +1,7 @@
 /**
  * Advances the clock of leases, tokens and auto-compaction, from the expiry of one lease to the next. The leader runs
  * each step (member/calls/lab.ts); the host sends it the leases that the clients of the other members keep alive.
+ * Before the first step, third-party clients get the time that they need to show which leases they keep alive.
  *
  * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
  * still in a socket buffer.
@@ -9,11 +10,13 @@
 import { invalidOption } from '../../base/start-error.js';
 import type { LeaseHolder } from '../../client/channel.js';
 import { type Clock, nextRound, sleep } from '../../runtime/clock.js';
-import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
+import { anyOf, arrayOf, BOOLEAN, BYTES, ID, NUMBER } from '../../runtime/value-rules.js';
 import type { ClockOffset } from '../../transport/clock-offset.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
+import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
+import { findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
 import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
 import type { HostedMember } from './topology.js';
 
@@ -22,6 +25,14 @@ export interface ClusterClockContext<Member> {
   readonly clockOffset: ClockOffset;
   readonly membership: { readonly members: readonly Member[] };
   readonly tokens: HostAuth['tokens'];
+  /** Absent in a simulation, which has only kvorum's clients. */
+  readonly thirdPartyLeases?: ThirdPartyLeases;
+}
+
+/** One call of `advance`, from one clock offset to another. */
+interface Jump extends NamedLeases {
+  readonly fromMs: number;
+  readonly untilMs: number;
 }
 
 /** A hundred years. */
@@ -30,8 +41,18 @@ const SECONDS_MAX = 3_155_760_000;
 const ROUND_TRIP_MS_MAX = 1_000;
 /** How long clients are given to reopen their keep-alive streams after a member was lost. */
 const RECONNECT_MS = 200;
+/** How often the leader is asked whether the renewals of third-party clients have arrived. */
+const RENEWAL_POLL_MS = 25;
 
-const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({ seconds: NUMBER, clients: BOOLEAN });
+const LEASE_NAMES = arrayOf('keys or lease ids (bigints)', anyOf('a key or a lease id', BYTES, ID));
+const ADVANCE_OPTIONS = nullableRules<AdvanceOptions>({
+  seconds: NUMBER,
+  clients: BOOLEAN,
+  keep: LEASE_NAMES,
+  expire: LEASE_NAMES,
+});
+
+const NO_NAMED_LEASES: NamedLeases = { keep: new Set(), expire: new Set() };
 
 export class ClusterClock<Member extends HostedMember> {
   /** The cluster's own clients that keep a lease alive. */
@@ -53,10 +74,13 @@ export class ClusterClock<Member extends HostedMember> {
       throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);
     }
     const { clockOffset, tokens } = this.#context;
+    const names = { keep: [...(options.keep ?? [])], expire: [...(options.expire ?? [])] };
     return await this.#requests.enqueue(async () => {
       const fromMs = clockOffset.ms;
+      const untilMs = fromMs + Math.ceil(seconds * 1_000);
+      const named = names.keep.length + names.expire.length === 0 ? NO_NAMED_LEASES : await this.#findNamed(names);
       try {
-        return await this.#advanceBy(Math.ceil(seconds * 1_000), clients === true);
+        return await this.#jump({ ...named, fromMs, untilMs }, clients === true);
       } finally {
         if (tokens !== undefined) tokens.clockOffsetMs += clockOffset.ms - fromMs;
       }
@@ -66,6 +90,7 @@ export class ClusterClock<Member extends HostedMember> {
   /** Repeats the report of the last `advance` for the lease holders that a rule had cut off. Does not wait. */
   resendReport(): void {
     if (this.#isReportPending) for (const member of this.#members) this.#requests.post(member, reportRequestOf(member));
+    this.#context.thirdPartyLeases?.reportExpired();
   }
 
   /** Waits until every lease holder has the report of the last `advance`. The cluster must have no faults. */
@@ -81,28 +106,35 @@ export class ClusterClock<Member extends HostedMember> {
     return this.#context.membership.members;
   }
 
-  async #advanceBy(durationMs: number, movesClients: boolean): Promise<AdvanceResult> {
-    const { clock, clockOffset } = this.#context;
-    const untilMs = clockOffset.ms + durationMs;
+  #findNamed(names: LeaseNames): Promise<NamedLeases> {
+    const requests = this.#requests;
+    return requests.withLeader(leader => findNamedLeases(requests.clientOf(leader), names, requests.timeoutOf(leader)));
+  }
+
+  async #jump(jump: Jump, movesClients: boolean): Promise<AdvanceResult> {
+    const { clock, clockOffset, thirdPartyLeases } = this.#context;
     const expired: bigint[] = [];
     const keptAlive = new Set<bigint>();
     let settledFor: Member | undefined;
     const settle = async (leader: Member): Promise<void> => {
-      if (leader !== settledFor) await this.#settleClients(leader);
+      if (leader === settledFor) return;
+      await this.#settleClients(leader);
+      if (thirdPartyLeases?.mayRenew === true) await this.#awaitRenewals(thirdPartyLeases, leader, jump);
       settledFor = leader;
     };
     // The clients first, because in real time a holder also gives up before its lease expires and a successor begins.
-    if (movesClients) await this.#advanceClients(durationMs, settle);
-    while (clockOffset.ms < untilMs) {
+    if (movesClients) await this.#advanceClients(jump, settle);
+    while (clockOffset.ms < jump.untilMs) {
       const step = await this.#requests.withLeader(async leader => {
         await settle(leader);
-        return await this.#step(leader, untilMs);
+        return await this.#step(leader, jump);
       });
       for (const id of step.held) keptAlive.add(id);
       for (const id of step.expired) {
         expired.push(id);
         keptAlive.delete(id);
       }
+      thirdPartyLeases?.noteExpired(step.expired);
       if (step.wait_ms > 0n) await sleep(clock, Number(step.wait_ms));
     }
     this.#isReportPending = true;
@@ -110,7 +142,7 @@ export class ClusterClock<Member extends HostedMember> {
     return { expired, keptAlive: [...keptAlive] };
   }
 
-  async #advanceClients(durationMs: number, settle: (leader: Member) => Promise<void>): Promise<void> {
+  async #advanceClients(jump: Jump, settle: (leader: Member) => Promise<void>): Promise<void> {
     // The members may not list a lease that is granted from now on, but its client is connected.
     const holders = [...this.leaseHolders];
     const unrenewed = new Set(holders.flatMap(({ leaseIds }) => leaseIds));
@@ -118,8 +150,9 @@ export class ClusterClock<Member extends HostedMember> {
       await settle(leader);
       return await this.#listKeptAlive(this.#requests.topology.connectedTo(leader));
     });
-    for (const id of keptAlive) unrenewed.delete(id);
-    for (const holder of holders) holder.advance(durationMs, unrenewed);
+    for (const id of [...keptAlive, ...jump.keep]) unrenewed.delete(id);
+    for (const id of jump.expire) unrenewed.add(id);
+    for (const holder of holders) holder.advance(jump.untilMs - jump.fromMs, unrenewed);
   }
 
   /** Without this, a client would notice that its lease has ended only at its next renewal, in real time. */
@@ -132,6 +165,28 @@ export class ClusterClock<Member extends HostedMember> {
       if (expired.length > 0) await this.#roundTrip([member]);
     });
     for (const member of this.#members) if (!reached.includes(member)) requests.post(member, reportRequestOf(member));
+    const { clock, thirdPartyLeases } = this.#context;
+    if (thirdPartyLeases === undefined) return;
+    if (thirdPartyLeases.reportDelayMs > 0) await sleep(clock, thirdPartyLeases.reportDelayMs);
+    if (thirdPartyLeases.reportExpired()) await this.#roundTrip(reached);
+  }
+
+  /** Waits until no lease would expire unless the user has asked for it, or the clients have had their time. */
+  async #awaitRenewals(thirdPartyLeases: ThirdPartyLeases, leader: Member, jump: Jump): Promise<void> {
+    const { clock } = this.#context;
+    const startedMs = clock.nowMs();
+    for (;;) {
+      const { expired } = await this.#step(leader, jump, true);
+      const due = expired.filter(id => !jump.expire.has(id));
+      if (due.length === 0) return;
+      const connected = this.#requests.topology.connectedTo(leader);
+      // A paused member ends no stream, however much time passes.
+      for (const member of this.#members) {
+        if (!connected.includes(member) && !member.paused) thirdPartyLeases.failOver(member.name);
+      }
+      if (clock.nowMs() - startedMs >= thirdPartyLeases.graceMs(due)) return await this.#roundTrip(connected);
+      await sleep(clock, RENEWAL_POLL_MS);
+    }
   }
 
   /** Waits until the keep-alive streams at the members are those that the clients intend to have. */
@@ -153,9 +208,15 @@ export class ClusterClock<Member extends HostedMember> {
     await Promise.race([roundTrips, sleep(this.#context.clock, ROUND_TRIP_MS_MAX, { ref: false })]);
   }
 
-  async #step(leader: Member, untilMs: number): Promise<LabResponse> {
+  async #step(leader: Member, jump: Jump, isDryRun = false): Promise<LabResponse> {
     const followers = this.#requests.topology.connectedTo(leader).filter(member => member !== leader);
-    const pass = { until_ms: untilMs, held: await this.#listKeptAlive(followers) };
+    const held = await this.#listKeptAlive(followers);
+    const pass = {
+      until_ms: jump.untilMs,
+      held: [...held, ...jump.keep, ...(this.#context.thirdPartyLeases?.listKeptAlive() ?? [])],
+      ...(jump.expire.size > 0 && { unrenewed: [...jump.expire], from_ms: jump.fromMs }),
+      is_dry_run: isDryRun,
+    };
     return await this.#requests.send(leader, { pass, ...silentStreamsOf(leader) });
   }
 

@@ -31,6 +31,7 @@ import type { ClusterOptions } from '../config/options.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import { type Interception, inProcessClient } from '../endpoint/in-process.js';
+import { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import { Interceptor } from '../intercept/interceptor.js';
 import type { Rule, RuleOptions, Trace, TraceOptions } from '../intercept/types.js';
 import type { Log } from '../logger.js';
@@ -95,6 +96,9 @@ export class Cluster implements TestCluster {
   readonly #damage: DamageReport;
   readonly #proxies: Proxies;
   readonly #interceptor = new Interceptor(realClock, name => this.#proxies.find(name));
+  readonly #thirdPartyLeases: ThirdPartyLeases = new ThirdPartyLeases(realClock, name =>
+    this.#controls.topology.isReachable(name),
+  );
   readonly #ringReader: RingReader;
   readonly #mesh: Mesh;
   readonly #controls: ClusterControls<MemberSupervisor>;
@@ -140,7 +144,14 @@ export class Cluster implements TestCluster {
     const createMember = (identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor => {
       const context = { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads };
       const member = createSupervisor(
-        { ...context, damage: this.#damage, replacer: this.#replacer, interceptor: this.#interceptor, remote },
+        {
+          ...context,
+          damage: this.#damage,
+          replacer: this.#replacer,
+          interceptor: this.#interceptor,
+          thirdPartyLeases: this.#thirdPartyLeases,
+          remote,
+        },
         identity,
         endpoint,
       );
@@ -186,6 +197,7 @@ export class Cluster implements TestCluster {
       electionTimeoutMs,
       tokens: auth.tokens,
       interceptor: this.#interceptor,
+      thirdPartyLeases: this.#thirdPartyLeases,
       record,
       listProxies: () => this.proxies,
       isClosed: () => this.closed,

@@ -8,6 +8,7 @@ import { GrpcCode } from '../../wire/errors.js';
 import { findMember } from '../arguments.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
+import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { type HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MemberThreads } from '../member/thread.js';
@@ -33,6 +34,7 @@ export interface MemberContext {
   readonly damage: DamageReport;
   readonly replacer: Replacer;
   readonly interceptor: Interceptor;
+  readonly thirdPartyLeases: ThirdPartyLeases;
   readonly threads: MemberThreads;
   readonly remote: RemoteMembers | undefined;
 }
@@ -70,6 +72,7 @@ export function createSupervisor(
     },
     members: (appliedIndex, list, removedIds) => membership.onMemberTable(identity.id, appliedIndex, list, removedIds),
     interceptor: context.interceptor,
+    thirdPartyLeases: context.thirdPartyLeases,
     describeDamage: () => context.damage.errorFor(member).message,
     describeFailureRemedy: () => context.damage.failureRemedy(member),
     replaceMember: (name: string) => {

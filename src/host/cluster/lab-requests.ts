@@ -64,15 +64,23 @@ export class LabRequests<Member extends HostedMember> {
     throw new StartError('KVORUM_NO_LEADER', message, cause && { cause });
   }
 
-  /** Sends one request to `member`. The default timeout allows for a slow disk, and for a retry at another leader. */
+  /** Returns a client of `member` that needs no permissions and bypasses rules. */
+  clientOf(member: Member): EtcdClient {
+    return this.#context.memberClient(member.handle.port);
+  }
+
+  /** Returns the default timeout of a request. It allows for a slow disk, and for a retry at another leader. */
+  timeoutOf({ handle }: Member): CallOptions {
+    return { timeoutMs: 2 * (this.#context.electionTimeoutMs + handle.diskFaults.delayMs) };
+  }
+
+  /** Sends one request to `member`. */
   async send(member: Member, request: LabRequest, options?: CallOptions): Promise<LabResponse> {
-    const { port, diskFaults } = member.handle;
-    const timeout = options ?? { timeoutMs: 2 * (this.#context.electionTimeoutMs + diskFaults.delayMs) };
     const response = await callMember(
-      port,
+      member.handle.port,
       Method.Lab,
       encode('kvorumpb.LabRequest', request),
-      timeout,
+      options ?? this.timeoutOf(member),
       SERVER_CONTEXT,
     );
     return decode('kvorumpb.LabResponse', response);
@@ -99,7 +107,7 @@ export class LabRequests<Member extends HostedMember> {
 
   /** Resolves when `member` has applied everything that was committed before the call. */
   async confirmApplied(member: Member, options?: CallOptions): Promise<void> {
-    await this.#context.memberClient(member.handle.port).memberList(options);
+    await this.clientOf(member).memberList(options);
   }
 
   /**

@@ -27,6 +27,7 @@ import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import type { MemberFailure } from '../data/running-record.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
+import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { GrpcCounts } from '../grpc/counts.js';
 import type { Interceptor } from '../intercept/interceptor.js';
@@ -113,6 +114,7 @@ export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'mem
   /** Serves a client's request to replace a member. */
   readonly replaceMember: ReplaceMember;
   readonly interceptor: Interceptor;
+  readonly thirdPartyLeases: ThirdPartyLeases;
 }
 
 export class MemberSupervisor implements ClusterMember, HostedMember {
@@ -147,7 +149,14 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     identity: MemberIdentity,
     endpoint: Endpoint,
     logger: Logger,
-    { describeDamage, describeFailureRemedy, replaceMember, interceptor, ...callbacks }: SupervisorCallbacks,
+    {
+      describeDamage,
+      describeFailureRemedy,
+      replaceMember,
+      interceptor,
+      thirdPartyLeases,
+      ...callbacks
+    }: SupervisorCallbacks,
     createHandle: (callbacks: HandleCallbacks) => MemberHandle,
   ) {
     this.name = identity.name;
@@ -164,7 +173,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     this.whenRemoved = new Promise(resolve => {
       this.#resolveRemoved = resolve;
     });
-    endpoint.serve(this.handle, { memberName: this.name, replaceMember, interceptor });
+    endpoint.serve(this.handle, { memberName: this.name, replaceMember, interceptor, thirdPartyLeases });
   }
 
   get endpoint(): string {

@@ -121,13 +121,18 @@ export interface TestCluster {
    * alive through a member that the leader reaches, and is not cut off by its proxy; the others expire in their order.
    * A connected client has then been told which of its leases have expired or were revoked.
    *
+   * While a client other than kvorum's uses leases, the call waits 750 ms for its renewals before it lets a lease
+   * expire, and up to 2 s for a stream that a fault has broken. It does not wait for the leases in `keep` and `expire`.
+   *
    * The clock of Raft, requests and the network does not move. Without a leader, the call first waits for an election.
    *
-   * @param options - How much time passes, and whether it passes for the cluster's own clients too.
+   * @param options - How much time passes, which leases to keep or to expire, and whether the clients' time passes too.
    * @returns The leases that expired, and those that were kept alive.
-   * @throws {@link StartError} with `KVORUM_INVALID_OPTION` or `KVORUM_NO_LEADER`.
+   * @throws {@link StartError} with `KVORUM_INVALID_OPTION` or `KVORUM_NO_LEADER`. An entry of `keep` or `expire` that
+   * names no lease, and a lease in both, are invalid options; no time has passed then.
    * @example
    * const { expired } = await cluster.advance({ seconds: 600 });
+   * await cluster.advance({ seconds: 60, keep: ['services/a'], expire: ['services/b'] });
    */
   advance(options: AdvanceOptions): Promise<AdvanceResult>;
   /**
@@ -281,13 +286,27 @@ export interface AdvanceOptions {
    * @default false
    */
   readonly clients?: boolean | undefined;
+  /**
+   * Leases that survive, even if no client keeps them alive. An entry is a key that has the lease, or the lease's id. A
+   * string that is not an existing key may also be the id in hexadecimal.
+   *
+   * @default []
+   */
+  readonly keep?: readonly (string | Uint8Array | bigint)[] | undefined;
+  /**
+   * Leases that are not renewed, even if a client keeps them alive. Each expires if `seconds` reaches its remaining
+   * time, which is at most its TTL. The entries are as in {@link AdvanceOptions.keep}.
+   *
+   * @default []
+   */
+  readonly expire?: readonly (string | Uint8Array | bigint)[] | undefined;
 }
 
 /** The result of {@link TestCluster.advance}. */
 export interface AdvanceResult {
   /** The ids of the leases that expired, in the order of their expiry. */
   readonly expired: bigint[];
-  /** The ids of the leases that were renewed on the way, because a connected client keeps them alive. */
+  /** The ids of the leases that were renewed on the way, because a connected client keeps them alive or `keep` names them. */
   readonly keptAlive: bigint[];
 }
 

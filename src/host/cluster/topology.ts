@@ -119,6 +119,12 @@ export class Topology<Member extends HostedMember> {
     );
   }
 
+  /** Returns whether there is a leader with a quorum that exchanges messages with the member of that name. */
+  isReachable(name: string): boolean {
+    const leader = this.#leaderWithQuorum();
+    return leader !== undefined && this.connectedTo(leader).some(member => member.name === name);
+  }
+
   /** Returns the connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */
   keepingUpWith(leader: Member): Member[] {
     const slowMs = this.#context.electionTimeoutMs / 2;

@@ -48,6 +48,7 @@ import { openDeferred } from './deferred-call.js';
 import { inProcessClient } from './in-process.js';
 import { PacedCall } from './paced-call.js';
 import { StreamCall } from './stream-call.js';
+import type { ThirdPartyLeases } from './third-party-leases.js';
 
 /** What the endpoint needs of its member. */
 type ServedMember = Pick<MemberHandle, 'port' | 'serving' | 'gate'> & CheckingMember;
@@ -57,6 +58,7 @@ export interface ServingCluster {
   readonly memberName: string;
   readonly replaceMember: ReplaceMember;
   readonly interceptor: Interceptor;
+  readonly thirdPartyLeases: ThirdPartyLeases;
 }
 
 /** The gRPC service of one member's endpoint. */
@@ -70,6 +72,14 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
       const client = inProcessClient(() => port, { context: { principal }, auth });
       return openTrace(call, { access: new ReadAccess(() => [member], principal), client });
     }
+    if (cluster === undefined || (info.method !== Method.LeaseGrant && info.method !== Method.LeaseKeepAlive)) {
+      return intercept(call, info, principal);
+    }
+    // Outside the interceptor, because the failures that rules inject break streams too.
+    const service = (observed: Call): CallListener => intercept(observed, info, principal);
+    return cluster.thirdPartyLeases.observe(call, info.method, cluster.memberName, service);
+  };
+  const intercept = (call: Call, info: MethodInfo, principal: EncodedPrincipal): CallListener => {
     if (cluster?.interceptor.intercepts(info.method) !== true) return open(call, info, port, auth, principal, replace);
     const user = auth.users?.userOf(principal);
     const { peer } = call;

@@ -45,6 +45,8 @@ export interface CallProxy {
   readonly name: string;
   /** Whether nothing passes at present. */
   readonly isCut: boolean;
+  /** Number of times that the proxy has reset its connections. */
+  readonly resets: number;
   /** The proxy's URL for each member, by member id. */
   readonly clientUrls: ReadonlyMap<bigint, string>;
 }
@@ -71,6 +73,8 @@ export interface Peer extends PeerAddress {
   readonly proxy?: CallProxy | undefined;
   /** Closes the client's connection at once, as a network failure would. Absent if it has none. */
   readonly disconnect?: () => void;
+  /** Returns `closed` if the client has ended its connection, and `broken` if the server has. Absent if it has none. */
+  readonly connectionState?: () => 'open' | 'closed' | 'broken';
 }
 
 export interface Call {

@@ -102,7 +102,12 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
     if (source !== undefined) socket.once('close', () => sources?.release(source));
     const { address, port, proxy } = identifyClient(socket);
     const disconnect = (): void => void socket.destroy();
-    const peer = { address, port, source, commonName: commonNames.get(socket), proxy, disconnect };
+    const connectionState = () => {
+      if (socket.readableEnded || socket.errored) return 'closed';
+      return socket.destroyed ? 'broken' : 'open';
+    };
+    const commonName = commonNames.get(socket);
+    const peer: Peer = { address, port, source, commonName, proxy, disconnect, connectionState };
     const client = { peer, buffers: new MessageBuffers(receiveBytesMax) };
     clients.set(socket, client);
     return client;

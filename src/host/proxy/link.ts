@@ -52,6 +52,7 @@ export class ProxyLink implements CallProxy {
   readonly connections = new Set<LinkConnection>();
   /** The proxy's URL for each member. Empty in a simulation. */
   readonly clientUrls = new Map<bigint, string>();
+  resets = 0;
   #isCut = false;
   #delayMs = 0;
 
@@ -97,6 +98,7 @@ export class ProxyLink implements CallProxy {
   }
 
   reset(): void {
+    this.resets += 1;
     for (const connection of [...this.connections]) connection.reset();
   }
 

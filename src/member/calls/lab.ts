@@ -12,7 +12,8 @@
  *
  * Leases thus expire in order, and a client that observes one expiry can act before the next. A lease is kept alive
  * (`held` in the messages) if a client with an open keep-alive stream has renewed it within its TTL: that client would
- * have renewed it again, unless a proxy has cut it off.
+ * have renewed it again, unless a proxy has cut it off. The host adds the leases that it knows to be kept alive, and
+ * names those that the user wants to expire.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ClockOffset } from '../../transport/clock-offset.js';
@@ -123,7 +124,20 @@ export class LabCalls {
     }
     this.advanceClocks(this.#realMs);
     const held = new Set([...request.held, ...leases.keptAlive(this.#realMs, cutStreams)].filter(id => lessor.has(id)));
-    const { passMs, waitMs } = lessor.planTimeJump(Math.max(0, Number(request.until_ms) - this.#offsetMs), held);
+    for (const id of request.unrenewed) {
+      held.delete(id);
+      // Its client may have renewed it between two steps.
+      lessor.backdate(id, this.#offsetMs - Number(request.from_ms));
+    }
+    const maxMs = Math.max(0, Number(request.until_ms) - this.#offsetMs);
+    if (request.is_dry_run) {
+      // Otherwise a lease that only the host keeps alive could expire while the host waits.
+      for (const id of held) lessor.renew(id);
+      const expired = lessor.listExpiringWithin(maxMs).filter(id => !held.has(id));
+      call.reply(encode('kvorumpb.LabResponse', { expired }));
+      return;
+    }
+    const { passMs, waitMs } = lessor.planTimeJump(maxMs, held);
     if (waitMs > 0) {
       call.reply(encode('kvorumpb.LabResponse', { wait_ms: Math.ceil(waitMs) }));
       return;

@@ -65,7 +65,10 @@ const SPREAD_PER_SECOND = 750;
 const CHECKPOINT_REMAINING_MS_MIN = 300_000;
 const CHECKPOINTS_PER_CALL_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
-/** Time allowed for a client to open its keep-alive stream after its lease was granted or renewed. */
+/**
+ * Time allowed for a client to open its keep-alive stream after its lease was granted or renewed. The host allows more
+ * for the clients that need it (host/endpoint/third-party-leases.ts).
+ */
 const KEEP_ALIVE_GRACE_MS = 50;
 /** Maximum time allowed for a client to find a new leader. It is the election timeout, if that is shorter. */
 const FAILOVER_GRACE_MS_MAX = 1_000;
@@ -252,6 +255,24 @@ export class Lessor {
     }
     this.#expired = [];
     return { passMs, waitMs: 0 };
+  }
+
+  /** Returns the leases that expire within `ms` unless they are renewed. Primary only. */
+  listExpiringWithin(ms: number): bigint[] {
+    const isExpiring = ({ expiryMs }: Lease): boolean => expiryMs > this.#nowMs && expiryMs <= this.#nowMs + ms;
+    return [...this.#leases.values()].filter(isExpiring).map(({ id }) => id);
+  }
+
+  /**
+   * Takes back the time that renewals and promotions have given a lease in the last `ms`, because the lab was told to
+   * let it expire. This is the one exception to L1 and L2. Primary only.
+   */
+  backdate(id: bigint, ms: number): void {
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return;
+    // Past the grace period too, so that `planTimeJump` does not wait for its client.
+    const expiryMs = this.#nowMs + lease.ttlSeconds * 1_000 - ms - KEEP_ALIVE_GRACE_MS - 1;
+    if (expiryMs < lease.expiryMs) this.#extend(lease, expiryMs);
   }
 
   /** Makes the next `dueRevocations` scan regardless of the scan interval. Returns whether any lease is due. */

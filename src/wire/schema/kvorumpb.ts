@@ -50,7 +50,16 @@ export const kvorumpb = {
   'kvorumpb.TraceResponse': { json: [1, 'string'] },
   'kvorumpb.ForkMember': { id: [1, 'uint64'], directory: [2, 'string'] },
   /** Asks the leader to advance the clock offset toward `until_ms`. Clients of other members keep `held` alive. */
-  'kvorumpb.PassTime': { until_ms: [1, 'int64'], held: [3, 'int64', 'packed'] },
+  'kvorumpb.PassTime': {
+    until_ms: [1, 'int64'],
+    held: [3, 'int64', 'packed'],
+    /** The leases that are not renewed, even if a client keeps them alive. */
+    unrenewed: [4, 'int64', 'packed'],
+    /** The clock offset at which their TTL begins at the latest. */
+    from_ms: [5, 'int64'],
+    /** Leaves the clock as it is, and responds with the leases that would expire. */
+    is_dry_run: [6, 'bool'],
+  },
   'kvorumpb.LabResponse': {
     revision: [1, 'int64'],
     rejection: [2, 'string'],

@@ -294,6 +294,18 @@ test('a time jump ends when the next lease is due, even with a fractional clock'
   }
 });
 
+test('a backdated lease expires with its TTL, without the extension of a promotion or a wait for its client', () => {
+  const lessor = createPrimary();
+  lessor.grant(5n, 600n);
+  lessor.demote();
+  lessor.promote(50_000);
+  assert.deepEqual(lessor.listExpiringWithin(600_000), []);
+  lessor.backdate(5n, 0);
+  assert.deepEqual(lessor.listExpiringWithin(600_000), [5n]);
+  assert.equal(lessor.planTimeJump(600_000, new Set()).waitMs, 0);
+  lessor.check();
+});
+
 test('a time jump after a promotion waits about a second for clients, however long the election timeout is', () => {
   const lessor = createPrimary();
   lessor.grant(5n, 600n);
