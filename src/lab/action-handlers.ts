@@ -1,5 +1,7 @@
 /** The implementation of each action. Request bodies have already been validated against actions.ts. */
+import { StartError } from '../base/start-error.js';
 import type { Cluster, LinkFaults } from '../host/cluster/cluster.js';
+import { Cell } from '../transport/control.js';
 import type { ActionBody, ActionName } from './actions.js';
 import { formatLeaseId, parseLeaseId } from './encoding.js';
 import { findProxy } from './proxies.js';
@@ -36,9 +38,10 @@ export const ACTION_HANDLERS: ActionHandlers = {
     cluster.partition(...groups.map(group => group.map(name => findMember(cluster, name)))),
   heal: async ({ cluster }, { all }) => listInactiveAfter(cluster, all === true ? cluster.healAll() : cluster.heal()),
   disk: async ({ cluster }, { member, ...faults }) => findMember(cluster, member).disk(faults),
-  advance: async (context, { seconds }) => {
-    const { expired, keptAlive } = await context.cluster.advance({ seconds });
-    context.advancedSeconds += seconds;
+  advance: async (context, body) => {
+    const { cluster } = context;
+    const { expired, keptAlive } = await cluster.advance(body).catch(error => rethrowWithoutKeys(cluster, error));
+    context.advancedSeconds += body.seconds;
     return { ...leaseList('expired', expired), ...leaseList('keptAlive', keptAlive) };
   },
   checkpoint: ({ checkpoints }) => checkpoints.take(),
@@ -69,6 +72,13 @@ async function listInactiveAfter(cluster: Cluster, action: unknown): Promise<Pic
     down: members.filter(({ running }) => !running).map(({ name }) => name),
     paused: members.filter(({ paused }) => paused).map(({ name }) => name),
   };
+}
+
+/** The message of a failed action reaches every subscriber, so with authentication it must not quote a key. */
+function rethrowWithoutKeys(cluster: Cluster, error: unknown): never {
+  const isAuthEnabled = listMembers(cluster).some(({ handle }) => handle.cells.get(Cell.authEnabled) === 1);
+  if (!isAuthEnabled || !(error instanceof StartError)) throw error;
+  throw new StartError(error.code, error.message.replace(/ ".*"/, ''));
 }
 
 /** Returns the ids as the field `name`, and their number as `nameCount` if the list is truncated. */

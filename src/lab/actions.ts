@@ -5,7 +5,7 @@
  *
  * The server, `kvorum lab`, the OpenAPI document and the console all use this table.
  */
-import { CLIENT_ACTIONS } from './client-actions.js';
+import { CLIENT_ACTIONS, formatLiteral } from './client-actions.js';
 import { type Action, defineAction } from './define-action.js';
 import { type AnyBody, type BodyOf, type Fields, formatArguments } from './fields.js';
 
@@ -111,8 +111,25 @@ export const ACTIONS = {
   ),
   advance: defineAction(
     'advance the clock; leases without keep-alive expire',
-    { seconds: { kind: 'seconds', description: 'time to advance by' } },
-    ({ seconds }) => `await cluster.advance({ seconds: ${seconds} });`,
+    {
+      seconds: { kind: 'seconds', description: 'time to advance by' },
+      keep: {
+        kind: 'leases',
+        description: 'leases that survive, each by a key or else by its hexadecimal ID',
+        isOptional: true,
+        flag: 'keep',
+      },
+      expire: {
+        kind: 'leases',
+        description: 'leases that are not renewed, each by a key or else by its hexadecimal ID',
+        isOptional: true,
+        flag: 'expire',
+      },
+    },
+    ({ seconds, keep, expire }) => {
+      const options = { seconds, keep: keep && formatLiteral(keep), expire: expire && formatLiteral(expire) };
+      return `await cluster.advance(${formatObject(options)});`;
+    },
   ),
   checkpoint: defineAction(
     'create a checkpoint of the current state',

@@ -124,7 +124,8 @@ function formatRuleOptions(body: AnyBody): string {
   return `{ ${options.join(', ')} }`;
 }
 
-function formatLiteral(value: unknown): string {
+/** Formats a string, number or array as TypeScript. */
+export function formatLiteral(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(formatLiteral).join(', ')}]`;
   const json = escapeJson(JSON.stringify(value));
   return /^"[^'\\]*"$/.test(json) ? `'${json.slice(1, -1)}'` : json;

@@ -20,6 +20,8 @@ interface Values {
   permille: number;
   /** Lease ID in hexadecimal. */
   lease: string;
+  /** Keys that have a lease, or lease IDs in hexadecimal. The flag is repeated for each. */
+  leases: readonly string[];
   text: string;
   /** The name of a gRPC method, or several. */
   methods: string | readonly string[];
@@ -92,6 +94,12 @@ export const FIELD_KINDS: { readonly [Name in FieldKind]: Kind<Values[Name]> } =
     isValid: value => isText(value) && /^[0-9a-f]{1,16}$/i.test(value),
     format: text => text,
     parse: ([arg]) => arg,
+  },
+  leases: {
+    description: `a list of at most ${LIST_ITEMS_MAX} keys or hexadecimal lease IDs`,
+    isValid: value => isShortList(value) && value.every(isText),
+    format: names => names.map(posixQuote).join(' '),
+    parse: args => args,
   },
   count: {
     description: 'a non-negative integer',
@@ -193,8 +201,11 @@ export function formatArguments(fields: Fields, body: AnyBody): string[] {
     if (typeof value === 'string' && `${field}64` in fields && escapeLine(value) !== value) {
       return [`--${flag}64`, encodeBase64(value)];
     }
-    const formatted = FIELD_KINDS[kind].format(value as never);
-    if (flag === undefined) return [formatted];
-    return String(value).startsWith('-') ? [`--${flag}=${formatted}`] : [`--${flag}`, formatted];
+    const occurrences = kind === 'leases' ? (value as Values['leases']).map(name => [name]) : [value];
+    return occurrences.flatMap(each => {
+      const formatted = FIELD_KINDS[kind].format(each as never);
+      if (flag === undefined) return [formatted];
+      return String(each).startsWith('-') ? [`--${flag}=${formatted}`] : [`--${flag}`, formatted];
+    });
   });
 }

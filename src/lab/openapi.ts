@@ -35,6 +35,7 @@ const FIELD_SCHEMAS: Readonly<Record<FieldKind, Schema>> = {
   text: TEXT,
   methods: { oneOf: [METHOD, Type.Array(METHOD, { minItems: 1, maxItems: LIST_ITEMS_MAX })] },
   lease: Type.String({ pattern: '^[0-9a-fA-F]{1,16}$' }),
+  leases: Type.Array(Type.String({ minLength: 1 }), { maxItems: LIST_ITEMS_MAX }),
   groups: Type.Array(Type.Array(TEXT, { maxItems: LIST_ITEMS_MAX }), { maxItems: LIST_ITEMS_MAX }),
   milliseconds: Type.Integer({ minimum: 0 }),
   seconds: Type.Number({ exclusiveMinimum: 0 }),

@@ -11,6 +11,7 @@ const PLACEHOLDERS = {
   seconds: 'TIME',
   permille: 'PERCENT',
   lease: 'LEASE',
+  leases: 'KEY',
   text: 'TEXT',
   methods: 'METHOD,…',
   count: 'N',
@@ -27,13 +28,16 @@ export function toFlag(field: Field): Flag {
     kind: field.kind === 'boolean' ? 'boolean' : 'text',
     placeholder: placeholderOf(field),
     help: field.description,
+    ...(field.kind === 'leases' && { isRepeatable: true }),
   };
 }
 
 /** Parses the value of a field's flag. Returns undefined if it is absent or false. Throws StartError. */
 export function parseFlag({ kind, flag }: Field, given: unknown): unknown {
   if (given === undefined || given === false) return undefined;
-  const value = FIELD_KINDS[kind].parse([String(given)]);
+  const args = [given].flat().map(String);
+  if (args.length === 0) return undefined;
+  const value = FIELD_KINDS[kind].parse(args);
   if (value === undefined) throw invalidOption(`--${flag} must be ${FIELD_KINDS[kind].description}, got ${given}`);
   return value;
 }

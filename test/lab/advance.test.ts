@@ -1,0 +1,52 @@
+/** `keep` and `expire` of the lab's `advance`. test/testing/contract.ts has their meaning. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { labCommand } from '../../src/cli/lab/command.js';
+import { formatCommand, formatTypeScript } from '../../src/lab/actions.js';
+import { formatLeaseId } from '../../src/lab/encoding.js';
+import { startTestLab } from './lab-fixture.js';
+import { requestLab } from './lab-request.js';
+
+const TTL = { ttlSeconds: 3_600 } as const;
+
+test('lab advance takes a key or a lease ID for each --keep and --expire', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1 });
+  const client = cluster.client();
+  const [first, second, held] = [await client.leaseGrant(TTL), await client.leaseGrant(TTL), await client.lease(TTL)];
+  await client.put('a,b', '', { lease: first });
+  await client.put('held', '', { lease: held });
+  const args = ['advance', '1h', '--keep', 'a,b', '--keep', formatLeaseId(second.id), '--expire', 'held'];
+  assert.equal(await labCommand([...args, '--lab', lab.variable], { out() {}, error() {} }), 0);
+  assert.deepEqual(new Set(await client.leases()), new Set([first.id, second.id]));
+});
+
+test('with auth, advance finds keys without a login, and rejects an invalid entry without quoting its key', async t => {
+  const { cluster, lab, readState } = await startTestLab(t, { members: 1, bcryptCost: 4 });
+  const client = cluster.client();
+  const held = await client.lease(TTL);
+  await client.put('secret', '', { lease: held });
+  await client.put('secret/plain', '');
+  await client.user.add('root', 'pass');
+  await client.role.add('root');
+  await client.user.grantRole('root', 'root');
+  await client.auth.enable();
+  const advance = (lists: object) => requestLab(lab.variable, '/lab/advance', { post: { seconds: 3_600, ...lists } });
+  const entries = [['secret/missing'], ['secret/plain'], ['ff'], [''], [1], 'a', Array(101).fill('a')];
+  for (const lists of [...entries.map(keep => ({ keep })), { keep: ['secret'], expire: ['secret'] }]) {
+    const { status, body } = await advance(lists);
+    assert.equal(status, 400, JSON.stringify(lists));
+    assert.doesNotMatch(JSON.stringify(body), /secret/);
+  }
+  assert.equal((await readState()).clock.advancedSeconds, 0);
+  const { body } = await advance({ keep: [], expire: ['secret'] });
+  assert.deepEqual((body as { expired: string[] }).expired, [formatLeaseId(held.id)]);
+});
+
+test('advance with keep and expire is formatted as a command and as TypeScript', () => {
+  const body = { seconds: 60, keep: ['a b', '-c'], expire: ['1f'] };
+  assert.equal(formatCommand('advance', body), "kvorum lab advance 60s --keep 'a b' --keep=-c --expire 1f");
+  assert.equal(
+    formatTypeScript('advance', body),
+    "await cluster.advance({ seconds: 60, keep: ['a b', '-c'], expire: ['1f'] });",
+  );
+});
