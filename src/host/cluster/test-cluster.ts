@@ -306,7 +306,7 @@ export interface AdvanceOptions {
 export interface AdvanceResult {
   /** The ids of the leases that expired, in the order of their expiry. */
   readonly expired: bigint[];
-  /** The ids of the leases that were renewed on the way, because a connected client keeps them alive or `keep` names them. */
+  /** The ids of the leases that were renewed on the way, because a client keeps them alive or `keep` names them. */
   readonly keptAlive: bigint[];
 }
 
