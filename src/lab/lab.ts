@@ -249,11 +249,13 @@ export class Lab {
   }
 }
 
-function hideKeys({ key, key64, prefix, prefix64, ...others }: AnyBody): AnyBody {
+function hideKeys({ key, key64, prefix, prefix64, keep, expire, ...others }: AnyBody): AnyBody {
   return {
     ...others,
     ...((key ?? key64) !== undefined && { key: HIDDEN_KEY }),
     ...((prefix ?? prefix64) !== undefined && { prefix: HIDDEN_KEY }),
+    ...(keep !== undefined && { keep: [HIDDEN_KEY] }),
+    ...(expire !== undefined && { expire: [HIDDEN_KEY] }),
   };
 }
 
