@@ -3,7 +3,7 @@
  *
  *     start:      cluster -> API server -> CRDs -> controllers -> other manifests -> checkpoint
  *     checkpoint: let the controllers finish -> read the objects -> wait for the API server's informers
- *     reset:      pause the controllers -> revert the objects -> wait for the API server's informers -> resume
+ *     reset:      pause controllers -> revert owners, then the rest -> wait for the API server's informers -> resume
  *
  * Checkpoints and resets run one at a time.
  */
@@ -30,7 +30,7 @@ import { InformerBarrier } from './informer-barrier.js';
 import { applyManifests, groupByStage } from './manifests/apply.js';
 import { loadManifests, type ManifestInput } from './manifests/load.js';
 import { checkKubernetesOptions } from './options.js';
-import { resetTo } from './reset.js';
+import { type ResetParts, resetTo } from './reset.js';
 import type { Kubernetes, KubernetesOptions } from './types.js';
 import { DeadlineError, waitFor } from './wait.js';
 
@@ -128,7 +128,7 @@ class ControlPlane {
     const reset = (target?: Baseline): Promise<void> =>
       this.#run('the reset', cluster, signal => {
         baseline = target ?? baseline;
-        return this.#reset(store, baseline, barrier, signal);
+        return this.#reset({ store, api, baseline, barrier }, signal);
       });
     const { url, ca, token, files } = credentials;
     const visible = { kubeconfig: files.kubeconfig, url, version, cluster };
@@ -179,12 +179,12 @@ class ControlPlane {
     for (const controller of this.#controllers) await orAborted(controller.settle(signal), signal);
   }
 
-  async #reset(store: EtcdClient, baseline: Baseline, barrier: InformerBarrier, signal: AbortSignal): Promise<void> {
+  async #reset(parts: Omit<ResetParts, 'paused'>, signal: AbortSignal): Promise<void> {
     const forAll = (method: 'pause' | 'resume') =>
       orAborted(Promise.all(this.#controllers.map(controller => controller[method](signal))), signal);
     const paused = forAll('pause');
     try {
-      await resetTo({ store, baseline, barrier, paused }, signal);
+      await resetTo({ ...parts, paused }, signal);
     } catch (error) {
       await paused.catch(() => {});
       if (!this.#lifetime.signal.aborted) await forAll('resume').catch(() => {});

@@ -5,27 +5,33 @@ import type { EtcdClient } from '../client/client.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { Baseline, Differences } from './baseline.js';
 import { DEFINITIONS, finishDeletion, isBeingDeleted } from './definitions.js';
-import type { InformerBarrier } from './informer-barrier.js';
+import { type OwnerParts, revertOwners } from './owners.js';
 import { waitFor } from './wait.js';
 
 const PASSES_MAX = 50;
+/** Bounds the time for a long chain of owners, and for a client that keeps creating them. */
+const OWNER_LEVELS_MAX = 8;
 const KEYS_SHOWN_MAX = 3;
 
-export interface ResetParts {
-  readonly store: EtcdClient;
-  readonly baseline: Baseline;
-  readonly barrier: InformerBarrier;
+export interface ResetParts extends OwnerParts {
   /** Resolves when the controllers have no request in flight. The first pass does not wait for that. */
   readonly paused: Promise<unknown>;
 }
 
-export async function resetTo({ store, baseline, barrier, paused }: ResetParts, signal: AbortSignal): Promise<void> {
+export async function resetTo(parts: ResetParts, signal: AbortSignal): Promise<void> {
+  const { store, baseline, barrier, paused } = parts;
+  const compare = () => waitFor('the store', () => compareAfterDeletions(store, baseline, signal), { signal });
   // Idle controllers have paused by the next iteration of the event loop, and then one comparison suffices.
   const nextIteration = new Promise<false>(resolve => realClock.setImmediate(() => resolve(false)));
   const wasIdle = await Promise.race([paused.then(() => true), nextIteration]);
+  let levels = 0;
   for (let pass = 1; ; pass += 1) {
     if (pass === 2) await paused;
-    const differences = await waitFor('the store', () => compareAfterDeletions(store, baseline, signal), { signal });
+    let differences = await compare();
+    while (levels < OWNER_LEVELS_MAX && (await revertOwners(parts, differences, signal))) {
+      levels += 1;
+      differences = await compare();
+    }
     const keys = [...differences.added, ...differences.changed];
     if (keys.length === 0 && barrier.isEmpty && (wasIdle || pass > 1)) return;
     if (pass === PASSES_MAX) {

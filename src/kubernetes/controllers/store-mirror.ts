@@ -112,7 +112,7 @@ export class StoreMirror {
 }
 
 /** Checks what the graph relies on, because any client can write to etcd directly. */
-function isWellFormed({ apiVersion, metadata }: StoredObject): boolean {
+export function isWellFormed({ apiVersion, metadata }: StoredObject): boolean {
   const { uid, ownerReferences = [] } = metadata ?? {};
   const hasReferences = Array.isArray(ownerReferences) && ownerReferences.every(Boolean);
   return typeof apiVersion === 'string' && typeof uid === 'string' && hasReferences;
