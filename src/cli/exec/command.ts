@@ -8,6 +8,7 @@
  * temporary data. On Windows, the system terminates the command.
  */
 
+import { randomUUID } from 'node:crypto';
 import { invalidOption } from '../../base/start-error.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
@@ -118,6 +119,9 @@ function environmentFor(cluster: Cluster, urls: readonly string[], lab: LabServe
     ETCDCTL_KEY: key,
     ETCDCTL_USER: undefined,
     ETCDCTL_PASSWORD: undefined,
+    // Go's test cache misses the variables that TestMain reads, but always compares this one, whose unknown settings Go
+    // ignores. -count=1 in GOFLAGS would hide those of `go env -w`, and break a Makefile's `go build $(GOFLAGS)`.
+    GODEBUG: [process.env.GODEBUG, `kvorumrun=${randomUUID()}`].filter(Boolean).join(','),
   };
 }
 
