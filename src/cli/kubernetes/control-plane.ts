@@ -1,9 +1,11 @@
 /** The Kubernetes that `--kubernetes` runs on the cluster of `kvorum start` or `kvorum exec`. */
 import { delimiter, dirname } from 'node:path';
+import type { KeyValue } from '../../client/kv/results.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { findBinary } from '../../kubernetes/binaries/find.js';
 import { startControlPlane } from '../../kubernetes/control-plane.js';
-import type { Kubernetes, KubernetesOptions } from '../../kubernetes/types.js';
+import { DEFINITIONS } from '../../kubernetes/definitions.js';
+import type { Kubernetes, KubernetesCheckpoint, KubernetesOptions } from '../../kubernetes/types.js';
 import type { LabKubernetes } from '../../lab/checkpoints.js';
 import { findProgram, findProgramIn } from '../../runtime/programs.js';
 import { copyKubeconfig, kubeconfigPath, removeKubeconfig } from './kubeconfig-file.js';
@@ -72,7 +74,7 @@ export class ControlPlane {
     const options = { ...this.#options, apiServerFlags, cluster, signal: this.#closed.signal };
     const kubernetes = await startControlPlane(options, async () => cluster);
     this.#kubernetes = kubernetes;
-    const initial = await kubernetes.checkpoint();
+    const initial = warnOfLostDefinitions(await kubernetes.checkpoint(), cluster);
     if (savedPath !== undefined) await copyKubeconfig(kubernetes.kubeconfig, savedPath);
     this.#savedKubeconfig = savedPath;
     const { url, version, logFile, failed } = kubernetes;
@@ -91,6 +93,31 @@ export class ControlPlane {
       checkpoint: () => kubernetes.checkpoint(),
     };
   }
+}
+
+/**
+ * Makes the first reset warn if it deletes CRDs. A suite that installs them and takes no checkpoint otherwise fails in
+ * its second test, with an error that names neither the reset nor the remedy.
+ */
+function warnOfLostDefinitions(initial: KubernetesCheckpoint, cluster: Cluster): KubernetesCheckpoint {
+  let isFirst = true;
+  const warn = ({ kvs }: { readonly kvs: readonly KeyValue[] }): void => {
+    if (kvs.length === 0) return;
+    cluster.logger.warn(
+      { crds: kvs.map(({ key }) => key.slice(DEFINITIONS.length)) },
+      'the reset deletes the CRDs that were installed after the start; to keep them, ' +
+        'POST /lab/checkpoint after installing them, or pass them in --manifests',
+    );
+  };
+  const restore = async (): Promise<void> => {
+    using store = isFirst ? cluster.internals.client() : undefined;
+    isFirst = false;
+    const filter = { keysOnly: true, minCreateRevision: initial.revision + 1 };
+    // Not awaited, because only the reset has a deadline. The reset also reads before it deletes.
+    store?.getAll({ prefix: DEFINITIONS }, filter).then(warn, () => {});
+    await initial.restore();
+  };
+  return { revision: initial.revision, restore };
 }
 
 function describeEnvironment(kubeconfig: string, kubectl: string | undefined): NodeJS.ProcessEnv {

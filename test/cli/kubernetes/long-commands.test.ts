@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, test } from 'node:test';
+import { defineVersions } from '../../kubernetes/control-plane/dirty-test.js';
 import { assertNothingIsLeft, createProject, NEEDS_PROJECT, project, runScript, startScript } from './project.js';
 
 describe('exec --kubernetes', NEEDS_PROJECT, () => {
@@ -24,6 +25,20 @@ describe('exec --kubernetes', NEEDS_PROJECT, () => {
     const { code, stdout: out, stderr: error } = await startScript(t, command).waitForExit();
     assert.deepEqual([code, out], [3, 'true unset\na b\na b c d\na b c\n'], error);
     await assertNothingIsLeft();
+  });
+
+  test('the first reset without a checkpoint warns once of the CRDs that the command has installed', async t => {
+    for (const kind of ['Kept', 'Lost']) {
+      const plural = `${kind.toLowerCase()}s`;
+      const spec = { group: 'example.test', scope: 'Cluster', names: { plural, kind }, versions: defineVersions('a') };
+      const type = { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition' };
+      const definition = { ...type, metadata: { name: `${plural}.example.test` }, spec };
+      writeFileSync(join(project, `${plural}.json`), JSON.stringify(definition));
+    }
+    const script = 'for round in 1 2; do kubectl create -f losts.json; kvorum lab reset; done';
+    const command = `kvorum exec --kubernetes --members 1 --manifests kepts.json -- sh -ec '${script}'`;
+    const { code, stderr: error } = await startScript(t, command).waitForExit();
+    assert.deepEqual([code, error.match(/"crds":\[.*?\]/g)], [0, ['"crds":["losts.example.test"]']], error);
   });
 
   test('under --chaos, the API server meets the faults, and a command that retries passes', async t => {
