@@ -1,0 +1,50 @@
+/** Runs the Go instructions of docs/kubernetes.md in examples/go-operator, with the packed package. */
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { test } from 'node:test';
+import { pages } from '../docs/pages.js';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { installPackage } from '../support/installed-package.js';
+import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
+import { packageRoot } from '../support/package-root.js';
+import { requirePeer } from '../support/peers.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+
+const EXAMPLE = join(packageRoot, 'examples', 'go-operator');
+
+function listBlocks(language: string): string[] {
+  const blocks = pages.flatMap(page => page.blocks).filter(({ settings }) => settings.get('not-run') === 'example');
+  const texts = blocks.filter(block => block.language === language).map(({ text }) => text.trim());
+  assert.notEqual(texts.length, 0);
+  return texts;
+}
+
+test("the guide's Go code consists of excerpts of the Go operator's suite", () => {
+  const withoutIndentation = (text: string): string => text.replace(/^\t+/gm, '');
+  const suite = withoutIndentation(readFileSync(join(EXAMPLE, 'suite_test.go'), 'utf8'));
+  for (const text of listBlocks('go')) assert.ok(suite.includes(withoutIndentation(text)), text);
+});
+
+test("the Go operator example passes go vet and the guide's commands", NEEDS_KUBERNETES, async t => {
+  if (requirePeer(t, 'go') === undefined) return;
+  const directory = temporaryDirectory(t);
+  const cwd = join(directory, 'operator');
+  const bin = join(directory, 'bin');
+  cpSync(EXAMPLE, cwd, { recursive: true });
+  await installPackage(directory, 'module');
+  mkdirSync(bin);
+  symlinkSync(join(directory, 'node_modules/kvorum/dist/lib/src/cli/main.js'), join(bin, 'kvorum'));
+  const env = { ...KUBERNETES_ENVIRONMENT, PATH: [bin, process.env.PATH].join(delimiter) };
+  const run = async (command: string): Promise<string> => {
+    const options = { cwd, env, timeoutMs: SLOW_STEP_TIMEOUT_MS };
+    const { code, stdout, stderr } = await runCommand('/bin/sh', ['-ec', command], options);
+    assert.equal(code, 0, stdout + stderr);
+    return stdout;
+  };
+  await t.test('go vet', async () => void (await run('go vet ./...')));
+  for (const command of listBlocks('sh')) {
+    await t.test(command, async () => assert.match(await run(command), /^ok\s+example\.com\/operator\s+[\d.]+s$/m));
+  }
+});
