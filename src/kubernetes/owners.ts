@@ -91,7 +91,7 @@ interface WrittenOwner {
 
 /**
  * Watches the last owner of each kind from `revision`, which precedes the writes. The API server serves the watches of
- * one kind from one source, so those that were already open get the event no later than this one.
+ * one kind from one source, so those that were already open get the event before this one or with it.
  */
 async function waitForEvents(
   api: ApiClient,

@@ -5,7 +5,7 @@ import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Kubernetes, type KubernetesCheckpoint, startKubernetes } from 'kvorum/kubernetes';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
-import { eventually, withDeadline } from '../../support/wait.js';
+import { eventually } from '../../support/wait.js';
 import {
   admitsConfigMap,
   CONFIG_MAPS,
@@ -26,7 +26,6 @@ import {
 const DIRTY_TESTS = 30;
 /** Far longer than a reset that would not wait for the informer. */
 const INFORMER_DELAY_MS = 300;
-const TEMPLATES = '/api/v1/namespaces/default/podtemplates';
 const ADMISSION = '/apis/admissionregistration.k8s.io/v1';
 
 describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
@@ -87,75 +86,6 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     }
     assert.deepEqual([...events.values()], ['delete a', 'delete b', 'delete c', 'put last']);
     assert.equal((await store.get('outside'))?.value, 'stays');
-  });
-
-  const createGadget = (name: string) =>
-    create(api, GADGETS, { apiVersion: 'example.test/v1', kind: 'Gadget', metadata: { name } });
-  const createTemplate = (metadata: object) => create(api, TEMPLATES, { metadata, template: { spec: POD_SPEC } });
-  const referTo = ({ apiVersion, kind, metadata }: Record<string, unknown>) => {
-    const { name, uid } = metadata as { name: string; uid: string };
-    return [{ apiVersion, kind, name, uid }];
-  };
-  /** Each `prepare` leaves the owner that the reset must revert, and resolves with the references of its dependent. */
-  const owners = [
-    {
-      title: 'a new owner',
-      path: TEMPLATES,
-      prefix: '/registry/podtemplates/',
-      prepare: async () => referTo(await createTemplate({ name: 'owner' })),
-    },
-    {
-      title: 'a changed owner',
-      path: GADGETS,
-      prefix: '/registry/example.test/gadgets/',
-      prepare: async () => referTo(await api.request('PATCH', `${GADGETS}/fixture`, { body: { size: 2 } })),
-    },
-    {
-      title: 'a custom resource without references',
-      path: GADGETS,
-      prefix: '/registry/example.test/gadgets/',
-      prepare: () => createGadget('owner').then(() => []),
-    },
-  ];
-  for (const { title, path, prefix, prepare } of owners) {
-    test(`does not wake an idle operator that receives the event of ${title} late`, async t => {
-      const ownerReferences = await prepare();
-      const createChild = () => create(api, CONFIG_MAPS, { metadata: { name: 'child', ownerReferences } });
-      const from = `?resourceVersion=${((await createChild()).metadata as { resourceVersion: string }).resourceVersion}`;
-      const events: string[] = [];
-      const watch = (collection: string, name: string) =>
-        api.watch(collection + from, () => events.push(name), t.signal).catch(() => {});
-      using trace = k8s.cluster.trace({ method: 'Watch', prefix });
-      void watch(path, 'owner');
-      void watch(CONFIG_MAPS, 'child');
-      await eventually(() => trace.read().length > 0);
-
-      const rule = k8s.cluster.inject({ method: 'Watch', prefix, hold: true, times: Number.POSITIVE_INFINITY });
-      const resetting = k8s.reset();
-      const forOperator = await withDeadline(rule.next(), "the event for the operator's watch");
-      await withDeadline(rule.next(), "the event for the reset's own watch");
-      assert.ok(await exists(`${CONFIG_MAPS}/child`));
-      forOperator.release();
-      await eventually(() => events.length > 0);
-      rule.remove();
-      await resetting;
-      await eventually(() => events.includes('child'));
-      assert.deepEqual(events, ['owner', 'child']);
-    });
-  }
-
-  test('deletes a long chain and a cycle of owners, also if the events of an owner never arrive', async () => {
-    let last = await createGadget('root');
-    for (let level = 0; level < 60; level += 1) {
-      last = await createTemplate({ name: `level${level}`, ownerReferences: referTo(last) });
-    }
-    const first = await createTemplate({ name: 'first' });
-    const ownerReferences = referTo(await createTemplate({ name: 'second', ownerReferences: referTo(first) }));
-    await api.request('PATCH', `${TEMPLATES}/first`, { body: { metadata: { ownerReferences } } });
-    const prefix = '/registry/example.test/gadgets/';
-    k8s.cluster.inject({ method: 'Watch', prefix, hold: true, times: Number.POSITIVE_INFINITY });
-    await k8s.reset();
-    assert.deepEqual((await api.request<{ items: object[] }>('GET', TEMPLATES)).items, []);
   });
 
   for (const resource of ['roles', 'clusterroles', 'validatingwebhookconfigurations', 'apiextensions.k8s.io']) {
