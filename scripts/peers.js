@@ -7,6 +7,7 @@
  * | ----------------------------------------- | ------------------------ | ------------------------------ |
  * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                     |
  * | etcd 3.7, etcdctl, etcdutl, the Go client | Go, by peers/go.mod      | node_modules/.cache/etcd       |
+ * | controller-runtime                        | Go, by the Go operator   | Go's build cache               |
  * | Python clients, pytest, Ruff and mypy     | pip, by peers/*.txt      | node_modules/.cache/python     |
  * | nginx                                     | apt, only unpacked       | node_modules/.cache/nginx      |
  * | Node.js 26, the newest supported release  | micromamba (conda-forge) | node_modules/.cache/node26     |
@@ -17,7 +18,8 @@
  * Skips what is already installed. Attempts every step, and exits with code 1 if any of them failed. `npm ci` deletes
  * node_modules/.cache, so run this script after it.
  */
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -72,15 +74,17 @@ function succeeds(check) {
 }
 
 /**
- * Prints a command and runs it. Its standard output is discarded. Throws if it fails.
+ * Prints a command and runs it. Its standard output is discarded. Rejects if it fails.
  * @param {string[]} command
  * @param {string} [cwd]
  */
-function run(command, cwd) {
+async function run(command, cwd) {
   const [program = '', ...args] = command;
   console.log(`$ ${command.join(' ')}`);
-  const { error, status, signal } = spawnSync(program, args, { cwd, stdio: ['inherit', 'ignore', 'inherit'] });
-  if (error !== undefined) throw new Error(`cannot run ${program}: ${error.message}`);
+  const child = spawn(program, args, { cwd, stdio: ['inherit', 'ignore', 'inherit'] });
+  const [status, signal] = await once(child, 'exit').catch(error => {
+    throw new Error(`cannot run ${program}: ${error.message}`);
+  });
   if (status !== 0) throw new Error(`${program} exited with ${status ?? signal}`);
 }
 
@@ -89,32 +93,37 @@ function checkApt() {
   throw new Error('this system has no apt; see "Real peers" in CONTRIBUTING.md for the programs to install manually');
 }
 
-function installDebianPackages() {
+async function installDebianPackages() {
   checkApt();
   const missing = DEBIAN_GROUPS.filter(({ checks }) => !checks.every(succeeds));
   if (missing.length === 0) return;
-  run([...APT, 'update', '-qq']);
-  for (const { flags, packages } of missing) run([...APT, 'install', '-y', '-qq', ...flags, ...packages]);
+  await run([...APT, 'update', '-qq']);
+  for (const { flags, packages } of missing) await run([...APT, 'install', '-y', '-qq', ...flags, ...packages]);
 }
 
 /** Builds etcd's programs from their published modules. Go skips a program that is up to date. */
-function buildEtcd() {
+async function buildEtcd() {
   if (!succeeds('go version')) throw new Error('Go is not installed; etcd needs Go 1.26 or later');
   for (const [program, name] of Object.entries({ etcd: 'server', etcdctl: 'etcdctl', etcdutl: 'etcdutl' })) {
     const output = join(CACHE, 'etcd', 'bin', program);
-    run(['go', 'build', '-buildvcs=false', '-ldflags=-s', '-o', output, `go.etcd.io/etcd/${name}/v3`], MANIFESTS);
+    await run(['go', 'build', '-buildvcs=false', '-ldflags=-s', '-o', output, `go.etcd.io/etcd/${name}/v3`], MANIFESTS);
   }
 }
 
-function installPythonClients() {
+/** Fills Go's build cache. Compiling controller-runtime would take most of the time limit of a test. */
+async function compileOperator() {
+  await run(['go', 'vet', '.'], join(ROOT, 'examples', 'go-operator'));
+}
+
+async function installPythonClients() {
   const target = join(CACHE, 'python');
   const pip = join(target, 'bin', 'pip');
-  if (!existsSync(pip)) run(['python3', '-m', 'venv', target]);
-  run([pip, 'install', '--quiet', '--disable-pip-version-check', '-r', join(MANIFESTS, 'requirements.txt')]);
+  if (!existsSync(pip)) await run(['python3', '-m', 'venv', target]);
+  await run([pip, 'install', '--quiet', '--disable-pip-version-check', '-r', join(MANIFESTS, 'requirements.txt')]);
 }
 
 /** Unpacks nginx, because installing the package would start a system service on port 80. */
-function fetchNginx() {
+async function fetchNginx() {
   const target = join(CACHE, 'nginx');
   if (existsSync(join(target, 'usr', 'sbin', 'nginx'))) return;
   checkApt();
@@ -124,14 +133,14 @@ function fetchNginx() {
     // Since Debian 12, the program is in the package nginx, on which nginx-light depends.
     const download = ['apt-get', 'download', '-qq', 'nginx-light', 'nginx'];
     try {
-      run(download, staging);
+      await run(download, staging);
     } catch {
       // The package lists may be missing, or name a version that the mirror no longer has.
-      run([...APT, 'update', '-qq']);
-      run(download, staging);
+      await run([...APT, 'update', '-qq']);
+      await run(download, staging);
     }
-    for (const name of readdirSync(staging)) run(['dpkg', '-x', name, 'root'], staging);
-    run([join(staging, 'root', 'usr', 'sbin', 'nginx'), '-v']);
+    for (const name of readdirSync(staging)) await run(['dpkg', '-x', name, 'root'], staging);
+    await run([join(staging, 'root', 'usr', 'sbin', 'nginx'), '-v']);
     renameSync(join(staging, 'root'), target);
   } finally {
     rmSync(staging, { recursive: true, force: true });
@@ -144,16 +153,16 @@ function fetchNginx() {
  * @param {string | string[]} spec
  * @param {string} program - A program of the package, which shows that it is installed.
  */
-function fetchFromConda(folder, spec, program) {
+async function fetchFromConda(folder, spec, program) {
   const target = join(CACHE, folder);
   if (existsSync(join(target, 'bin', program))) return;
   if (!succeeds('micromamba --version')) throw new Error('micromamba is not installed');
-  run(['micromamba', 'create', '-q', '-y', '-p', target, '-c', 'conda-forge', ...[spec].flat()]);
+  await run(['micromamba', 'create', '-q', '-y', '-p', target, '-c', 'conda-forge', ...[spec].flat()]);
 }
 
-const STEPS = {
-  'Debian packages': installDebianPackages,
-  'etcd 3.7': buildEtcd,
+const COMPILATIONS = { 'etcd 3.7': buildEtcd, 'controller-runtime': compileOperator };
+
+const DOWNLOADS = {
   'Python clients': installPythonClients,
   nginx: fetchNginx,
   'Node.js 26': () => fetchFromConda('node26', 'nodejs=26', 'node'),
@@ -162,12 +171,20 @@ const STEPS = {
   Kubernetes: () => fetchFromConda('kubernetes', ['kubernetes-server=1.34', 'kubernetes-client=1.34'], 'kubectl'),
 };
 
-for (const [name, step] of Object.entries(STEPS)) {
-  try {
-    step();
-    console.log(`${name}: ready`);
-  } catch (error) {
-    console.error(`${name}: ${error instanceof Error ? error.message : error}`);
-    process.exitCode = 1;
+/** @param {Record<string, () => Promise<void>>} steps */
+async function runSteps(steps) {
+  for (const [name, step] of Object.entries(steps)) {
+    try {
+      await step();
+      console.log(`${name}: ready`);
+    } catch (error) {
+      console.error(`${name}: ${error instanceof Error ? error.message : error}`);
+      process.exitCode = 1;
+    }
   }
 }
+
+// First, because Go's builds use the C compiler.
+await runSteps({ 'Debian packages': installDebianPackages });
+// The downloads mostly wait for the network and the disk, so Go compiles meanwhile.
+await Promise.all([runSteps(COMPILATIONS), runSteps(DOWNLOADS)]);
