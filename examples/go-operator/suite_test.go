@@ -34,7 +34,7 @@ var (
 
 func TestMain(m *testing.M) {
 	if os.Getenv("KVORUM_LAB") == "" {
-		log.Fatal("KVORUM_LAB is not set; run: kvorum exec --kubernetes -- go test ./...")
+		log.Fatal("KVORUM_LAB is not set; run: kvorum exec --kubernetes -- go test .")
 	}
 	ctrl.SetLogger(zap.New())
 	env := &envtest.Environment{CRDDirectoryPaths: []string{"config/crd"}, ErrorIfCRDPathMissing: true}

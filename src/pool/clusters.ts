@@ -5,6 +5,7 @@
  * Invariants: a cluster has one user at a time. The clusters in use and the idle ones together stay within the limit.
  */
 import { StartError } from '../base/start-error.js';
+import { REGISTRY } from '../kubernetes/registry.js';
 import { LabError } from '../lab/error.js';
 import { createDeferred } from '../runtime/deferred.js';
 import { realClock } from '../runtime/real-clock.js';
@@ -22,6 +23,8 @@ export interface PooledCluster {
   /** The options in JSON. */
   readonly key: string;
   readonly running: RunningCluster;
+  /** The result of {@link describeUnrestoredData} at the start. */
+  readonly unrestored: string;
 }
 
 /** The state of a cluster after its start. */
@@ -37,6 +40,9 @@ const SYSTEM_FAILURES: readonly StartError['code'][] = [
   'KVORUM_START_FAILED',
   'KVORUM_UNSUPPORTED_ENVIRONMENT',
 ];
+
+/** The API server's only key outside its registry. */
+const COMPACTION_KEY = 'compact_rev_key';
 
 export class Clusters {
   readonly #limits: PoolLimits;
@@ -93,13 +99,13 @@ export class Clusters {
     const at = this.#idle.findLastIndex(idle => idle.key === key);
     const isFull = this.#inUse + this.#idle.length > this.#limits.clustersMax;
     const [previous] = at !== -1 || isFull ? this.#idle.splice(Math.max(at, 0), 1) : [];
-    if (previous?.key === key && (await previous.running.reset(INITIAL))) return previous;
+    if (previous?.key === key && (await reset(previous))) return previous;
     await previous?.running.close();
-    return { key, running: await start(options) };
+    return { key, ...(await start(options)) };
   }
 }
 
-async function start({ cluster, kubernetes }: LoanOptions): Promise<RunningCluster> {
+async function start({ cluster, kubernetes }: LoanOptions): Promise<Omit<PooledCluster, 'key'>> {
   const running = await RunningCluster.start(cluster, kubernetes).catch(error => {
     const isCausedByOptions = error instanceof StartError && !SYSTEM_FAILURES.includes(error.code);
     throw isCausedByOptions ? new LabError(400, 'value', error.message) : error;
@@ -107,11 +113,27 @@ async function start({ cluster, kubernetes }: LoanOptions): Promise<RunningClust
   try {
     await running.recover();
     await running.save(INITIAL, false);
-    return running;
+    return { running, unrestored: await describeUnrestoredData(running) };
   } catch (error) {
     await running.close();
     throw error;
   }
+}
+
+/** Returns false if the cluster has to be replaced instead. */
+async function reset({ running, unrestored }: PooledCluster): Promise<boolean> {
+  return (
+    (await running.reset(INITIAL)) && (await describeUnrestoredData(running).catch(() => undefined)) === unrestored
+  );
+}
+
+/** Returns a text that changes with the data that a reset leaves alone: under Kubernetes, users and all other keys. */
+async function describeUnrestoredData({ cluster, kubernetes }: RunningCluster): Promise<string> {
+  if (kubernetes === undefined) return '';
+  using client = cluster.internals.client();
+  const { kvs } = await client.getAll({ prefix: '' }, { keysOnly: true });
+  const others = kvs.filter(({ key }) => !key.startsWith(REGISTRY) && key !== COMPACTION_KEY);
+  return JSON.stringify([await client.auth.status(), others.map(({ key, modRevision }) => [key, modRevision])]);
 }
 
 function busyError({ clustersMax, timeoutMs }: PoolLimits): LabError {

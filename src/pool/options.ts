@@ -1,6 +1,7 @@
 /** Checks the body of `POST /clusters`: the options of `startCluster`, and `kubernetes`. */
 import { invalidOption } from '../base/start-error.js';
 import type { ClusterOptions } from '../host/config/options.js';
+import { OPTIONS } from '../host/config/schema.js';
 import { resolveOptions } from '../host/resolve-options.js';
 import { checkKubernetesOptions } from '../kubernetes/options.js';
 import type { KubernetesOptions } from '../kubernetes/types.js';
@@ -44,5 +45,6 @@ export function parseLoanOptions({ kubernetes: wanted, ...given }: Readonly<Reco
   if (resolveOptions(cluster).log.outputs.includes('stdout')) {
     throw invalidOption('cannot log to stdout in a pool, which prints its URL there; use stderr or a file');
   }
-  return { cluster, kubernetes };
+  // The default of `startKubernetes` is one member, but the fixtures' faults need a majority that survives.
+  return { cluster: kubernetes === undefined ? cluster : { members: OPTIONS.members.default, ...cluster }, kubernetes };
 }

@@ -1,6 +1,6 @@
 /** Runs the Go instructions of docs/kubernetes.md in examples/go-operator, with the packed package. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { pages } from '../docs/pages.js';
@@ -27,7 +27,7 @@ test("the guide's Go code consists of excerpts of the Go operator's suite", () =
   for (const text of listBlocks('go')) assert.ok(suite.includes(withoutIndentation(text)), text);
 });
 
-test("the Go operator example passes go vet and the guide's commands", NEEDS_KUBERNETES, async t => {
+test("the Go operator example passes the guide's commands, go vet, and with the fixture", NEEDS_KUBERNETES, async t => {
   if (requirePeer(t, 'go') === undefined) return;
   const directory = temporaryDirectory(t);
   const cwd = join(directory, 'operator');
@@ -43,8 +43,13 @@ test("the Go operator example passes go vet and the guide's commands", NEEDS_KUB
     assert.equal(code, 0, stdout + stderr);
     return stdout;
   };
-  await t.test('go vet', async () => void (await run('go vet ./...')));
+  // The guide's commands are for a project that has only the suite.
+  rmSync(join(cwd, 'parallel'), { recursive: true });
   for (const command of listBlocks('sh')) {
     await t.test(command, async () => assert.match(await run(command), /^ok\s+example\.com\/operator\s+[\d.]+s$/m));
   }
+  cpSync(join(EXAMPLE, 'parallel'), join(cwd, 'parallel'), { recursive: true });
+  await run('mkdir -p kvorumtest && kvorum fixture go > kvorumtest/kvorumtest.go');
+  await t.test('go vet', async () => void (await run('go vet ./...')));
+  await t.test('with the fixture', async () => assert.match(await run('go test -count=1 ./parallel'), /^ok\s/m));
 });

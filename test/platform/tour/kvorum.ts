@@ -1,5 +1,6 @@
 /** The installed package as the steps use it: its commands, its library and its JSON API. */
 import assert from 'node:assert/strict';
+import type { SpawnOptions } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
@@ -16,10 +17,10 @@ export const CONNECT_TIMEOUT_MS = 600_000;
 const RETRY_DELAY_MS = 200;
 
 /** Starts one of the package's commands. */
-export function startCommand(name: 'kvorum' | 'kvorum-etcd', args: readonly string[]): Child {
+export function startCommand(name: 'kvorum' | 'kvorum-etcd', args: readonly string[], options?: SpawnOptions): Child {
   const require = createRequire(import.meta.url);
   const { bin } = require('kvorum/package.json') as { bin: Record<typeof name, string> };
-  return startScript([join(dirname(require.resolve('kvorum/package.json')), bin[name]), ...args]);
+  return startScript([join(dirname(require.resolve('kvorum/package.json')), bin[name]), ...args], options);
 }
 
 /** Runs `kvorum`, checks its exit code, and resolves to its output. */

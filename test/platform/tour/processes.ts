@@ -29,7 +29,7 @@ export class Child {
   #hasEnded = false;
 
   constructor(args: readonly string[], options: SpawnOptions = {}) {
-    this.#process = spawn(process.execPath, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
+    this.#process = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'], ...options });
     children.add(this.#process);
     for (const stream of [this.#process.stdout, this.#process.stderr]) {
       stream?.setEncoding('utf8').on('data', (text: string) => {
@@ -53,6 +53,11 @@ export class Child {
     const status = await this.ended;
     assert.ok(status === exitCode, `exited with ${status} instead of ${exitCode}:\n${this.output}`);
     return this.output;
+  }
+
+  /** Closes the standard input of a process that was started with a pipe for it. */
+  endInput(): void {
+    this.#process.stdin?.end();
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {

@@ -87,6 +87,24 @@ export const COMMAND_STEPS = {
     assert.match(await kvorum(['exec', '--members', '1', '--', 'no-such-command'], 127), /command not found/);
   },
 
+  /** The pool ends with its input, although a cluster is lent, and its data go too. */
+  async pool() {
+    assert.match(await kvorum(['fixture', 'go']), /^package kvorumtest$/m);
+    const pool = startCommand('kvorum', ['pool'], { stdio: 'pipe' });
+    const [, token, address] = await pool.waitForOutput(/^http:\/\/lab:(\S+)@(\S+)\s/m);
+    const request = { method: 'POST', headers: { authorization: `Bearer ${token}` }, body: '{"members":1}' };
+    const reader = (await fetch(`http://${address}/clusters`, request)).body?.getReader();
+    reader?.closed.catch(() => {});
+    const { endpoints } = JSON.parse(new TextDecoder().decode((await reader?.read())?.value));
+    await put(endpoints[0], 'greeting', 'hello');
+    pool.endInput();
+    await pool.finish();
+    await eventually(
+      () => readdirSync(tmpdir()),
+      names => !names.some(name => /^kvorum-\d/.test(name)),
+    );
+  },
+
   async lab() {
     const { server } = await startServer(['--ephemeral', '--lab']);
     const [, lab = ''] = await server.waitForOutput(/KVORUM_LAB=(\S+)\s/);
