@@ -74,6 +74,7 @@ const THIRD_PARTY_FLAGS = new Set([
   'dial-timeout',
   'max-learners',
   'save-dev',
+  'global',
   // pnpm, Yarn, esbuild
   'frozen-lockfile',
   'dev',

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { formatCommand, formatTypeScript } from '../../src/lab/actions.js';
 import { formatLeaseId } from '../../src/lab/encoding.js';
+import { Lab } from '../../src/lab/lab.js';
 import { startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
 
@@ -20,7 +21,7 @@ test('lab advance takes a key or a lease ID for each --keep and --expire', async
   assert.deepEqual(new Set(await client.leases()), new Set([first.id, second.id]));
 });
 
-test('with auth, advance finds keys without a login, and rejects an invalid entry without quoting its key', async t => {
+test('with auth, advance finds keys without a login, and quotes them in no error and no event', async t => {
   const { cluster, lab, readState } = await startTestLab(t, { members: 1, bcryptCost: 4 });
   const client = cluster.client();
   const held = await client.lease(TTL);
@@ -38,6 +39,15 @@ test('with auth, advance finds keys without a login, and rejects an invalid entr
     assert.doesNotMatch(JSON.stringify(body), /secret/);
   }
   assert.equal((await readState()).clock.advancedSeconds, 0);
+  const observed = new Lab(cluster);
+  t.after(() => observed.close());
+  const events: unknown[] = [];
+  const requester = { etcdToken: undefined, signal: t.signal };
+  await observed.subscribe((event, data) => void (event === 'lab' && events.push(data)), null, requester);
+  await observed.runAction('advance', { seconds: 1, keep: ['secret'] }, requester);
+  await observed.runAction('advance', { seconds: 1, expire: ['secret'] }, requester);
+  assert.equal(events.length, 4);
+  assert.doesNotMatch(JSON.stringify(events), /secret/);
   const { body } = await advance({ keep: [], expire: ['secret'] });
   assert.deepEqual((body as { expired: string[] }).expired, [formatLeaseId(held.id)]);
 });
