@@ -261,11 +261,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     await this.#transitions.run(() => this.#ensureRunning());
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
     if (this.running && !this.paused) {
-      await Promise.race([
-        this.handle.ready,
-        this.handle.exited,
-        sleep(realClock, START_READY_TIMEOUT_MS, { ref: false }),
-      ]);
+      await Promise.race([this.handle.readyOrExited, sleep(realClock, START_READY_TIMEOUT_MS, { ref: false })]);
     }
     this.#rejectIfDamaged();
   }

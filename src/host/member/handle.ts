@@ -86,6 +86,7 @@ export class MemberHandle {
   #thread: MemberThread | undefined;
   #exited: Promise<void> = Promise.resolve();
   #ready: Promise<void> = Promise.resolve();
+  #readyOrExited: Promise<void> = Promise.resolve();
   #resolveReady: () => void = () => undefined;
   #incarnation = 0;
   #metrics = new MetricCells();
@@ -117,6 +118,11 @@ export class MemberHandle {
   /** Resolves when the member, since its last start, knows a leader and has published its attributes. */
   get ready(): Promise<void> {
     return this.#ready;
+  }
+
+  /** Resolves with the first of `ready` and `exited`. Each race of a caller would leak memory until the exit. */
+  get readyOrExited(): Promise<void> {
+    return this.#readyOrExited;
   }
 
   /** Resolves when the thread of the last start has exited. */
@@ -179,6 +185,7 @@ export class MemberHandle {
     this.#ready = new Promise(resolve => {
       this.#resolveReady = resolve;
     });
+    this.#readyOrExited = Promise.race([this.#ready, this.#exited]);
     this.#hostLinks = boot;
     this.port.attach(boot.fromHost, boot.toHost, this.#incarnation, this.#doorbell, this.#metrics);
     const report = await thread.start(boot);
