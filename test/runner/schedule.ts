@@ -26,7 +26,7 @@ export const CPU_BOUND = [
   'simulator',
   'package',
   'docs/long-blocks',
-  'docs/long-go',
+  'pool/long-fixtures',
   'cli/long-bench',
   'host/endpoint/long-large-puts',
   'host/grpc/long-one-connection',
