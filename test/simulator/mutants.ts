@@ -529,8 +529,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'only the newest checkpoint holds back compaction': {
     file: 'lab/checkpoints',
-    from: '...[...this.#checkpoints.values()].map(',
-    to: '...[...this.#checkpoints.values()].slice(-1).map(',
+    from: '...holding.map(',
+    to: '...holding.slice(-1).map(',
     by: ['invariant'],
     seed: 4,
   },
