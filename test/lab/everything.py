@@ -39,15 +39,16 @@ def leader(after=0):
 
 description = read('openapi')
 
-put('earlier', '1')
-act('reset')
 put('kept', '1')
 before = act('checkpoint')
 put('lost', '1')
 assert {item['key'] for item in read('keys')['items']} == {'kept', 'lost'}
 act('restore', checkpoint=before['checkpoint'])
+put('lost', '2')
+assert act('reset')['checkpoint'] == before['checkpoint']
 assert act('release')['checkpoint'] == before['checkpoint']
 assert read('state')['checkpoint'] is None
+assert requests.post(f'{lab}/lab/reset').json()['error']['code'] == 'kubernetes'
 assert [item['key'] for item in read('keys')['items']] == ['kept']
 assert [each['type'] for each in read('history', key='kept')['revisions']] == ['put']
 
