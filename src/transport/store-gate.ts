@@ -26,6 +26,9 @@ const GATE_BYTES = 16;
 /** The gate's name in the environment data. Not 'kvorum store gate', which older copies of the library overwrite. */
 export const STORE_GATE_KEY = 'kvorum shared store gate';
 
+/** The number of this thread's calls of `enter` without a `leave`. */
+let depth = 0;
+
 export class StoreGate {
   /** The state, a cell to block on forever, the owner, and the writers. */
   readonly #cells: Int32Array;
@@ -51,14 +54,19 @@ export class StoreGate {
     return new StoreGate(findGateMemory() ?? new SharedArrayBuffer(GATE_BYTES));
   }
 
-  /** Call before using a store. If the gate is shut, blocks until Node terminates the thread. */
+  /**
+   * Call before using a store. If the gate is shut, blocks until Node terminates the thread. A thread that is already
+   * inside passes, because the host waits for it to leave.
+   */
   enter(): void {
-    if ((Atomics.add(this.#cells, 0, 1) & SHUT) === 0) return;
+    depth += 1;
+    if ((Atomics.add(this.#cells, 0, 1) & SHUT) === 0 || depth > 1) return;
     this.leave();
     for (;;) Atomics.wait(this.#cells, 1, 0);
   }
 
   leave(): void {
+    depth -= 1;
     const before = Atomics.sub(this.#cells, 0, 1);
     assert((before & ~SHUT) > 0, 'store gate: leave without a matching enter');
     if (before === SHUT + 1) Atomics.notify(this.#cells, 0);

@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { runInNewContext } from 'node:vm';
 import { getEnvironmentData, setEnvironmentData, Worker } from 'node:worker_threads';
 import { STORE_GATE_KEY, StoreGate } from '../../src/transport/store-gate.js';
+import { withDeadline } from '../support/wait.js';
 
 const MODULE = new URL('../../src/transport/store-gate.js', import.meta.url).href;
 
@@ -36,4 +37,19 @@ test("a worker that hosts a cluster does not shut its parent's gate", async t =>
   const source = `import(${JSON.stringify(MODULE)}).then(({ StoreGate }) => StoreGate.forThreads().shut(0));`;
   assert.deepEqual(await once(new Worker(source, { eval: true, execArgv: [] }), 'exit'), [0]);
   assert.equal(gateState(), 0);
+});
+
+test('a thread that is inside a gate when it is shut can enter again, and leave', async t => {
+  const source = `import(${JSON.stringify(MODULE)}).then(({ StoreGate }) => {
+    const gate = StoreGate.forThreads();
+    gate.enter();
+    gate.shut(0);
+    gate.enter();
+    gate.leave();
+    gate.leave();
+    gate.shut(Infinity);
+  });`;
+  const worker = new Worker(source, { eval: true, execArgv: [] });
+  t.after(() => worker.terminate());
+  assert.deepEqual(await withDeadline(once(worker, 'exit'), 'the exit of the thread'), [0]);
 });
