@@ -31,7 +31,7 @@ test('the first proxy variable that is set names the proxy, with or without a sc
   assert.equal(findProxy(address, { HTTP_PROXY: 'proxy.test' }), undefined);
   const proxy = findProxy(address, { https_proxy: 'http://a:b%40@proxy.test' });
   assert.deepEqual(proxy, { host: 'proxy.test', port: 80, isSecure: false, credentials: 'a:b@' });
-  assert.equal(findProxy(address, { https_proxy: 'https://proxy.test' })?.port, 443);
+  assert.equal(findProxy(address, { https_proxy: 'https://tunnel.test' })?.port, 443);
 });
 
 test('no_proxy matches domains, addresses, subnets and ports as Go does', () => {
