@@ -1,16 +1,15 @@
 /** Runs the Go instructions of docs/kubernetes.md in examples/go-operator, with the packed package. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { pages } from '../docs/pages.js';
-import { runCommand } from '../support/command.js';
+import { FixtureProject } from '../pool/fixture-project.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { installPackage } from '../support/installed-package.js';
 import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePeer } from '../support/peers.js';
-import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
 const EXAMPLE = join(packageRoot, 'examples', 'go-operator');
 
@@ -29,27 +28,23 @@ test("the guide's Go code consists of excerpts of the Go operator's suite", () =
 
 test("the Go operator example passes the guide's commands, go vet, and with the fixture", NEEDS_KUBERNETES, async t => {
   if (requirePeer(t, 'go') === undefined) return;
-  const directory = temporaryDirectory(t);
-  const cwd = join(directory, 'operator');
-  const bin = join(directory, 'bin');
-  cpSync(EXAMPLE, cwd, { recursive: true });
-  await installPackage(directory, 'module');
-  mkdirSync(bin);
-  symlinkSync(join(directory, 'node_modules/kvorum/dist/lib/src/cli/main.js'), join(bin, 'kvorum'));
-  const env = { ...KUBERNETES_ENVIRONMENT, PATH: [bin, process.env.PATH].join(delimiter) };
-  const run = async (command: string): Promise<string> => {
-    const options = { cwd, env, timeoutMs: SLOW_STEP_TIMEOUT_MS };
-    const { code, stdout, stderr } = await runCommand('/bin/sh', ['-ec', command], options);
-    assert.equal(code, 0, stdout + stderr);
-    return stdout;
-  };
+  const project = await FixtureProject.create(t, 'go-operator');
+  const cwd = project.directory;
+  const bin = temporaryDirectory(t);
+  await installPackage(bin, 'module');
+  symlinkSync(join(bin, 'node_modules/kvorum/dist/lib/src/cli/main.js'), join(bin, 'kvorum'));
+  Object.assign(project.env, KUBERNETES_ENVIRONMENT, { PATH: [bin, process.env.PATH].join(delimiter) });
   // The guide's commands are for a project that has only the suite.
   rmSync(join(cwd, 'parallel'), { recursive: true });
   for (const command of listBlocks('sh')) {
-    await t.test(command, async () => assert.match(await run(command), /^ok\s+example\.com\/operator\s+[\d.]+s$/m));
+    await t.test(command, async () =>
+      assert.match(await project.run(command), /^ok\s+example\.com\/operator\s+[\d.]+s$/m),
+    );
   }
   cpSync(join(EXAMPLE, 'parallel'), join(cwd, 'parallel'), { recursive: true });
-  await run('mkdir -p kvorumtest && kvorum fixture go > kvorumtest/kvorumtest.go');
-  await t.test('go vet', async () => void (await run('go vet ./...')));
-  await t.test('with the fixture', async () => assert.match(await run('go test -count=1 ./parallel'), /^ok\s/m));
+  await project.run('mkdir -p kvorumtest && kvorum fixture go > kvorumtest/kvorumtest.go');
+  await t.test('go vet', async () => void (await project.run('go vet ./...')));
+  await t.test('with the fixture', async () =>
+    assert.match(await project.run('go test -count=1 ./parallel'), /^ok\s/m),
+  );
 });
