@@ -11,10 +11,9 @@ import type { ApiClient } from './api-client.js';
 import type { Baseline, Differences } from './baseline.js';
 import { groupKindOf, groupOf, type StoredObject } from './controllers/objects.js';
 import { Discovery, formatPath } from './controllers/resources.js';
-import { isWellFormed } from './controllers/store-mirror.js';
+import { toStoredObject } from './controllers/store-mirror.js';
 import type { InformerBarrier } from './informer-barrier.js';
 import { REGISTRY } from './registry.js';
-import { toPlainJson } from './values/data.js';
 import { decodeObject } from './values/decoder.js';
 import { waitFor } from './wait.js';
 
@@ -43,7 +42,8 @@ export async function revertOwners(
   const objects = new Map<string, StoredObject>();
   for (const { key, valueBytes, lease } of kvs) {
     // Only events have a lease.
-    const object = keys.has(key) && lease === 0n ? readObject(valueBytes) : undefined;
+    const decoded = keys.has(key) && lease === 0n ? decodeObject(valueBytes) : undefined;
+    const object = decoded && toStoredObject(decoded);
     if (object !== undefined) objects.set(key, object);
   }
   const owners = selectOwners(objects);
@@ -75,13 +75,6 @@ function selectOwners(objects: ReadonlyMap<string, StoredObject>): Map<string, S
       !listOwners(object).some(uid => present.has(uid)),
   );
   return new Map(owners.length < objects.size ? owners : []);
-}
-
-/** Returns the type and the metadata; undefined for a value that is encrypted, or is not an object. */
-function readObject(value: Uint8Array): StoredObject | undefined {
-  const fields = [...(decodeObject(value) ?? [])].filter(([name]) => ['apiVersion', 'kind', 'metadata'].includes(name));
-  const object = toPlainJson(new Map(fields)) as StoredObject;
-  return isWellFormed(object) ? object : undefined;
 }
 
 interface WrittenOwner {

@@ -1,12 +1,12 @@
 /** The implementation of each action. Request bodies have already been validated against actions.ts. */
+
+import { formatLeaseId, parseLeaseId } from '../base/lease-id.js';
 import { StartError } from '../base/start-error.js';
 import type { Cluster, LinkFaults } from '../host/cluster/cluster.js';
-import { Cell } from '../transport/control.js';
 import type { ActionBody, ActionName } from './actions.js';
-import { formatLeaseId, parseLeaseId } from './encoding.js';
 import { findProxy } from './proxies.js';
 import type { ActionEvent } from './responses.js';
-import { findMember, type LabContext, listMembers } from './state.js';
+import { findMember, isAuthEnabled, type LabContext, listMembers } from './state.js';
 
 /** Two lists of this many ids fit in a response. */
 const LEASE_IDS_MAX = 100_000;
@@ -76,8 +76,7 @@ async function listInactiveAfter(cluster: Cluster, action: unknown): Promise<Pic
 
 /** The message of a failed action reaches every subscriber, so with authentication it must not quote a key. */
 function rethrowWithoutKeys(cluster: Cluster, error: unknown): never {
-  const isAuthEnabled = listMembers(cluster).some(({ handle }) => handle.cells.get(Cell.authEnabled) === 1);
-  if (!isAuthEnabled || !(error instanceof StartError)) throw error;
+  if (!isAuthEnabled(cluster) || !(error instanceof StartError)) throw error;
   throw new StartError(error.code, error.message.replace(/ ".*"/, ''));
 }
 

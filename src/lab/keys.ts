@@ -1,11 +1,12 @@
 /** Paginated key listings, searches and key history. The work for a page has a bound, whatever the number of keys. */
 import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
+import { formatLeaseId } from '../base/lease-id.js';
 import type { EtcdClient, KeyValue } from '../client/client.js';
 import { parseRange } from '../client/kv/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import type { KeyRevision } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
-import { decodeField, encodeField, formatLeaseId } from './encoding.js';
+import { decodeField, encodeField } from './encoding.js';
 import { LabError } from './error.js';
 import { clampLimit, PageBudget } from './page-budget.js';
 import { createPreview, findText } from './preview.js';

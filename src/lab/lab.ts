@@ -9,7 +9,6 @@ import type { ReadAccess } from '../host/auth/read-access.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
-import { Cell } from '../transport/control.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
 import {
   ACTIONS,
@@ -46,7 +45,7 @@ import {
 } from './queries.js';
 import type { ClusterState, ImportReport, LabEventListener } from './responses.js';
 import { Rules } from './rules.js';
-import { findMember, findServingMember, type LabContext, listMembers, readState } from './state.js';
+import { findMember, findServingMember, isAuthEnabled, type LabContext, listMembers, readState } from './state.js';
 import { listLeases, listWatchers } from './watchers.js';
 import { WriteSampler } from './writes.js';
 
@@ -158,7 +157,7 @@ export class Lab {
     // Resolve IDs to names, because generated code refers to members by name.
     const body = mapMembers(ACTIONS[name].fields, given, member => findMember(this.cluster, member).name);
     this.#lastActionId += 1;
-    const shown = this.#isAuthEnabled() ? hideKeys(body) : body;
+    const shown = isAuthEnabled(this.cluster) ? hideKeys(body) : body;
     const step = { id: this.#lastActionId, verb: name, body: shown };
     const details = { at: realClock.wallMs(), cli: formatCommand(name, shown), ts: formatTypeScript(name, shown) };
     this.#events.emit('lab', { ...step, phase: 'begun', ...details });
@@ -239,13 +238,9 @@ export class Lab {
 
   /** The log reveals every key, so with auth enabled the user must have read permission for the whole key space. */
   async #checkFullReadAccess(requester: RequestContext): Promise<void> {
-    if (!this.#isAuthEnabled()) return;
+    if (!isAuthEnabled(this.cluster)) return;
     const client = await this.#clientFor(requester);
     await client.getAll({ prefix: '' }, { limit: 1, keysOnly: true, serializable: true });
-  }
-
-  #isAuthEnabled(): boolean {
-    return listMembers(this.cluster).some(({ handle }) => handle.cells.get(Cell.authEnabled) === 1);
   }
 }
 

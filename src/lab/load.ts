@@ -4,6 +4,8 @@
  * Each run overwrites a few keys under a prefix of its own. The keys are attached to a lease, so that they disappear
  * even if the process is killed. Their history remains until the user compacts, so a run ends at half of the quota.
  */
+
+import { formatLeaseId } from '../base/lease-id.js';
 import { ClosedError, type EtcdClient, EtcdError, GrpcCode } from '../client/client.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { SerialQueue } from '../host/cluster/serial-queue.js';
@@ -14,7 +16,6 @@ import { realClock } from '../runtime/real-clock.js';
 import { quotaBytesDefault } from '../transport/control.js';
 import { Scalar } from '../transport/metric-cells.js';
 import { type ActionBody, LOAD_LIMITS } from './actions.js';
-import { formatLeaseId } from './encoding.js';
 import { LabError } from './error.js';
 import type { LoadState } from './responses.js';
 

@@ -61,6 +61,10 @@ export function endpointOf(member: MemberSupervisor, proxy: ClusterProxy | undef
   return proxy === undefined ? member.endpoint : (proxy.endpointOf(member.id) ?? '');
 }
 
+export function isAuthEnabled(cluster: Pick<Cluster, 'members'>): boolean {
+  return listMembers(cluster).some(({ handle }) => handle.cells.get(Cell.authEnabled) === 1);
+}
+
 /** Returns the current leader, if one is known. */
 export function findLeader(cluster: Pick<Cluster, 'members' | 'leader'>): MemberSupervisor | undefined {
   const leader = cluster.leader();

@@ -1,12 +1,13 @@
 /** Lists the watchers of each member with their lag, and the leases with their attached keys. */
 import { compareBytes, equalBytes, isOpenEnded } from '../base/bytes.js';
+import { formatLeaseId, parseLeaseId } from '../base/lease-id.js';
 import type { EtcdClient } from '../client/client.js';
 import { parseRange } from '../client/kv/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { formatPeerAddress } from '../host/grpc/call.js';
 import type { WatcherView } from '../transport/control.js';
 import { Scalar } from '../transport/metric-cells.js';
-import { encodeField, formatLeaseId, parseLeaseId } from './encoding.js';
+import { encodeField } from './encoding.js';
 import { clampLimit, PageBudget } from './page-budget.js';
 import type { QueryParams } from './queries.js';
 import type { Lease, LeasePage, WatchedRange, Watcher, WatcherPage } from './responses.js';

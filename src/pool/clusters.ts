@@ -90,8 +90,12 @@ export class Clusters {
 
   #admitNext(): void {
     const [admit] = this.#waiting;
-    if (admit === undefined) this.#inUse -= 1;
-    else if (this.#waiting.delete(admit)) admit();
+    if (admit === undefined) {
+      this.#inUse -= 1;
+    } else {
+      this.#waiting.delete(admit);
+      admit();
+    }
   }
 
   async #prepare(options: LoanOptions): Promise<PooledCluster> {

@@ -1,9 +1,9 @@
 /** `keep` and `expire` of the lab's `advance`. test/testing/contract.ts has their meaning. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { formatLeaseId } from '../../src/base/lease-id.js';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { formatCommand, formatTypeScript } from '../../src/lab/actions.js';
-import { formatLeaseId } from '../../src/lab/encoding.js';
 import { Lab } from '../../src/lab/lab.js';
 import { startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';

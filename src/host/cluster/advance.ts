@@ -10,6 +10,7 @@
 import { invalidOption } from '../../base/start-error.js';
 import type { LeaseHolder } from '../../client/channel.js';
 import { type Clock, nextRound, sleep } from '../../runtime/clock.js';
+import { poll } from '../../runtime/retry.js';
 import { anyOf, arrayOf, BOOLEAN, BYTES, ID, NUMBER } from '../../runtime/value-rules.js';
 import type { ClockOffset } from '../../transport/clock-offset.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
@@ -175,18 +176,20 @@ export class ClusterClock<Member extends HostedMember> {
   async #awaitRenewals(thirdPartyLeases: ThirdPartyLeases, leader: Member, jump: Jump): Promise<void> {
     const { clock } = this.#context;
     const startedMs = clock.nowMs();
-    for (;;) {
+    const isDone = async (): Promise<boolean> => {
       const { expired } = await this.#step(leader, jump, true);
       const due = expired.filter(id => !jump.expire.has(id));
-      if (due.length === 0) return;
+      if (due.length === 0) return true;
       const connected = this.#requests.topology.connectedTo(leader);
       // A paused member ends no stream, however much time passes.
       for (const member of this.#members) {
         if (!connected.includes(member) && !member.paused) thirdPartyLeases.failOver(member.name);
       }
-      if (clock.nowMs() - startedMs >= thirdPartyLeases.graceMs(due)) return await this.#roundTrip(connected);
-      await sleep(clock, RENEWAL_POLL_MS);
-    }
+      if (clock.nowMs() - startedMs < thirdPartyLeases.graceMs(due)) return false;
+      await this.#roundTrip(connected);
+      return true;
+    };
+    await poll(clock, isDone, { delayMs: RENEWAL_POLL_MS });
   }
 
   /** Waits until the keep-alive streams at the members are those that the clients intend to have. */

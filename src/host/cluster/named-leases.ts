@@ -1,6 +1,8 @@
 /** Finds the leases that the options `keep` and `expire` of `advance` name. */
+
 import { utf8Encode } from '../../base/bytes.js';
 import { quote } from '../../base/escape.js';
+import { formatLeaseId, parseLeaseId } from '../../base/lease-id.js';
 import { invalidOption } from '../../base/start-error.js';
 import type { CallOptions } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
@@ -34,7 +36,7 @@ export async function findNamedLeases(
   const shared = kept.find(id => expire.has(id));
   if (shared === undefined) return { keep: new Set(kept), expire };
   const entries = `keep[${kept.indexOf(shared)}] and expire[${expired.indexOf(shared)}]`;
-  throw invalidOption(`${entries} name the same lease, ${formatId(shared)}; remove one of them`);
+  throw invalidOption(`${entries} name the same lease, ${formatLeaseId(shared)}; remove one of them`);
 }
 
 async function findLease(client: EtcdClient, entry: string, name: LeaseName, options: CallOptions): Promise<bigint> {
@@ -43,7 +45,9 @@ async function findLease(client: EtcdClient, entry: string, name: LeaseName, opt
   if (typeof name === 'bigint') {
     const id = BigInt.asIntN(64, name);
     if (await exists(id)) return id;
-    throw invalidOption(`${entry}: unknown lease ${formatId(id)}; it may have expired or been revoked, so remove it`);
+    throw invalidOption(
+      `${entry}: unknown lease ${formatLeaseId(id)}; it may have expired or been revoked, so remove it`,
+    );
   }
   const key = typeof name === 'string' ? utf8Encode(name) : name;
   const found = key.length === 0 ? undefined : await client.get(key, options);
@@ -52,12 +56,8 @@ async function findLease(client: EtcdClient, entry: string, name: LeaseName, opt
     throw invalidOption(`${entry}: key ${quote(key)} has no lease; name a key that was put with a lease`);
   }
   const isHexadecimal = typeof name === 'string' && HEXADECIMAL_ID.test(name);
-  const id = isHexadecimal ? BigInt.asIntN(64, BigInt(`0x${name}`)) : 0n;
+  const id = isHexadecimal ? parseLeaseId(name) : 0n;
   if (await exists(id)) return id;
   const kind = isHexadecimal ? 'key or lease' : 'key';
   throw invalidOption(`${entry}: unknown ${kind} ${quote(key)}; name an existing key in full, or the ID of a lease`);
-}
-
-function formatId(id: bigint): string {
-  return BigInt.asUintN(64, id).toString(16);
 }

@@ -37,6 +37,7 @@ import {
   formatPeerAddress,
   NOOP_LISTENER,
   type Peer,
+  requiresLeader,
   type Service,
 } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
@@ -198,11 +199,6 @@ class UnaryCall extends OneRequest implements Waiter {
     this.#ended = true;
     this.call.end(grpcCode, text);
   }
-}
-
-/** etcd's metadata `hasleader`: the client prefers an error to waiting for an election. */
-function requiresLeader(call: Call): boolean {
-  return call.metadata.get('hasleader') === 'true';
 }
 
 /** Returns the connection's source number, or a hash of the client's port if it has none. */

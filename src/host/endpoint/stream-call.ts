@@ -7,7 +7,7 @@
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
-import type { Call, CallListener, Peer } from '../grpc/call.js';
+import { type Call, type CallListener, type Peer, requiresLeader } from '../grpc/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
 export class StreamCall implements CallListener, StreamWaiter {
@@ -20,7 +20,7 @@ export class StreamCall implements CallListener, StreamWaiter {
   constructor(call: Call, method: Method, port: MemberPort, principal: Uint8Array | undefined) {
     this.#call = call;
     this.#port = port;
-    this.#streamId = port.openStream(method, call.metadata.get('hasleader') === 'true', this, principal);
+    this.#streamId = port.openStream(method, requiresLeader(call), this, principal);
   }
 
   get peer(): Peer {

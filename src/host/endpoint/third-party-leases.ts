@@ -27,6 +27,7 @@ import {
   type CancelReason,
   NOOP_LISTENER,
   type Peer,
+  requiresLeader,
 } from '../grpc/call.js';
 import { InnerCall } from '../intercept/inner-call.js';
 
@@ -312,7 +313,7 @@ class Stream implements CallListener {
   }
 
   endIfLeaderRequired(): void {
-    if (!this.canRenew || this.#call.metadata.get('hasleader') !== 'true') return;
+    if (!this.canRenew || !requiresLeader(this.#call)) return;
     const { grpcCode, message } = etcdError(EtcdErrorCode.NoLeader);
     this.#noteEnd(true);
     this.#call.end(grpcCode, message);

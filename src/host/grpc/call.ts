@@ -126,3 +126,8 @@ export const NOOP_LISTENER: CallListener = {
   halfClose() {},
   cancel() {},
 };
+
+/** etcd's metadata `hasleader`: the client prefers an error to waiting for an election. */
+export function requiresLeader(call: Call): boolean {
+  return call.metadata.get('hasleader') === 'true';
+}

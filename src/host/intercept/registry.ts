@@ -1,5 +1,7 @@
 /** The rules and traces of one cluster. */
+
 import { escapeBytes } from '../../base/escape.js';
+import { formatLeaseId } from '../../base/lease-id.js';
 import type { Clock } from '../../runtime/clock.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import type { ErrorStatus } from '../../wire/errors.js';
@@ -112,7 +114,7 @@ export class Registry {
       method,
       key: keys[0] === undefined ? undefined : escapeBytes(keys[0].key),
       keys,
-      lease: lease === 0n ? undefined : BigInt.asUintN(64, lease).toString(16),
+      lease: lease === 0n ? undefined : formatLeaseId(lease),
       client: origin.client,
       proxy: origin.proxy,
       user: origin.user,

@@ -5,7 +5,7 @@ import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { ControlPlaneContext } from '../context.js';
 import { REGISTRY } from '../registry.js';
-import { toPlainJson } from '../values/data.js';
+import { type DataObject, toPlainJson } from '../values/data.js';
 import { decodeObject } from '../values/decoder.js';
 import { waitFor } from '../wait.js';
 import { ObjectGraph } from './object-graph.js';
@@ -93,11 +93,9 @@ export class StoreMirror {
     const decoded = decodeObject(valueBytes, { revision: modRevision });
     if (decoded?.has('(encrypted)') || valueBytes[0] === CBOR_FIRST_BYTE) this.#warnOfUnreadable(key);
     if (decoded === undefined) return undefined;
-    const pick = (...names: string[]): object =>
-      toPlainJson(new Map([...decoded].filter(([name]) => names.includes(name)))) as object;
-    const object = pick('apiVersion', 'kind', 'metadata') as StoredObject;
-    if (!isWellFormed(object)) return undefined;
-    return isKnownKind(object) ? { ...object, ...pick('spec', 'status', 'rules', 'aggregationRule') } : object;
+    const object = toStoredObject(decoded);
+    if (object === undefined || !isKnownKind(object)) return object;
+    return { ...object, ...pick(decoded, 'spec', 'status', 'rules', 'aggregationRule') };
   }
 
   #warnOfUnreadable(key: string): void {
@@ -111,8 +109,18 @@ export class StoreMirror {
   }
 }
 
+/** Returns the type and the metadata of a decoded value; undefined if it is not a well-formed object. */
+export function toStoredObject(decoded: DataObject): StoredObject | undefined {
+  const object = pick(decoded, 'apiVersion', 'kind', 'metadata') as StoredObject;
+  return isWellFormed(object) ? object : undefined;
+}
+
+function pick(decoded: DataObject, ...names: string[]): object {
+  return toPlainJson(new Map([...decoded].filter(([name]) => names.includes(name)))) as object;
+}
+
 /** Checks what the graph relies on, because any client can write to etcd directly. */
-export function isWellFormed({ apiVersion, metadata }: StoredObject): boolean {
+function isWellFormed({ apiVersion, metadata }: StoredObject): boolean {
   const { uid, ownerReferences = [] } = metadata ?? {};
   const hasReferences = Array.isArray(ownerReferences) && ownerReferences.every(Boolean);
   return typeof apiVersion === 'string' && typeof uid === 'string' && hasReferences;
