@@ -51,7 +51,7 @@ export async function planImport(client: EtcdClient, file: KeyFile, options: Pla
       else if (kv.lease !== 0n) leased.push(entry.key);
       else if (equalBytes(kv.valueBytes, entry.value)) unchanged++;
       else {
-        const previousStart = Uint8Array.from(kv.valueBytes.subarray(0, PREVIOUS_BYTES_MAX));
+        const previousStart = Buffer.from(kv.valueBytes.subarray(0, PREVIOUS_BYTES_MAX));
         changes.push({ kind: 'update', ...entry, previousStart, modRevision: kv.modRevision });
       }
     }
@@ -77,7 +77,7 @@ async function planDeletions(
     while (compareWithEntry(key) < 0) at++;
     if (lease !== 0n || compareWithEntry(key) === 0) continue;
     // The copy lets go of the response, with its values.
-    deletions.push({ kind: 'delete', key: Uint8Array.from(key), value, modRevision });
+    deletions.push({ kind: 'delete', key: Buffer.from(key), value, modRevision });
   }
   return deletions;
 }

@@ -105,10 +105,14 @@ test(
   },
 );
 
-test('100,000 keys are imported and exported unchanged, within a heap of 256 MB', async t => {
+test('100,000 keys are imported, exported unchanged, and compared with new values, within a heap of 128 MB', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
-  const input = Array.from({ length: 100_000 }, (_, at) => `users/${100_000 + at}: name ${at}\n`).join('');
-  const env = { ETCDCTL_ENDPOINTS: cluster.endpoints[0], NODE_OPTIONS: '--max-old-space-size=256' };
+  const input = Array.from({ length: 100_000 }, (_, at) => `users/${100_000 + at}: ${'name '.repeat(10)}${at}\n`).join(
+    '',
+  );
+  const env = { ETCDCTL_ENDPOINTS: cluster.endpoints[0], NODE_OPTIONS: '--max-old-space-size=128' };
   assert.match((await runKvorum(['import', '-'], { input, env })).stdout, /^100000 created/);
   assert.ok((await runKvorum(['export'], { env })).stdout === input);
+  const { stdout } = await runKvorum(['import', '-', '--dry-run'], { input: input.replaceAll('name', 'user'), env });
+  assert.equal(stdout.split('\n').indexOf('dry run: 0 to create, 100000 to update, 0 to delete, 0 unchanged'), 100_000);
 });

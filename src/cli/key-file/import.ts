@@ -72,7 +72,7 @@ export async function importCommand(args: readonly string[], print: Printer): Pr
   const plan = await compare(client, file, replacePrefix, print);
   if (values['dry-run']) {
     exitWhenOutputCloses();
-    print.out(formatPlan(plan));
+    for (const part of formatPlan(plan)) print.out(part);
     return 0;
   }
   if (!values.yes) await confirmDeletions(plan, target, path !== STDIN && process.stdin.isTTY === true, print);

@@ -3,6 +3,7 @@ import { type ImportPlan, type ImportResult, type KeyChange, quoteKey } from '..
 import { escapeBytes } from '../terminal/escape.js';
 
 const LISTED_KEYS_MAX = 5;
+const LINES_PER_PART = 1_000;
 
 /** Returns `1 key` or `2 leased keys`. */
 export function countKeys(count: number, adjective = ''): string {
@@ -15,11 +16,17 @@ export function listKeys(keys: readonly Uint8Array[]): string {
   return keys.slice(0, LISTED_KEYS_MAX).map(quoteKey).join(', ') + rest;
 }
 
-/** Returns a line for each change, and a summary. */
-export function formatPlan({ changes, unchanged }: ImportPlan): string {
+/** Yields a line for each change, and a summary. It does so in parts, because the whole may not fit in memory. */
+export function* formatPlan({ changes, unchanged }: ImportPlan): Generator<string, void> {
+  for (let at = 0; at < changes.length; at += LINES_PER_PART) {
+    yield changes
+      .slice(at, at + LINES_PER_PART)
+      .map(formatChange)
+      .join('');
+  }
   const count = (kind: KeyChange['kind']): number => changes.filter(change => change.kind === kind).length;
   const summary = `${count('create')} to create, ${count('update')} to update, ${count('delete')} to delete`;
-  return `${changes.map(formatChange).join('')}dry run: ${summary}, ${unchanged} unchanged\n`;
+  yield `dry run: ${summary}, ${unchanged} unchanged\n`;
 }
 
 export function formatResult({ created, updated, deleted }: ImportResult, unchanged: number): string {
