@@ -4,15 +4,9 @@ import { test } from 'node:test';
 import { KEY_FILE_BYTES_MAX, KEY_FILE_KEYS_MAX, KeyFileBuilder } from '../../src/key-file/format/entries.js';
 import { parseKeyFile } from '../../src/key-file/format/parse.js';
 import { formatKeyFile } from '../../src/key-file/format/write.js';
+import { parse } from './parse.js';
 
 const code = 'KVORUM_INVALID_KEY_FILE';
-
-async function parse(contents: string | Buffer): Promise<Record<string, string>> {
-  const { entries } = await parseKeyFile(Buffer.from(contents), 'f');
-  return Object.fromEntries(
-    entries.map(({ key, value }) => [Buffer.from(key).toString(), Buffer.from(value).toString()]),
-  );
-}
 
 /** More entries than the YAML reader parses in one piece. */
 const MANY_LINES = Array.from({ length: 5_000 }, (_, at) => `filler/${at}: x\n`).join('');
@@ -59,16 +53,6 @@ test('parseKeyFile gives the same result for every encoding, byte order mark and
   }
 });
 
-test('parseKeyFile reads the output of etcdctl without its leased keys, and warns of omitted keys', async () => {
-  const kvs =
-    '[{"key":"YQ==","value":"MQ=="},{"key":"Yg=="},{"key":"Yw==","value":"MQ==","lease":7587869187361745927}]';
-  const output = `{"header":{"cluster_id":14841639068965178418,"revision":4},"kvs":${kvs},"more":true,"count":4}`;
-  assert.deepEqual(await parse(output), { a: '1', b: '' });
-  assert.equal((await parseKeyFile(Buffer.from(output), 'f')).warnings.length, 2);
-  assert.deepEqual(await parse('{"header":{"revision":1}}'), {});
-  assert.deepEqual(await parse('{"header":{"title":"x"},"count":1}'), { header: '{"title":"x"}', count: '1' });
-});
-
 test('parseKeyFile rejects an invalid file with one line that names the line of the mistake', async () => {
   const aliases = Array.from({ length: 9 }, (_, at) => `k${at + 1}: &a${at + 1} [${`*a${at},`.repeat(10)}]\n`).join('');
   const cases: readonly [string | Buffer, number, RegExp][] = [
@@ -83,8 +67,20 @@ test('parseKeyFile rejects an invalid file with one line that names the line of 
     ['a: "C:\\dir"', 1, /single quotes/],
     [`a: 1\nb: "${'\\d'.repeat(2_000_000)}"`, 2, /single quotes/],
     ['// note\n{"a": 1}', 1, /invalid JSON/],
-    ['A=1\nB=2', 1, /expected a mapping/],
-    ['- a', 1, /expected a mapping/],
+    ['A=1\nB=2', 1, /expected a mapping, found .*key=value/],
+    ['a: 1\nB=2', 2, /key=value/],
+    ['/app/a\n1\n', 1, /expected a mapping, found the text '\/app\/a'/],
+    ['# note\n- a\n- *syntax error', 2, /expected a mapping, found a list/],
+    ['[{"key": "a"}, *syntax error', 1, /expected a mapping, found a list/],
+    ['{\n“a”: “b”}', 2, /curly quotes/],
+    ['[db]\nport = 1', 1, /INI or TOML/],
+    ['<!DOCTYPE html>\n<title>a: b</title>', 1, /HTML/],
+    ['```yaml\na: 1\n```\n', 1, /Markdown fence/],
+    ['```json\n{"a": 1}\n```\n', 1, /Markdown fence/],
+    ['Use this file:\n\n```yaml\na: 1\n```\n', 3, /Markdown fence/],
+    ['a: 1\n```\n', 2, /Markdown fence/],
+    ['{"a": 1}\n```\n', 2, /Markdown fence/],
+    ['a: 1\n<<<<<<< HEAD\nb: 1\n=======\nb: 2\n>>>>>>> main\n', 2, /merge conflict/],
     ['{a:1}', 1, /no value/],
     ['a: 1\ncolor: #fff', 2, /needs quotes/],
     ['password: &x7', 1, /needs quotes/],
@@ -102,7 +98,8 @@ test('parseKeyFile rejects an invalid file with one line that names the line of 
     [`${MANY_LINES}a: b: c`, 5_001, /invalid YAML/],
     [`a: ${'['.repeat(100_000)}`, 1, /nesting/],
     [`{"a": ${'['.repeat(100_000)}`, 1, /nesting/],
-    [`k0: &a0 xxxxxxxxxx\n${aliases}`, 8, /aliases repeat/],
+    [`k0: &a0 xxxxxxxxxx\n${aliases}`, 8, /too large/],
+    [`a: &a {x: ${'x'.repeat(1_000_000)}}\n${'c: {x: 1, <<: *a}\n'.repeat(70)}`, 69, /aliases repeat/],
     ['{"a": 1,\n}', 2, /invalid JSON/],
     ['{"a": [1\n2]}', 2, /invalid JSON/],
     ['{\n// note\n"a": 1}', 2, /invalid JSON/],

@@ -3,6 +3,7 @@ import type { Prng } from '../../src/base/prng.js';
 
 const FRAGMENTS = [
   ...'\0\t\n\r \x1b\x7f\x85\xa0\u2028\u2029\u202e\u3000\ufeff\ufffd\uffff\u{e0001}é😀ab01#:-?\'"\\|>&*!%@`{}[],~=./',
+  ...['\u3164', '\u200d', '\ufe0f', '0b1', '0_x1', '_', '1:30', '2024-01-02'],
   ...['\n', '\n', '\n\n', '\r\n', '\n ', ': ', ' #', '- ', '---', '...', '<<', '__proto__', 'constructor', 'word'],
   ...['007', '1.10', '1e3', '-0', 'No', 'null', 'true', '!!binary ', 'header', 'kvs', '{"revision":1}', '\\n'],
 ].map(text => Buffer.from(text));

@@ -15,7 +15,8 @@ for (const format of ['yaml', 'json'] as const) {
       const text = formatKeyFile(entries, format);
       assert.doesNotMatch(text, /[^\P{Cc}\n\t]|\p{Bidi_Control}|[ \t]$/mu, `seed ${seed}`);
       for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')]) {
-        assert.deepEqual(toHex((await parseKeyFile(bytes, `seed ${seed}`)).entries), toHex(entries), `seed ${seed}`);
+        const file = await parseKeyFile(bytes, `seed ${seed}`);
+        assert.deepEqual([toHex(file.entries), file.warnings], [toHex(entries), []], `seed ${seed}`);
       }
     }
   });

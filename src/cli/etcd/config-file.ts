@@ -10,9 +10,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { isCollection, isMap, isScalar, isSeq } from 'yaml';
-import { decodeUtf8OrUtf16 } from '../../base/byte-order-mark.js';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { findValueError, setFlag } from './command-line.js';
@@ -51,7 +51,7 @@ export interface ConfigFile {
 export function readConfigFile(path: string): ConfigFile {
   let text: string;
   try {
-    text = decodeUtf8OrUtf16(readFileSync(path));
+    text = decodeText(readFileSync(path));
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new StartError(

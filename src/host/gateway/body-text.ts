@@ -10,9 +10,15 @@
  */
 import { TextDecoder } from 'node:util';
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.js';
+import { detectEncoding } from '../../base/text-encoding.js';
 
 /** Maximum number of bytes needed to detect the encoding. A UTF-16 byte-order mark needs that many. */
 const HEAD_BYTES_MAX = 4;
+const MARKS = [
+  [0xef, 0xbb, 0xbf],
+  [0xff, 0xfe],
+  [0xfe, 0xff],
+];
 
 export class BodyText {
   #head = EMPTY_BYTES;
@@ -39,13 +45,10 @@ export class BodyText {
   #begin(head: Uint8Array): Uint8Array {
     this.#isKnown = true;
     this.#head = EMPTY_BYTES;
-    const [first, second, third, fourth] = head;
-    if (first === 0xef && second === 0xbb && third === 0xbf) return head.subarray(3);
-    const isMarked = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
-    const text = isMarked ? head.subarray(2) : head;
-    const [low, high] = isMarked ? [third, fourth] : [first, second];
-    if (low === 0 && high !== 0) this.#decoder = new TextDecoder('utf-16be');
-    else if (high === 0 && low !== 0) this.#decoder = new TextDecoder('utf-16le');
+    // The mark is skipped before the detection, because it may no longer match the text.
+    const text = head.subarray(MARKS.find(mark => mark.every((byte, at) => head[at] === byte))?.length ?? 0);
+    const encoding = detectEncoding(text);
+    if (encoding !== 'utf-8') this.#decoder = new TextDecoder(encoding);
     return this.#decode(text);
   }
 

@@ -1,5 +1,5 @@
 /** The contents of a key file, their limits, and the checks that do not depend on the file's syntax. */
-import { compareBytes, equalBytes, utf8Encode } from '../../base/bytes.js';
+import { compareBytes, equalBytes } from '../../base/bytes.js';
 import { KvorumError } from '../../base/errors.js';
 import { escapeLine, quote } from '../../base/escape.js';
 
@@ -27,7 +27,7 @@ export interface KeyFile {
   readonly name: string;
   /** The entries in ascending key order. The keys are distinct and not empty. */
   readonly entries: readonly KeyEntry[];
-  /** Messages for the user about keys that the file omits. */
+  /** Messages for the user about keys that the file omits, or that may differ from what was meant. */
   readonly warnings: readonly string[];
 }
 
@@ -47,10 +47,19 @@ export function quoteKey(key: Uint8Array): string {
   return quote(key.subarray(0, QUOTED_KEY_BYTES_MAX)) + (key.length > QUOTED_KEY_BYTES_MAX ? '...' : '');
 }
 
+/** A top-level entry as a reader finds it. */
+export interface WrittenEntry {
+  readonly key: string | Uint8Array;
+  readonly value: string | Uint8Array;
+  /** Whether the value is a mapping or list, and `value` its JSON. */
+  readonly isCollection: boolean;
+  readonly line: number;
+}
+
 /** Collects the entries that a reader finds. Its methods throw `KVORUM_INVALID_KEY_FILE`. */
 export class KeyFileBuilder {
-  readonly warnings: string[] = [];
   readonly name: string;
+  readonly #warnings = new Map<string, string>();
   readonly #entries: KeyEntry[] = [];
   #bytes = 0;
 
@@ -60,6 +69,11 @@ export class KeyFileBuilder {
 
   fail(line: number | undefined, problem: string): never {
     throw invalidKeyFile(this.name, line, problem);
+  }
+
+  /** Records a warning, unless the file has one on that subject. A mistake may recur in every entry. */
+  warn(subject: string, message: string): void {
+    if (!this.#warnings.has(subject)) this.#warnings.set(subject, escapeLine(message));
   }
 
   add(key: string | Uint8Array, value: string | Uint8Array, line?: number): void {
@@ -79,7 +93,7 @@ export class KeyFileBuilder {
       const first = previous.line === undefined ? '' : `, first at line ${previous.line}`;
       this.fail(line, `duplicate key ${quoteKey(key)}${first}; remove one of the two`);
     }
-    return { name: this.name, entries, warnings: this.warnings };
+    return { name: this.name, entries, warnings: [...this.#warnings.values()] };
   }
 
   #toBytes(text: string | Uint8Array, line: number | undefined): Uint8Array {
@@ -87,6 +101,7 @@ export class KeyFileBuilder {
     // The encoder would store U+FFFD in its place.
     if (LONE_SURROGATE.test(text))
       this.fail(line, 'a lone surrogate has no UTF-8 encoding; write the bytes as !!binary');
-    return utf8Encode(text);
+    // Small buffers share their memory, and take half the heap of separate arrays.
+    return Buffer.from(text);
   }
 }

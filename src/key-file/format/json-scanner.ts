@@ -1,8 +1,10 @@
 /**
- * Splits a JSON object into its members. `JSON.parse` would round numbers, reorder integer keys, drop duplicate keys,
- * and name no line in its errors.
+ * Splits a JSON object into its members, or a list into its elements. `JSON.parse` would round numbers, reorder
+ * integer keys, drop duplicate keys, name no line in its errors, and need many times the memory of the text.
  */
 import type { KeyFileBuilder } from './entries.js';
+import { describeText } from './foreign-text.js';
+import { checkKeyText } from './invisible.js';
 import { createLineFinder } from './text.js';
 
 /** A member of the top-level object. */
@@ -20,7 +22,7 @@ const ESCAPE = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y;
 /** Bounds the memory for the parts of a value with much white space. */
 const PARTS_MAX = 4_096;
 
-/** Reads one JSON text, which must be an object. Fails through the builder. */
+/** Reads one JSON text. Fails through the builder. */
 export class JsonScanner {
   readonly #text: string;
   readonly #file: KeyFileBuilder;
@@ -37,14 +39,13 @@ export class JsonScanner {
     this.#lineAt = createLineFinder(text);
   }
 
+  /** Yields the members of the text, which must be an object. */
   *members(): Generator<JsonMember, void> {
     this.#expect('{');
     if (!this.#accept('}')) {
       do {
-        this.#skipSpace();
-        const [start, line] = [this.#at, this.#lineAt(this.#at)];
-        this.#skipString();
-        const name = JSON.parse(this.#text.slice(start, this.#at)) as string;
+        const name = JSON.parse(this.#readName()) as string;
+        const line = this.#lineAt(this.#at);
         this.#expect(':');
         this.#take();
         this.#skipValue(1);
@@ -54,6 +55,26 @@ export class JsonScanner {
     }
     this.#skipSpace();
     if (this.#at < this.#text.length) this.#fail('the end of the file');
+  }
+
+  /** Yields the JSON of each element of the text, which must be a list. */
+  *elements(): Generator<string, void> {
+    this.#expect('[');
+    if (this.#accept(']')) return;
+    do {
+      this.#take();
+      this.#skipValue(1);
+      yield this.#take();
+    } while (this.#accept(','));
+  }
+
+  #readName(): string {
+    this.#skipSpace();
+    const start = this.#at;
+    this.#skipString();
+    const written = this.#text.slice(start, this.#at);
+    checkKeyText(written, this.#lineAt(start), this.#file);
+    return written;
   }
 
   #take(): string {
@@ -71,7 +92,7 @@ export class JsonScanner {
     } else if (!this.#accept(close)) {
       do {
         if (close === '}') {
-          this.#skipString();
+          this.#readName();
           this.#expect(':');
         }
         this.#skipValue(depth + 1);
@@ -120,8 +141,10 @@ export class JsonScanner {
   }
 
   #fail(expected: string): never {
-    const found = /^.[^\n]{0,19}/su.exec(this.#text.slice(this.#at, this.#at + 40))?.[0];
-    const where = found === undefined ? 'at the end of the file' : `at '${found}'`;
-    return this.#file.fail(this.#lineAt(this.#at), `invalid JSON ${where}; expected ${expected}`);
+    const line = this.#lineAt(this.#at);
+    if (this.#at === this.#text.length)
+      this.#file.fail(line, `invalid JSON at the end of the file; expected ${expected}`);
+    const { found, remedy = `expected ${expected}` } = describeText(this.#text, this.#at);
+    return this.#file.fail(line, `invalid JSON at ${found}; ${remedy}`);
   }
 }

@@ -1,51 +1,50 @@
 /** Decodes the bytes of a key file to text, and base64 within that text to bytes. */
-
-import { detectUtf16 } from '../../base/byte-order-mark.js';
-import { utf8Decode } from '../../base/bytes.js';
+import { decodeText, detectEncoding } from '../../base/text-encoding.js';
 import { invalidKeyFile } from './entries.js';
+import { describeInvisible } from './invisible.js';
 
 /** Marks base64 in a key file: as a tag in YAML, and at the start of a string in JSON. */
 export const BINARY_MARK = '!!binary ';
 
 /** Neither YAML nor JSON allows these characters unescaped. */
 const CONTROL = /[^\t\n\x20-\uffff]/;
+/** A line end other than `\n`, or one before the byte order mark of a file that was appended. */
+const OTHER_LINE_END = /\r\n?\ufeff*|\n\ufeff+/g;
+const SLICE_END = /(?<!\r)\n|[^\n\ufeff]/g;
+const SLICE_LENGTH = 1024 * 1024;
 
-/** Decodes UTF-8 or UTF-16, without the byte order mark and with `\n` for every line end. */
-export function decodeText(bytes: Uint8Array, name: string): string {
-  const encoding = detectEncoding(bytes);
-  const decoded = encoding === 'utf-8' ? utf8Decode(bytes) : decodeStrictly(bytes, encoding);
-  const text = (decoded ?? new TextDecoder(encoding).decode(bytes)).replace(/^\ufeff+/, '').replace(/\r\n?/g, '\n');
-  const lineAt = (offset: number): number => createLineFinder(text)(offset);
-  if (decoded === undefined) {
-    throw invalidKeyFile(
-      name,
-      lineAt(text.indexOf('\ufffd')),
-      `invalid ${encoding.toUpperCase()}; save the file as UTF-8`,
-    );
+/** Decodes UTF-8 or UTF-16, without byte order marks and with `\n` for every line end. */
+export function decodeKeyFile(bytes: Uint8Array, name: string): string {
+  let text: string;
+  try {
+    text = normalizeLines(decodeText(bytes, { fatal: true })).join('');
+  } catch {
+    text = normalizeLines(decodeText(bytes)).join('');
+    const problem = `invalid ${detectEncoding(bytes).toUpperCase()}; save the file as UTF-8`;
+    throw invalidKeyFile(name, createLineFinder(text)(text.indexOf('\ufffd')), problem);
   }
   const control = text.search(CONTROL);
   if (control >= 0) {
-    const written = `\\u${text.charCodeAt(control).toString(16).padStart(4, '0')}`;
-    const remedy = `save the file as UTF-8 text, or write ${written} in double quotes`;
-    throw invalidKeyFile(name, lineAt(control), `invalid control character; ${remedy}`);
+    // Other encodings and binary files have zero bytes.
+    const problem =
+      text[control] === '\0'
+        ? 'found a zero byte; save the file as UTF-8 text'
+        : describeInvisible(text.charAt(control));
+    throw invalidKeyFile(name, createLineFinder(text)(control), problem);
   }
   return text;
 }
 
-/** As in YAML's specification: by the byte order mark, or else by the zero byte of a first character in ASCII. */
-function detectEncoding(bytes: Uint8Array): string {
-  const marked = detectUtf16(bytes);
-  if (marked !== undefined) return marked;
-  if (bytes[1] === 0) return 'utf-16le';
-  return bytes[0] === 0 ? 'utf-16be' : 'utf-8';
-}
-
-function decodeStrictly(bytes: Uint8Array, encoding: string): string | undefined {
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch {
-    return undefined;
+/** Returns the text in slices, because the matches in a whole file would not fit in memory. */
+function normalizeLines(text: string): string[] {
+  const slices: string[] = [];
+  for (let start = Math.max(0, text.search(/[^\ufeff]/)); start < text.length; ) {
+    SLICE_END.lastIndex = start + SLICE_LENGTH;
+    const end = SLICE_END.exec(text)?.index ?? text.length;
+    slices.push(text.slice(start, end).split(OTHER_LINE_END).join('\n'));
+    start = end;
   }
+  return slices;
 }
 
 /** Returns a function from an offset to its line. Its cost is the distance from the offset of its previous call. */
@@ -61,10 +60,8 @@ export function createLineFinder(text: string): (offset: number) => number {
 /** Decodes base64, which may contain white space. Returns undefined if it is invalid. */
 export function parseBase64(base64: string): Uint8Array | undefined {
   try {
-    const letters = atob(base64);
-    const bytes = new Uint8Array(letters.length);
-    for (let at = 0; at < bytes.length; at++) bytes[at] = letters.charCodeAt(at);
-    return bytes;
+    // `Buffer.from` alone would skip invalid characters.
+    return Buffer.from(atob(base64), 'latin1');
   } catch {
     return undefined;
   }

@@ -1,7 +1,13 @@
-/** Converts YAML nodes to what is stored: a scalar to its text as typed, and a mapping or list to JSON. */
-import { isAlias, isMap, isScalar, type Pair, type ParsedNode, type Scalar, type YAMLMap } from 'yaml';
-import { KEY_FILE_BYTES_MAX } from './entries.js';
+/**
+ * Converts YAML nodes to what is stored: a scalar to its text as typed, and a mapping or list to JSON. Every node at
+ * every depth passes the same checks for text that YAML has taken for syntax.
+ */
+import { isAlias, isCollection, isMap, isScalar, type Pair, type ParsedNode, type Scalar, type YAMLMap } from 'yaml';
+import { KEY_FILE_BYTES_MAX, type KeyFileBuilder, type WrittenEntry } from './entries.js';
+import { checkKeyText, checkValueText } from './invisible.js';
 import { parseBase64 } from './text.js';
+import { CHARACTER_BYTES, FIELD_BYTES, type HeapEstimate } from './yaml-memory.js';
+import type { Fail } from './yaml-piece.js';
 
 /** A converted node. It does not refer to the syntax tree, so that an anchor does not keep its piece in memory. */
 interface Value {
@@ -15,8 +21,13 @@ interface Value {
   readonly elements?: readonly Value[];
 }
 
-/** Throws the error for a problem at an offset of the text. */
-export type Fail = (offset: number, problem: string) => never;
+/** The file that is being read. Offsets refer to its current piece. */
+interface Context {
+  readonly file: KeyFileBuilder;
+  readonly heap: HeapEstimate;
+  readonly fail: Fail;
+  readonly lineAt: (offset: number) => number;
+}
 
 type ParsedPair = Pair<ParsedNode, ParsedNode | null>;
 
@@ -24,49 +35,76 @@ const STANDARD_TAG = /^tag:yaml\.org,2002:(str|binary|int|float|bool|null|map|se
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
 const BOOLEAN = /^(true|True|TRUE|false|False|FALSE)$/;
 const NULL = /^(|~|null|Null|NULL)$/;
-/** What YAML takes for a comment or an anchor, where a value such as `#fff` or `&x7` was probably meant. */
-const LOST_VALUE = /[ \t]*:[ \t]+([#&])\S/y;
-const EMPTY: Value = { stored: '', kind: 'literal' };
+/** The library allows any name, also that in `&copy; 2024`. Other parsers do not. */
+const ANCHOR_NAME = /^[\p{L}\p{N}_./-]+$/u;
+/** A comment without a space after its mark, in the place of a value. */
+const ATTACHED_COMMENT = /[ \t]*#\S/y;
+/** Word processors and chat programs replace straight quotes. */
+const IN_CURLY_QUOTES = /^[\u2018-\u201f].*[\u2018-\u201f]$/;
+/** The JSON of a collection exists as its parts, as their concatenation, and in one piece. */
+const JSON_COPIES = 3;
 
 /** Converts the entries of one file. They must be passed in the file's order, because an alias follows its anchor. */
 export class YamlValues {
   readonly #anchors = new Map<string, Value>();
+  /** The lines of the anchors that precede unquoted text and have no alias yet. */
+  readonly #unusedAnchors = new Map<string, number>();
+  readonly #context: Context;
   readonly #fail: Fail;
+  #piece = '';
   /** The size of all that aliases have repeated. A few lines of them can expand exponentially. */
   #repeatedLength = 0;
 
-  constructor(fail: Fail) {
-    this.#fail = fail;
+  constructor(context: Context) {
+    this.#context = context;
+    this.#fail = context.fail;
   }
 
-  /** Returns the key and value of a top-level pair. `source` is the text that its offsets refer to. */
-  toEntry(pair: ParsedPair, source: string): Record<'key' | 'value', string | Uint8Array> {
-    const [start, end] = pair.key.range;
-    const [key, value] = [this.#convertKey(pair.key), this.#convert(pair.value)];
-    if (pair.value === null)
-      this.#fail(start, 'this key has no value; write `key: value`, with a space after the colon');
+  /** Returns the entry for a top-level pair. `piece` is the text that its offsets refer to. */
+  toEntry(pair: ParsedPair, piece: string): WrittenEntry {
+    this.#piece = piece;
+    const [start] = pair.key.range;
+    const line = this.#context.lineAt(start);
+    const { key, value } = this.#convertPair(pair);
     if (isMergeKey(key) && value.kind === 'collection') {
       this.#fail(start, "<< merges only within a value; list the keys, or write '<<' for a key of that name");
     }
-    LOST_VALUE.lastIndex = end;
-    const mark = value.stored === '' && value.kind === 'literal' ? LOST_VALUE.exec(source)?.[1] : undefined;
-    if (mark) this.#fail(start, `a value that begins with ${mark} needs quotes; for an empty value, write ''`);
-    return { key: key.stored, value: value.stored };
+    return { key: key.stored, value: value.stored, isCollection: value.kind === 'collection', line };
   }
 
-  #convertKey(node: ParsedNode): Value {
-    const key = this.#convert(node);
-    if (key.kind === 'collection') this.#fail(node.range[0], 'a key must be text; put text with { or [ in quotes');
-    return key;
+  /** Warns about an anchor that may be the first word of a text, as in `password: &x7 Tq`. Call it last. */
+  checkAnchors(): void {
+    for (const [name, line] of this.#unusedAnchors) {
+      const found = `&${name.slice(0, 60)} at line ${line} is an anchor that no alias uses`;
+      this.#context.file.warn('anchor', `${found}; if it is part of the text, put the text in quotes`);
+    }
   }
 
-  #convert(node: ParsedNode | null): Value {
-    if (node === null) return EMPTY;
+  #convertPair(pair: ParsedPair): Record<'key' | 'value', Value> {
+    const [start, end] = pair.key.range;
+    // The message for `{{name}}` should not be about the inner mapping.
+    const key = isCollection(pair.key) ? undefined : this.#convert(pair.key);
+    if (key === undefined || key.kind === 'collection') {
+      return this.#fail(start, 'a key must be text; put text with { or [ in quotes');
+    }
+    if (start === end) this.#fail(start, 'a key cannot be empty; name the key, or put text with : or ? in quotes');
+    const written = this.#piece.slice(start, end);
+    if (IN_CURLY_QUOTES.test(written)) this.#fail(start, 'found a key in curly quotes; use straight quotes, " or \'');
+    checkKeyText(written, this.#context.lineAt(start), this.#context.file);
+    if (pair.value === null) {
+      this.#fail(start, 'this key has no value; write `key: value` with a space, or put text with { or ? in quotes');
+    }
+    return { key, value: this.#convert(pair.value) };
+  }
+
+  #convert(node: ParsedNode): Value {
     const [start] = node.range;
     if (isAlias(node)) return this.#resolveAlias(node.source, start);
     if (node.tag !== undefined && !STANDARD_TAG.test(node.tag)) {
       this.#fail(start, `unknown tag ${node.tag.slice(0, 60)}; put text that begins with ! in quotes`);
     }
+    const mark = this.#findLostText(node);
+    if (mark) this.#fail(start, `text that begins with ${mark} needs quotes; for an empty value, write ''`);
     let value: Value;
     if (isScalar(node)) value = this.#convertScalar(node);
     else if (isMap(node)) value = this.#convertMapping(node);
@@ -75,16 +113,36 @@ export class YamlValues {
       const stored = `[${elements.map(element => this.#toJson(element, start)).join(',')}]`;
       value = { stored, kind: 'collection', ...(elements.every(({ fields }) => fields) && { elements }) };
     }
-    if (node.anchor !== undefined) this.#anchors.set(node.anchor, value);
+    if (node.anchor !== undefined) this.#defineAnchor(node.anchor, value, start);
     return value;
+  }
+
+  /** Returns the first character of text that YAML has read as an anchor, a comment, or the header of a block. */
+  #findLostText(node: ParsedNode): string | undefined {
+    const [start, end] = node.range;
+    if (node.anchor !== undefined && !ANCHOR_NAME.test(node.anchor)) return '&';
+    if (!isScalar(node) || node.source !== '') return undefined;
+    if (isBlock(node.type)) return this.#piece[start];
+    if (start < end) return undefined;
+    if (node.anchor !== undefined) return '&';
+    ATTACHED_COMMENT.lastIndex = start;
+    return ATTACHED_COMMENT.test(this.#piece) ? '#' : undefined;
+  }
+
+  #defineAnchor(name: string, value: Value, offset: number): void {
+    this.#context.heap.retain(2 * FIELD_BYTES + estimateBytes(value), offset);
+    this.#anchors.set(name, value);
+    if (value.kind === 'literal') this.#unusedAnchors.set(name, this.#context.lineAt(offset));
   }
 
   #resolveAlias(name: string, offset: number): Value {
     const value =
       this.#anchors.get(name) ??
       this.#fail(offset, `unknown alias *${name.slice(0, 60)}; put text that begins with * in quotes`);
+    this.#unusedAnchors.delete(name);
     this.#repeatedLength += value.stored.length;
     if (this.#repeatedLength > KEY_FILE_BYTES_MAX) this.#fail(offset, 'the aliases repeat too much data; use fewer');
+    if (value.kind === 'collection') this.#context.heap.use(JSON_COPIES * estimateBytes(value), offset);
     return value;
   }
 
@@ -93,6 +151,8 @@ export class YamlValues {
       const stored = parseBase64(source) ?? this.#fail(range[0], 'invalid base64 after !!binary; encode it again');
       return { stored, kind: 'string' };
     }
+    const style = type === 'PLAIN' ? 'plain' : isBlock(type) ? 'block' : undefined;
+    if (style !== undefined) checkValueText(source, style, this.#context.lineAt(range[0]), this.#context.file);
     const isLiteral = tag === undefined ? type === 'PLAIN' : !tag.endsWith(':str');
     return { stored: source, kind: isLiteral ? 'literal' : 'string' };
   }
@@ -102,7 +162,7 @@ export class YamlValues {
     const written = new Set<string>();
     for (const pair of items) {
       const [start] = pair.key.range;
-      const [key, value] = [this.#convertKey(pair.key), this.#convert(pair.value)];
+      const { key, value } = this.#convertPair(pair);
       if (isMergeKey(key)) {
         for (const source of value.elements ?? [value]) {
           const merged = source.fields ?? this.#fail(start, "<< needs a mapping; write '<<' for a field of that name");
@@ -121,13 +181,33 @@ export class YamlValues {
   #toJson({ stored, kind }: Value, offset: number): string {
     if (typeof stored !== 'string')
       return this.#fail(offset, 'JSON cannot hold !!binary; give the bytes their own key');
-    if (kind === 'string') return JSON.stringify(stored);
-    if (kind === 'collection' || JSON_NUMBER.test(stored)) return stored;
-    if (BOOLEAN.test(stored)) return stored.toLowerCase();
-    return NULL.test(stored) ? 'null' : JSON.stringify(stored);
+    if (kind === 'collection') return stored;
+    const { heap } = this.#context;
+    heap.use(JSON_COPIES * CHARACTER_BYTES * stored.length, offset);
+    const json = (kind === 'literal' ? toJsonLiteral(stored) : undefined) ?? JSON.stringify(stored);
+    // Escapes make a string up to six times as long.
+    heap.use(JSON_COPIES * CHARACTER_BYTES * (json.length - stored.length), offset);
+    return json;
   }
+}
+
+/** Returns the JSON of unquoted text that is a number, a boolean or null. */
+function toJsonLiteral(text: string): string | undefined {
+  if (JSON_NUMBER.test(text)) return text;
+  if (BOOLEAN.test(text)) return text.toLowerCase();
+  return NULL.test(text) ? 'null' : undefined;
+}
+
+function isBlock(type: Scalar['type']): boolean {
+  return type === 'BLOCK_LITERAL' || type === 'BLOCK_FOLDED';
 }
 
 function isMergeKey({ stored, kind }: Value): boolean {
   return stored === '<<' && kind === 'literal';
+}
+
+/** Returns the heap that a value takes. */
+function estimateBytes({ stored, fields, elements = [] }: Value): number {
+  const parts = elements.reduce((sum, element) => sum + estimateBytes(element), FIELD_BYTES * (fields?.size ?? 0));
+  return FIELD_BYTES + 2 * CHARACTER_BYTES * stored.length + parts;
 }

@@ -1,6 +1,6 @@
 /** Splits a manifest file into its documents, by lines as kubectl does. */
 import { readFileSync } from 'node:fs';
-import { decodeUtf8OrUtf16 } from '../../base/byte-order-mark.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { parseJson } from './json.js';
 
 /** Consecutive lines of a file. */
@@ -16,7 +16,7 @@ const STRING_OR_BRACKET = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]/g;
 
 /** Returns the text of a manifest file, without its byte order mark. */
 export function readText(file: string): string {
-  return decodeUtf8OrUtf16(readFileSync(file));
+  return decodeText(readFileSync(file));
 }
 
 /** Returns whether a line has more than white space and a comment. */
