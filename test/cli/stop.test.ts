@@ -1,15 +1,26 @@
 /** `kvorum stop`, `kvorum console`, and the .gitignore of a data directory. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { consoleCommand } from '../../src/cli/console/command.js';
 import { stopCommand } from '../../src/cli/stop/command.js';
-import { runKvorum } from '../support/command.js';
+import { DataDirectory } from '../../src/host/data/directory.js';
+import { identifyDirectory, RECORD_FILE } from '../../src/host/data/running-record.js';
+import { runKvorum, startCommand, startKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { needsPosix } from '../support/platform.js';
-import { startKvorumServer } from '../support/server.js';
+import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
+import { READY_MESSAGE, startKvorumServer } from '../support/server.js';
 import { runSubcommand } from '../support/subcommand.js';
+
+const ONE_MEMBER = ['--members=1', '--port=0'];
+
+/** Returns the options of commands that share a folder and a temporary directory. */
+function newProject(t: TestContext) {
+  const temporary = temporaryDirectory(t);
+  return { temporary, options: { cwd: temporaryDirectory(t), env: temporaryDirectoryVariables(temporary) } };
+}
 
 const readPatterns = (dataDir: string) => readFileSync(join(dataDir, '.gitignore'), 'utf8').match(/^[^#\n].*/gm);
 
@@ -44,3 +55,76 @@ test(
     assert.equal((await command.waitForExit()).code, 0);
   },
 );
+
+test('stop names an ephemeral cluster of the folder, and ends it only with --ephemeral in that folder', async t => {
+  const { temporary, options } = newProject(t);
+  const { command } = await startKvorumServer(t, [...ONE_MEMBER, '--ephemeral'], options);
+  const inSubfolder = { ...options, cwd: join(options.cwd, 'src') };
+  mkdirSync(inSubfolder.cwd);
+  const missed = await Promise.all([runKvorum(['stop'], options), runKvorum(['stop', '--ephemeral'], inSubfolder)]);
+  for (const { code, stderr } of missed) {
+    assert.equal(code, 0);
+    assert.match(stderr, new RegExp(`process ${command.pid} .*kvorum stop --ephemeral\n$`));
+  }
+  assert.equal(command.isRunning, true);
+
+  assert.equal((await runKvorum(['stop', '--ephemeral'], options)).stdout, 'stopped 1 ephemeral cluster\n');
+  await command.waitForExit();
+  assert.deepEqual(readdirSync(temporary), []);
+});
+
+test(
+  'stop ends a cluster whose directory was deleted, but not through a copy of it',
+  needsPosix('deletes open files'),
+  async t => {
+    const { options } = newProject(t);
+    const { command } = await startKvorumServer(t, ONE_MEMBER, options);
+    const dataDir = join(options.cwd, 'kvorum.data');
+    const copy = temporaryDirectory(t);
+    for (const name of ['lock', RECORD_FILE]) cpSync(join(dataDir, name), join(copy, name));
+    assert.match((await runSubcommand(stopCommand, '--data-dir', copy, '--timeout=0')).out, /^no cluster/);
+
+    rmSync(dataDir, { recursive: true });
+    assert.equal((await runKvorum(['stop'], options)).stdout, 'stopped the cluster in kvorum.data\n');
+    assert.equal((await command.waitForExit()).code, 0);
+  },
+);
+
+test(
+  'stop ends a cluster that loads its initial keys, also with another temporary directory',
+  needsPosix('sends SIGSTOP'),
+  async t => {
+    const { options } = newProject(t);
+    const keys = Object.fromEntries(Array.from({ length: 30_000 }, (_, at) => [`k${at}`, 'v']));
+    writeFileSync(join(options.cwd, 'keys.json'), JSON.stringify(keys));
+    const command = startKvorum(t, ['start', ...ONE_MEMBER, '--initial-keys=keys.json'], options);
+    await command.waitForLine('loading the initial keys');
+    // The load cannot finish before the signal of `stop`.
+    command.kill('SIGSTOP');
+    const { out } = await runSubcommand(stopCommand, '--data-dir', join(options.cwd, 'kvorum.data'));
+    assert.match(out, /^stopped the cluster/);
+    assert.equal((await command.waitForExit()).stderr.includes(READY_MESSAGE), false);
+  },
+);
+
+test('stop waits for a process that holds the directory without a cluster, and sends it no signal', async t => {
+  const dataDir = temporaryDirectory(t);
+  const held = DataDirectory.open(dataDir, { ephemeral: false });
+  const stopping = runSubcommand(stopCommand, '--data-dir', dataDir);
+  try {
+    const impatient = runSubcommand(stopCommand, '--data-dir', dataDir, '--timeout=0');
+    await assert.rejects(impatient, { code: 'KVORUM_COMMAND_FAILED' });
+  } finally {
+    held.close();
+  }
+  assert.match((await stopping).out, /^no cluster/);
+});
+
+test('stop spares a process that has the id of a killed cluster, on a system without start times', async t => {
+  const dataDir = temporaryDirectory(t);
+  const { pid } = startCommand(t, process.execPath, ['-e', 'process.stdin.resume()']);
+  const record = { pid, startTime: '', directory: identifyDirectory(dataDir), clusterId: '1', members: [] };
+  writeFileSync(join(dataDir, RECORD_FILE), JSON.stringify(record));
+  writeFileSync(join(dataDir, 'lock'), `${pid}  ${hostname()}\n`);
+  assert.match((await runSubcommand(stopCommand, '--data-dir', dataDir)).out, /^no cluster/);
+});

@@ -78,11 +78,16 @@ export function defaultDataDir(environment: NodeJS.ProcessEnv = process.env): st
 
 /** Returns the cluster that runs in `dataDir`, or undefined. Rejects with StartError if its record is not readable. */
 export async function findRunningCluster(dataDir = defaultDataDir()): Promise<RunningCluster | undefined> {
-  const record = readRecord(dataDir);
-  if (record === undefined) return undefined;
-  if (record.reservedPort !== undefined && (await isPortFree(record.reservedPort))) return undefined;
+  const record = await findRecord(dataDir);
+  if (record === undefined || record.members.length === 0) return undefined;
   const { pid, clusterId, members, labUrl, tls, crlFiles } = record;
   return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, crlFiles };
+}
+
+/** Returns the record of the cluster that starts or runs in `dataDir`. Rejects like {@link findRunningCluster}. */
+export async function findRecord(dataDir: string): Promise<RunningRecord | undefined> {
+  const record = readRecord(dataDir);
+  return record?.reservedPort !== undefined && (await isPortFree(record.reservedPort)) ? undefined : record;
 }
 
 /**

@@ -4,11 +4,13 @@ import { StartError } from '../../base/start-error.js';
 import { clusterWithAllMembers, importCluster } from '../../host/cluster/initial-data.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { resolveOptions } from '../../host/resolve-options.js';
+import { announceServer } from '../connect/announcement.js';
 import { logFatal, openEtcdLog } from './serve.js';
 import type { Settings } from './settings.js';
 
 /** Returns false, with the exit code set, if the import fails. One of several processes imports only its own member. */
 export async function importBeforeStart({ options, peers }: Settings, restored: EtcdIdentity): Promise<boolean> {
+  announceServer(options.dataDir);
   try {
     const resolved = resolveOptions(options);
     const { token, dataDir = '' } = resolved;

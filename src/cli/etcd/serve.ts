@@ -2,6 +2,7 @@
  * Runs a cluster with the output that etcd's test harnesses expect: JSON lines on stderr, `ready to serve client
  * requests` on success, and `address already in use` if the harness should try another port.
  */
+
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
@@ -11,6 +12,7 @@ import { type Log, openLog } from '../../host/logger.js';
 import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
 import { watchNpm } from '../../runtime/npm-parent.js';
+import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
 import { withServer } from '../start/from.js';
 import { stopOnSignals } from '../start/start.js';
 import type { Settings } from './settings.js';
@@ -19,6 +21,7 @@ import { notifySystemd } from './systemd.js';
 /** Runs until it receives a signal or its member ends. On failure, sets the exit code. `threads` are already loading. */
 export async function serve(settings: Settings, threads: MemberThreads): Promise<void> {
   const { options, warnings, servesLab, peers, fallback } = settings;
+  announceServer(options.dataDir);
   const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   let remote: MemberProcess | undefined;
@@ -114,6 +117,7 @@ function formatBindError(cause: unknown): string | undefined {
 /** Exits by re-raising the signal, as etcd does. PID 1 of a container cannot do that and exits with code 0. */
 function exitWithSignal(signal: NodeJS.Signals): void {
   if (process.pid === 1) process.exit(0);
+  withdrawAnnouncement();
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);
 }

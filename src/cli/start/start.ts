@@ -4,12 +4,14 @@
  * On a terminal it opens the lab, prints a summary and reports changes (session.ts). Otherwise it logs JSON
  * lines on stderr, and the last line of the startup is etcd's `ready to serve client requests`.
  */
+
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';
 import { watchNpm } from '../../runtime/npm-parent.js';
 import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
 import type { FlagTexts } from '../args/parse.js';
+import { announceServer, announceStopping } from '../connect/announcement.js';
 import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plane.js';
 import { withServer } from './from.js';
 import { writeGitIgnore } from './git-ignore.js';
@@ -24,6 +26,7 @@ export async function start(
 ): Promise<void> {
   const isTerminal = process.stdout.isTTY === true;
   const startedMs = performance.now();
+  announceServer(options.dataDir);
   const controlPlane = await prepareKubernetes(texts);
   const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
   const quiet = isTerminal && !texts.has('log-level');
@@ -130,6 +133,7 @@ export function stopOnSignals(
       process.exit(signal === 'SIGINT' ? 130 : 143);
     }
     closingSinceMs = performance.now();
+    announceStopping();
     onStopping();
     cluster.logger.info({ signal }, 'received signal; shutting down');
     setTimeout(() => process.exit(1), SHUTDOWN_TIMEOUT_MS).unref();

@@ -1,16 +1,28 @@
-/** `kvorum stop`: ends the process that runs the cluster of a data directory, and waits for it. */
-import { setTimeout as sleep } from 'node:timers/promises';
+/**
+ * `kvorum stop`: ends the process that runs the cluster of a data directory, and waits for it.
+ *
+ * Invariant: a process gets a signal only if it has said itself that it runs that cluster, in the directory's record or
+ * in an announcement, and still holds the lock next to that file. Any other process that uses the directory is awaited.
+ */
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve, sep } from 'node:path';
+import { plural } from '../../base/prose.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { describeFileError } from '../../host/data/files.js';
-import { DirectoryLock } from '../../host/data/lock.js';
+import { describeFileError, describeOwnership, shellQuote } from '../../host/data/files.js';
+import { DirectoryLock, type LockHolder } from '../../host/data/lock.js';
 import { isAlive } from '../../host/data/process-identity.js';
+import { removeAbandonedDirectories } from '../../host/data/temporary.js';
 import { platform } from '../../runtime/platform.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
-import { DEFAULT_DATA_DIR, defaultDataDir, findRunningCluster } from '../connect/running-cluster.js';
+import { type AnnouncedServer, listAnnouncedServers } from '../connect/announcement.js';
+import { DEFAULT_DATA_DIR, defaultDataDir, findRecord } from '../connect/running-cluster.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
+import { waitFor } from '../terminal/waiting.js';
 
 const POLL_INTERVAL_MS = 20;
 /** A program that embeds the cluster may close it and keep running. Any other process exits within this time. */
@@ -23,6 +35,7 @@ const flags = {
     defaultText: DEFAULT_DATA_DIR,
     help: 'stop the cluster that runs in DIR',
   },
+  ephemeral: { kind: 'boolean', help: 'stop the ephemeral clusters of this folder, which discards their data' },
   timeout: { kind: 'duration', min: 0, default: 30_000, help: 'how long to wait' },
   ...helpFlags,
 } as const satisfies FlagTable;
@@ -31,59 +44,141 @@ const help: HelpText = {
   usage: ['stop [flags]'],
   about:
     'Stops the cluster of this folder and waits until it has ended. The data are kept. It is no error if none runs.',
-  examples: ['kvorum stop', 'kvorum stop --data-dir my.data', 'kvorum stop --timeout 1m'],
+  examples: ['kvorum stop', 'kvorum stop --data-dir my.data --timeout 1m', 'kvorum stop --ephemeral'],
   groups: { Flags: flags },
 };
+
+/** A process whose cluster runs for as long as it holds the lock of `lockedDir`. */
+type ClusterProcess = Pick<AnnouncedServer, 'pid' | 'lockedDir' | 'isStopping'>;
 
 /** Runs the command and returns its exit code. Rejects with StartError if the cluster keeps running. */
 export async function stopCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, flags);
   if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`stop takes only flags, got ${words[0]}; use --data-dir`);
-  const dataDir = values['data-dir'] ?? defaultDataDir();
+  if (values.ephemeral && values['data-dir'] !== undefined) {
+    throw invalidOption('--ephemeral and --data-dir are mutually exclusive; remove one of them');
+  }
+  const dataDir = values.ephemeral ? undefined : (values['data-dir'] ?? defaultDataDir());
   if (dataDir === '') throw invalidOption('--data-dir must not be empty');
-  const wasRunning = await stopCluster(dataDir, values.timeout);
-  print.out(`${wasRunning ? 'stopped the cluster' : 'no cluster is running'} in ${escapeLine(dataDir)}\n`);
+  const deadlineMs = realClock.nowMs() + values.timeout;
+  const processes = dataDir === undefined ? findEphemeral() : await awaitProcesses(dataDir, deadlineMs);
+  if (processes.length > 0) {
+    await stopAll(processes, deadlineMs);
+    const what = dataDir === undefined ? plural(processes.length, 'ephemeral cluster') : `the cluster in ${dataDir}`;
+    print.out(`stopped ${escapeLine(what)}\n`);
+    return 0;
+  }
+  const where = escapeLine(dataDir ?? 'this folder');
+  print.out(`no ${dataDir === undefined ? 'ephemeral ' : ''}cluster is running in ${where}\n`);
+  for (const hint of listHints(dataDir)) print.error(`kvorum: ${escapeLine(hint)}\n`);
   return 0;
 }
 
+function findEphemeral(): ClusterProcess[] {
+  return listAnnouncedServers().filter(({ dataDir, folder }) => dataDir === undefined && isSamePath(folder, '.'));
+}
+
+/** Returns no process once the directory is unused. Rejects with StartError if its user is unknown at the deadline. */
+async function awaitProcesses(dataDir: string, deadlineMs: number): Promise<ClusterProcess[]> {
+  const first = await findProcesses(dataDir);
+  if (first !== undefined) return first;
+  const describeHolder = (): string => findHolder(dataDir)?.description ?? 'another process';
+  const found = await waitFor(
+    `${describeHolder()} to release ${dataDir}`,
+    pollUntil(deadlineMs, () => findProcesses(dataDir)),
+  );
+  if (found !== undefined) return found;
+  const message = `${dataDir} is still in use by ${describeHolder()}; retry, or end that process`;
+  throw new StartError('KVORUM_COMMAND_FAILED', message);
+}
+
 /**
- * Returns false if the directory was not in use. Only a record identifies the process reliably, so one that holds the
- * lock without a record, because it is starting or stopping, gets no signal yet.
+ * Returns the processes of the directory's cluster: several if it was deleted and created again. Returns undefined if
+ * only an unknown process uses it, such as a restore or a cluster in a container.
  */
-async function stopCluster(dataDir: string, timeoutMs: number): Promise<boolean> {
-  const deadlineMs = performance.now() + timeoutMs;
-  let owner = DirectoryLock.findOwner(dataDir);
-  if (owner === undefined) return false;
-  let pid: number | undefined;
-  for (; owner !== undefined; owner = DirectoryLock.findOwner(dataDir)) {
-    if (pid === undefined) {
-      pid = (await findRunningCluster(dataDir))?.pid;
-      if (pid !== undefined) terminate(pid);
-    }
-    if (performance.now() > deadlineMs) {
-      throw new StartError(
-        'KVORUM_COMMAND_FAILED',
-        `${dataDir} is still in use by ${owner}; retry, or end that process`,
-      );
-    }
-    await sleep(POLL_INTERVAL_MS);
+async function findProcesses(dataDir: string): Promise<ClusterProcess[] | undefined> {
+  const servers = listAnnouncedServers();
+  const announced = servers.filter(server => server.dataDir !== undefined && isSamePath(server.dataDir, dataDir));
+  const holder = findHolder(dataDir);
+  const isRecorded = holder?.pid !== undefined && (await findRecord(dataDir))?.pid === holder.pid;
+  if (!isRecorded) return announced.length > 0 || holder === undefined ? announced : undefined;
+  const recorded = servers.find(({ pid }) => pid === holder.pid) ?? { pid: holder.pid, lockedDir: dataDir };
+  return [...new Set([recorded, ...announced])];
+}
+
+/** Throws StartError if the lock is not readable, because a cluster may then be running. */
+function findHolder(directory: string): LockHolder | undefined {
+  try {
+    return DirectoryLock.findHolder(directory);
+  } catch (error) {
+    const cause = `cannot tell whether a cluster runs in ${directory}: ${describeOwnership(error, directory)}`;
+    throw new StartError('KVORUM_FILE_ACCESS', `${cause}; check the path, or run the command as the cluster's user`);
   }
-  const untilMs = performance.now() + EXIT_WAIT_MS;
-  while (pid !== undefined && isAlive({ pid, startTime: '' }) && performance.now() < untilMs)
-    await sleep(POLL_INTERVAL_MS);
-  return true;
+}
+
+/** Rejects with StartError if a cluster still runs at the deadline. */
+async function stopAll(processes: readonly ClusterProcess[], deadlineMs: number): Promise<void> {
+  for (const each of processes) terminate(each);
+  const findRunning = () => processes.find(({ pid, lockedDir }) => findHolder(lockedDir)?.pid === pid);
+  const pids = processes.map(({ pid }) => pid);
+  await waitFor(
+    `process ${pids.join(', ')} to stop`,
+    pollUntil(deadlineMs, () => findRunning() === undefined),
+  );
+  const running = findRunning();
+  if (running !== undefined) {
+    const message = `process ${running.pid} has not stopped its cluster; retry, or end that process`;
+    throw new StartError('KVORUM_COMMAND_FAILED', message);
+  }
+  await pollUntil(realClock.nowMs() + EXIT_WAIT_MS, () => !pids.some(pid => isAlive({ pid, startTime: '' })));
+  // A process cannot clean up if the signal ends it at once: during its start, and on Windows.
+  await removeAbandonedDirectories();
 }
 
 /** Windows ends the process at once, which loses no acknowledged write. */
-function terminate(pid: number): void {
+function terminate({ pid, isStopping }: ClusterProcess): void {
   try {
-    process.kill(pid, 'SIGTERM');
+    if (!isStopping) process.kill(pid, 'SIGTERM');
     // A process that Ctrl-Z has suspended handles the signal only when it continues.
     if (platform.hasSignals) process.kill(pid, 'SIGCONT');
   } catch (error) {
     const cause = describeFileError(error);
     if (cause === 'ESRCH') return;
     throw new StartError('KVORUM_COMMAND_FAILED', `cannot stop process ${pid}: ${cause}; run the command as its user`);
+  }
+}
+
+function pollUntil<Value>(deadlineMs: number, check: () => Value | Promise<Value>): Promise<Value | undefined> {
+  return poll(realClock, check, { delayMs: POLL_INTERVAL_MS, timeoutMs: deadlineMs - realClock.nowMs() });
+}
+
+/** Describes what the user may have meant: the other servers that were started in this folder or above it. */
+function listHints(dataDir: string | undefined): string[] {
+  const here = join(toRealPath('.'), sep);
+  const servers = listAnnouncedServers().filter(({ folder }) => here.startsWith(join(toRealPath(folder), sep)));
+  const hints = servers.map(({ pid, folder, dataDir: other }) => {
+    if (other !== undefined) {
+      return `process ${pid} runs another cluster; to stop it, run: kvorum stop --data-dir ${shellQuote(other)}`;
+    }
+    const where = isSamePath(folder, '.') ? '' : ` in ${folder}`;
+    const remedy = `to stop it and discard its data, run${where}: kvorum stop --ephemeral`;
+    return `process ${pid} runs an ephemeral cluster; ${remedy}`;
+  });
+  const isFile = dataDir !== undefined && existsSync(dataDir) && !statSync(dataDir).isDirectory();
+  return isFile ? [`${dataDir} is not a directory; name the cluster's --data-dir`, ...hints] : hints;
+}
+
+function isSamePath(left: string, right: string): boolean {
+  return toRealPath(left) === toRealPath(right);
+}
+
+/** Resolves the links in the part of `path` that exists. */
+function toRealPath(path: string): string {
+  const absolute = resolve(path);
+  try {
+    return realpathSync.native(absolute);
+  } catch {
+    return dirname(absolute) === absolute ? absolute : join(toRealPath(dirname(absolute)), basename(absolute));
   }
 }

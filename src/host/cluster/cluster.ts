@@ -571,6 +571,7 @@ export class Cluster implements TestCluster {
   async #boot(members: readonly MemberSupervisor[], loadInitialKeys: ClusterParts['loadInitialKeys']): Promise<void> {
     this.#ringReader.start();
     try {
+      if (this.#resolved.dataDir !== undefined) await this.#recorder.identifyProcess();
       const parts = { membership: this.#membership, damage: this.#damage, mesh: this.#mesh };
       await (this.#remote?.start({
         ...parts,
@@ -579,6 +580,7 @@ export class Cluster implements TestCluster {
       }) ?? startMembers(members, this.#damage, this.#controls.topology, this.#membership));
       await loadInitialKeys?.(this.#internals.client());
     } catch (error) {
+      this.#recorder.close();
       await this.#membership.close();
       await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);

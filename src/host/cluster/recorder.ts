@@ -27,6 +27,7 @@ export class Recorder {
   #state: 'new' | 'open' | 'closed' = 'new';
   #reservation: PortReservation | undefined;
   #labUrl: string | undefined;
+  #isServing = false;
 
   constructor(dataDir: string, membership: MembershipManager, files: TlsFiles, logger: Logger) {
     this.#dataDir = resolve(dataDir);
@@ -35,26 +36,26 @@ export class Recorder {
     this.#logger = logger;
   }
 
-  /** Writes the record, and from now on follows {@link update}. */
+  /** Writes the record with the addresses, and from now on follows {@link update}. */
   async open(labUrl?: string): Promise<void> {
     this.#labUrl = labUrl;
+    this.#isServing = true;
+    await this.identifyProcess();
+  }
+
+  /** Writes the record, which has no addresses before {@link open}. `kvorum stop` then finds a cluster that starts. */
+  async identifyProcess(): Promise<void> {
     if (this.#state === 'new') {
       this.#state = 'open';
       this.#reservation = await reserveAnyPort();
       if (this.#state !== 'open') this.#reservation?.release();
     }
-    this.update();
+    this.#rewrite();
   }
 
   /** Rewrites the record after a member was added or removed, or its endpoint has opened or closed. */
   update(): void {
-    if (this.#state !== 'open') return;
-    try {
-      this.#write();
-    } catch (error) {
-      const cause = `cannot write ${join(this.#dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
-      this.#logger.warn(`${cause}; commands need --endpoints to reach this cluster`);
-    }
+    if (this.#isServing) this.#rewrite();
   }
 
   /** Removes the record. Call this before the endpoints close. */
@@ -64,6 +65,16 @@ export class Recorder {
       this.#reservation?.release();
     }
     this.#state = 'closed';
+  }
+
+  #rewrite(): void {
+    if (this.#state !== 'open') return;
+    try {
+      this.#write();
+    } catch (error) {
+      const cause = `cannot write ${join(this.#dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
+      if (this.#isServing) this.#logger.warn(`${cause}; commands need --endpoints to reach this cluster`);
+    }
   }
 
   #write(): void {
@@ -83,7 +94,7 @@ export class Recorder {
       directory: identifyDirectory(this.#dataDir),
       reservedPort: this.#reservation?.port,
       clusterId: this.#membership.description.clusterId,
-      members: this.#membership.members.filter(({ removed }) => !removed).map(describeMember),
+      members: this.#isServing ? this.#membership.members.filter(({ removed }) => !removed).map(describeMember) : [],
       labUrl: this.#labUrl,
       ...this.#files,
     };

@@ -12,6 +12,7 @@
  * Invariant: only the owner of the lock writes the file or removes it. A process that has just locked a file therefore
  * checks that the file is still in the directory: the previous owner may have removed it.
  */
+
 import {
   closeSync,
   constants,
@@ -26,19 +27,32 @@ import {
 } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { sleepSync } from '../../runtime/sleep-sync.js';
+import type { LockResult } from '../../runtime/system-calls.js';
 import { lockFile } from './file-lock.js';
+import { describeFileError } from './files.js';
 import { identifyThisProcess, isAlive, type ProcessIdentity } from './process-identity.js';
 
 export const LOCK_FILE = 'lock';
 const LOCK_BYTES_MAX = 4096;
 /** An attempt is repeated if the previous owner has just removed the file. */
 const LOCK_ATTEMPTS_MAX = 100;
+/** `findHolder` takes a free lock for an instant, so a start tries this often, a millisecond apart. */
+const HELD_ATTEMPTS_MAX = 10;
 
 /** The content of a lock file. */
 interface Owner extends ProcessIdentity {
   /** Empty if the owner did not hold a kernel lock. */
   readonly host: string;
   readonly isTemporary: boolean;
+}
+
+/** The process that holds a lock. */
+export interface LockHolder {
+  /** Undefined if the process is in another container or on another machine. */
+  readonly pid: number | undefined;
+  /** Names the process in a message. */
+  readonly description: string;
 }
 
 export class DirectoryLock {
@@ -68,7 +82,11 @@ export class DirectoryLock {
       let isTaken = false;
       try {
         const result = lockFile(file);
-        if (result === 'locked elsewhere') return describeOwner(readOwner(path));
+        if (result === 'locked elsewhere') {
+          if (attempt >= HELD_ATTEMPTS_MAX) return describeOwner(readOwner(path));
+          sleepSync(1);
+          continue;
+        }
         if (!isSameFile(path, file)) continue;
         const owner = readOwner(path);
         const hadKernelLock = owner.host !== '' && result === 'locked';
@@ -95,19 +113,38 @@ export class DirectoryLock {
     return undefined;
   }
 
-  /** Describes the live process that the lock file names, without trying the lock, which could make a start fail. */
+  /** Describes the live process that the lock file names, without the time that trying the lock takes. */
   static findOwner(directory: string): string | undefined {
     const owner = readOwner(join(directory, LOCK_FILE));
     return isAlive(owner) ? describeOwner(owner) : undefined;
   }
 
+  /**
+   * Returns the process that holds the lock. Unlike the file's content, the kernel's lock is not copied with a directory,
+   * and does not pass to a process with a reused id. Throws the system error if the file is not readable.
+   */
+  static findHolder(directory: string): LockHolder | undefined {
+    const path = join(directory, LOCK_FILE);
+    let result: LockResult;
+    try {
+      result = probeLock(path);
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
+      throw error;
+    }
+    const owner = readOwner(path);
+    const isLocal = isAlive(owner);
+    const hadKernelLock = owner.host !== '' && result === 'locked';
+    if (result !== 'locked elsewhere' && (hadKernelLock || !isLocal)) return undefined;
+    return { pid: isLocal ? owner.pid : undefined, description: describeOwner(owner) };
+  }
+
   /** Whether a process holds the lock, also one in another container. Writes nothing. */
   static isHeld(directory: string): boolean {
-    if (DirectoryLock.findOwner(directory) !== undefined) return true;
     try {
-      return isLockedElsewhere(join(directory, LOCK_FILE));
+      return DirectoryLock.findHolder(directory) !== undefined;
     } catch {
-      // There is no file, or it is not readable.
+      // The file is not readable.
       return false;
     }
   }
@@ -152,9 +189,14 @@ export class DirectoryLock {
 
 /** Whether another process has locked a file, as etcd locks its database. False if locks are not supported. */
 export function isLockedElsewhere(path: string): boolean {
+  return probeLock(path) === 'locked elsewhere';
+}
+
+/** Locks a file and unlocks it again. */
+function probeLock(path: string): LockResult {
   const file = openSync(path, constants.O_RDONLY);
   try {
-    return lockFile(file) === 'locked elsewhere';
+    return lockFile(file);
   } finally {
     closeSync(file);
   }

@@ -53,6 +53,7 @@ export interface RunningRecord extends ProcessIdentity {
   readonly reservedPort?: number | undefined;
   /** In hexadecimal. Clusters with the same options have the same id. */
   readonly clusterId: string;
+  /** Empty while the cluster starts. The record then only identifies its process. */
   readonly members: readonly RecordedMember[];
   /** `http://127.0.0.1:PORT/#TOKEN`, if the lab is open. */
   readonly labUrl?: string | undefined;
@@ -119,7 +120,6 @@ function isRecord(value: unknown): value is RunningRecord {
     Array.isArray(crlFiles) &&
     [startTime, clusterId, labUrl, ca, cert, key, ...crlFiles].every(isString) &&
     Array.isArray(members) &&
-    members.length > 0 &&
     members.every(isMember)
   );
 }

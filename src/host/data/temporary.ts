@@ -25,10 +25,15 @@ export function temporaryPath(kind = ''): string {
 
 let hasSwept = false;
 
-/** Removes the directories of killed processes, once per process. Never rejects; skips what it cannot remove. */
+/** Calls {@link removeAbandonedDirectories}, once per process. */
 export async function sweepTemporaryDirectories(): Promise<void> {
   if (hasSwept) return;
   hasSwept = true;
+  await removeAbandonedDirectories();
+}
+
+/** Removes the directories of killed processes. Never rejects; skips what it cannot remove. */
+export async function removeAbandonedDirectories(): Promise<void> {
   for (const name of await readdir(tmpdir()).catch(() => [])) {
     if (name.startsWith(NAME_PREFIX)) await removeAbandoned(join(tmpdir(), name)).catch(() => {});
   }

@@ -1,0 +1,37 @@
+/**
+ * Says on a terminal what a command waits for. Other outputs get nothing.
+ *
+ *     kvorum: waiting for 127.0.0.1:2379 to respond to Put
+ *
+ * The line stays, because logs and child processes write to the same terminal, and would tear one that is redrawn.
+ */
+import { realClock } from '../../runtime/real-clock.js';
+import { escapeLine } from './escape.js';
+import { ERASE_LINE } from './printer.js';
+
+/** Below the two seconds after which many steps give up, so that a series of such steps is not silent. */
+const REPORT_DELAY_MS = 1_500;
+/** Retries and concurrent requests wait for the same thing, which is reported once in this time. */
+const REPEAT_INTERVAL_MS = 30_000;
+
+const reportedAtMs = new Map<string, number>();
+
+/** Starts a wait, and returns the function that ends it. `subject` completes "waiting for". */
+export function beginWait(subject: string, delayMs = REPORT_DELAY_MS): () => void {
+  if (!process.stderr.isTTY) return () => {};
+  const timer = realClock.setTimeout(() => report(subject), delayMs).unref();
+  return () => timer.close();
+}
+
+/** Settles as `result` does. `subject` completes "waiting for". */
+export function waitFor<Result>(subject: string, result: Promise<Result>): Promise<Result> {
+  return result.finally(beginWait(subject));
+}
+
+function report(subject: string): void {
+  const nowMs = realClock.nowMs();
+  if (nowMs - (reportedAtMs.get(subject) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
+  reportedAtMs.set(subject, nowMs);
+  // The cursor may be at the end of a progress line.
+  process.stderr.write(`${ERASE_LINE}kvorum: waiting for ${escapeLine(subject)}\n`);
+}
