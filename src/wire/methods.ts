@@ -88,6 +88,8 @@ export type Method = (typeof Method)[keyof typeof Method];
 export const MEMBER_REPLACE = 62 as Method;
 /** kvorum's own method for `kvorum trace`. */
 export const TRACE = 63 as Method;
+/** kvorum's own method, which tells `kvorum member add` whether the server starts an added member. */
+export const HOSTING = 64 as Method;
 
 type Row = readonly [method: Method, name: string, kind: MethodKind, request: string, response: string];
 
@@ -185,7 +187,7 @@ const SERVICES: readonly (readonly [service: string, rows: readonly Row[]])[] = 
       [Method.HealthList, 'List', 'U', 'HealthListRequest', 'HealthListResponse'],
     ],
   ],
-  [OWN_SERVICE, [row(MEMBER_REPLACE, 'MemberReplace'), row(TRACE, 'Trace', 'SS')]],
+  [OWN_SERVICE, [row(MEMBER_REPLACE, 'MemberReplace'), row(TRACE, 'Trace', 'SS'), row(HOSTING, 'Hosting')]],
 ];
 
 const byNumber: (MethodInfo | undefined)[] = [];

@@ -8,7 +8,7 @@ import { memberCommand } from '../../src/cli/member/command.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
 import { followersOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { runSubcommand } from '../support/subcommand.js';
-import { NO_ELECTIONS } from '../support/timeouts.js';
+import { FAST_ELECTIONS, NO_ELECTIONS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 import { enableAuth, member } from './member-support.js';
 
@@ -104,4 +104,15 @@ test('recover rebuilds a damaged majority from the last intact member', async t 
   damage(dataDir, 'm2', 'm3');
   await member('recover', '--data-dir', dataDir);
   await assertIntact(await startTestCluster(t, { dataDir }));
+});
+
+test('add succeeds at once if the cluster does not start added members, and the advised restart starts it', async t => {
+  const options = { members: 1, dataDir: newDirectory() };
+  const cluster = await startTestCluster(t, { ...options, startAddedMembers: false });
+  const { out, error } = await runSubcommand(memberCommand, 'add', '--data-dir', options.dataDir);
+  assert.match(out, /^added [0-9a-f]+ {2}unstarted\n$/);
+  assert.match(error, /--start-added-members\n.*no quorum/);
+  await cluster.close();
+  const restarted = await startTestCluster(t, { ...options, ...FAST_ELECTIONS });
+  await eventually(() => restarted.members.length === 2);
 });

@@ -32,16 +32,19 @@ export function printMemberChange(invocation: Invocation, response: Response, id
   else printEncoded(invocation, response);
 }
 
-/** Formats the variables with which an added member starts. */
-export function formatStartVariables(name: string, peerUrls: string, { member, members }: Response): string {
-  const entries = members.flatMap(each =>
-    each.peerURLs.map(url => `${each.ID === member?.ID ? name : each.name}=${url}`),
-  );
+/** Formats the variables with which the added member `name` starts. `members` includes it, and `more` lacks `ETCD_`. */
+export function formatStartVariables(
+  name: string,
+  peerUrls: string,
+  members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[],
+  more: Readonly<Record<string, string>> = {},
+): string {
   const variables = {
     NAME: name,
-    INITIAL_CLUSTER: entries.join(),
+    INITIAL_CLUSTER: members.flatMap(member => member.peerUrls.map(url => `${member.name}=${url}`)).join(),
     INITIAL_ADVERTISE_PEER_URLS: peerUrls,
     INITIAL_CLUSTER_STATE: 'existing',
+    ...more,
   };
   return Object.entries(variables)
     .map(([key, value]) => `ETCD_${key}=${quoteText(value)}\n`)

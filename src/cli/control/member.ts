@@ -68,7 +68,12 @@ async function add(invocation: MemberInvocation, name: string): Promise<void> {
     response.member?.ID ?? 0n,
     values.learner ? 'added as learner to' : 'added to',
   );
-  if (output.style.format === 'simple') print.out(`\n${formatStartVariables(name, peerURLs.join(), response)}`);
+  if (output.style.format !== 'simple') return;
+  const members = response.members.map(each => ({
+    name: each.ID === response.member?.ID ? name : each.name,
+    peerUrls: each.peerURLs,
+  }));
+  print.out(`\n${formatStartVariables(name, peerURLs.join(), members)}`);
 }
 
 async function change(invocation: MemberInvocation, action: keyof typeof CHANGES, word: string): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * `kvorum member add|remove|promote|list|replace|recover`: lists and changes the members of a cluster.
  *
- *     kvorum member add --learner        adds a member, which immediately gets a thread and a free port
+ *     kvorum member add --learner        adds a member, which the cluster or the user starts (add.ts)
  *     kvorum member promote ID           makes a learner that has caught up a voter
  *     kvorum member remove ID            stops the member and deletes its data
  *     kvorum member replace NAME         rebuilds the member from the others (rebuild.ts, like `recover`)
@@ -12,20 +12,20 @@
 
 import { existsSync } from 'node:fs';
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { type EtcdClient, EtcdError, type Member } from '../../client/client.js';
-import { freePeerUrl } from '../../host/resolve-options.js';
+import { type EtcdClient, EtcdError } from '../../client/client.js';
 import type { FlagTable } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
 import { DEFAULT_DATA_DIR, DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
-import { accessFlags, connectInternally, connectTo, endpointsFlag, type Server } from '../connect/server.js';
+import { accessFlags, connectTo, endpointsFlag } from '../connect/server.js';
 import { runSubcommand } from '../control/command.js';
 import { ControlError } from '../control/errors.js';
 import { memberFlags, memberSubcommand, parseMemberId } from '../control/member.js';
 import { isSerializable } from '../control/requests.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
+import { addMember, formatMember } from './add.js';
 import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
 
 const flags = {
@@ -58,7 +58,7 @@ const help = {
     'member recover [NAME…]',
   ],
   about:
-    'Lists and changes the members of a running cluster. An added member gets a thread and a free port at once. ' +
+    'Lists and changes the members of a running cluster. add starts the member, or prints what it needs to start. ' +
     'replace rebuilds a damaged member from the others, in a running or stopped cluster. ' +
     'recover is for a stopped cluster that has lost its quorum: it keeps the named members, by default the intact ones, and rebuilds the rest from them.',
   examples: ['kvorum member list', 'kvorum member remove 9e737febb6b99eee', 'kvorum member replace m2'],
@@ -67,10 +67,6 @@ const help = {
 };
 
 const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'update', 'replace', 'recover'] as const;
-
-/** How long to wait for an added member to start. */
-const START_TIMEOUT_MS = 30_000;
-const POLL_INTERVAL_MS = 100;
 
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
@@ -105,7 +101,8 @@ export async function memberCommand(args: readonly string[], printer: Printer): 
   const timeoutMs = values['command-timeout'];
   const client = connectTo({ ...server, ...(timeoutMs && { timeoutMs }) });
   try {
-    if (subcommand === 'add') await add(client, server, values['peer-urls']?.split(','), values.learner, print);
+    if (subcommand === 'add')
+      await addMember(client, server, { peerUrls: values['peer-urls']?.split(','), learner: values.learner }, print);
     else if (subcommand === 'list')
       for (const member of await client.memberList({ serializable: isSerializable(values.consistency) }))
         print.out(`${formatMember(member)}\n`);
@@ -140,34 +137,8 @@ function resolveDataDirs(
   return !hasEndpoints && existsSync(defaultDataDir()) ? [defaultDataDir()] : undefined;
 }
 
-async function add(
-  client: EtcdClient,
-  server: Server,
-  peerUrls: readonly string[] | undefined,
-  learner: boolean,
-  print: Printer,
-): Promise<void> {
-  using lister = connectInternally(server);
-  const used = (await lister.memberList()).flatMap(member => member.peerUrls);
-  const { id } = await client.memberAdd(peerUrls ?? [freePeerUrl(used)], { learner });
-  for (const untilMs = performance.now() + START_TIMEOUT_MS; performance.now() < untilMs; ) {
-    const added = (await lister.memberList()).find(member => member.id === id);
-    if (added !== undefined && added.name !== '') return print.out(`added ${formatMember(added)}\n`);
-    await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
-  }
-  throw new StartError(
-    'KVORUM_MEMBER_NOT_RUNNING',
-    `member ${id.toString(16)} was added but has not started; run the cluster with --start-added-members`,
-  );
-}
-
 async function change(client: EtcdClient, subcommand: 'remove' | 'promote', id: bigint, print: Printer): Promise<void> {
   if (subcommand === 'remove') await client.memberRemove(id);
   else await client.memberPromote(id);
   print.out(`${subcommand}d ${id.toString(16)}\n`);
-}
-
-function formatMember({ id, name, clientUrls, isLearner }: Member): string {
-  const state = name === '' ? 'unstarted' : `${name}  ${clientUrls.join(',')}`;
-  return `${id.toString(16)}  ${state}${isLearner ? '  learner' : ''}`;
 }

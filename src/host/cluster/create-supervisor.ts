@@ -71,6 +71,7 @@ export function createSupervisor(
       context.remote?.memberGone();
     },
     members: (appliedIndex, list, removedIds) => membership.onMemberTable(identity.id, appliedIndex, list, removedIds),
+    hosting: { has_process_per_member: context.remote !== undefined, starts_added_members: resolved.startAddedMembers },
     interceptor: context.interceptor,
     thirdPartyLeases: context.thirdPartyLeases,
     describeDamage: () => context.damage.errorFor(member).message,

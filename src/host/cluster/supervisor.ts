@@ -27,6 +27,7 @@ import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import type { MemberFailure } from '../data/running-record.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
+import type { ServingCluster } from '../endpoint/router.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { GrpcCounts } from '../grpc/counts.js';
@@ -113,6 +114,7 @@ export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'mem
   readonly describeFailureRemedy: () => string;
   /** Serves a client's request to replace a member. */
   readonly replaceMember: ReplaceMember;
+  readonly hosting: ServingCluster['hosting'];
   readonly interceptor: Interceptor;
   readonly thirdPartyLeases: ThirdPartyLeases;
 }
@@ -153,6 +155,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
       describeDamage,
       describeFailureRemedy,
       replaceMember,
+      hosting,
       interceptor,
       thirdPartyLeases,
       ...callbacks
@@ -173,7 +176,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     this.whenRemoved = new Promise(resolve => {
       this.#resolveRemoved = resolve;
     });
-    endpoint.serve(this.handle, { memberName: this.name, replaceMember, interceptor, thirdPartyLeases });
+    endpoint.serve(this.handle, { memberName: this.name, replaceMember, hosting, interceptor, thirdPartyLeases });
   }
 
   get endpoint(): string {

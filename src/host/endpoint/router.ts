@@ -8,9 +8,11 @@
  * the member's own calls; snapshots, which a task thread encodes; and calls with a password, which another thread
  * hashes or compares.
  */
+
 import { SOURCES_HASHED } from '../../transport/envelope.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import {
+  HOSTING,
   MEMBER_REPLACE,
   Method,
   type MethodInfo,
@@ -20,6 +22,7 @@ import {
   unknownMethodText,
 } from '../../wire/methods.js';
 import { REVISION_FIRST_METADATA } from '../../wire/request-hints.js';
+import { encode, type Message } from '../../wire/schema.js';
 import { isConcurrency, openConcurrency } from '../api/concurrency.js';
 import { openHealth } from '../api/health.js';
 import { openRangeStream } from '../api/range-stream.js';
@@ -58,6 +61,7 @@ type ServedMember = Pick<MemberHandle, 'port' | 'serving' | 'gate'> & CheckingMe
 export interface ServingCluster {
   readonly memberName: string;
   readonly replaceMember: ReplaceMember;
+  readonly hosting: Message<'kvorumpb.HostingResponse'>;
   readonly interceptor: Interceptor;
   readonly thirdPartyLeases: ThirdPartyLeases;
 }
@@ -69,6 +73,9 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
   const replace = cluster?.replaceMember;
   const openTrace = cluster && createTraceService(options => cluster.interceptor.trace(options));
   const route = (call: Call, info: MethodInfo, principal: EncodedPrincipal): CallListener => {
+    if (info.method === HOSTING) {
+      return new PromisedCall(call, async () => encode('kvorumpb.HostingResponse', cluster?.hosting ?? {}));
+    }
     if (info.method === TRACE && openTrace) {
       const client = inProcessClient(() => port, { context: { principal }, auth });
       return openTrace(call, { access: new ReadAccess(() => [member], principal), client });

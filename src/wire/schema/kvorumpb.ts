@@ -35,6 +35,9 @@ export const kvorumpb = {
   /** `member` is a name or a hexadecimal id. */
   'kvorumpb.MemberReplaceRequest': { member: [1, 'string'] },
   'kvorumpb.MemberReplaceResponse': { previous_files: [1, 'string'] },
+  'kvorumpb.HostingRequest': {},
+  /** How the server runs members. With a process for each member, it starts no added one. */
+  'kvorumpb.HostingResponse': { has_process_per_member: [1, 'bool'], starts_added_members: [2, 'bool'] },
   /** The options of a trace. An empty field does not restrict it. */
   'kvorumpb.TraceRequest': {
     methods: [1, 'string', 'repeated'],
