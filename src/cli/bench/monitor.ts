@@ -1,7 +1,8 @@
 /** Polls the status of each member during a run, so that the report can show elections and members that were down. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { MemberStatus } from '../../client/client.js';
-import { connectInternally, type Server } from '../connect/server.js';
+import { connectInternally } from '../../client/connect.js';
+import type { Server } from '../connect/server.js';
 
 const POLL_INTERVAL_MS = 200;
 const POLL_TIMEOUT_MS = 2_000;

@@ -2,6 +2,7 @@
  * Starts a cluster of three members for a run: kvorum in a separate process, three processes of etcd or of
  * `kvorum-etcd`, or kvorum in this process for the in-process client. All sync their data to a temporary directory.
  */
+
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -16,6 +17,7 @@ import { autoTls } from '../../host/tls/auto.js';
 import type { RunOptions, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
+import { reportWait } from '../terminal/waiting.js';
 
 export interface StartedCluster {
   readonly name: string;
@@ -68,7 +70,8 @@ export async function startOwnCluster(side: string, hasTls: boolean): Promise<St
     const files = hasTls && start !== startInProcess ? await autoTls(workspace.directory, [], 1) : undefined;
     const tlsFlags = files ? ['--cert-file', files.server.certFile, '--key-file', files.server.keyFile] : [];
     const setup: Setup = { workspace, scheme: files ? 'https' : 'http', tlsFlags };
-    const { endpoints, pids, cluster } = await (start?.(setup) ?? startEtcd([side], process.env, setup));
+    const starting = start?.(setup) ?? startEtcd([side], process.env, setup);
+    const { endpoints, pids, cluster } = await reportWait(`the cluster of ${name} to start`, starting);
     return {
       name,
       endpoints,

@@ -1,7 +1,9 @@
 /** etcdctl's global flags for the connection, for the subcommands that etcdctl has too. */
+
 import { invalidOption } from '../../base/start-error.js';
 import type { InternalConnectOptions } from '../../client/connect-options.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
+import { reportWait } from '../terminal/waiting.js';
 import { prepareServer } from './prepare-server.js';
 import { type ConnectionValues, findTarget } from './running-cluster.js';
 import type { Server } from './server.js';
@@ -73,7 +75,8 @@ async function discoverEndpoints(domain: string, values: Values): Promise<string
   const failures: string[] = [];
   for (const scheme of values['insecure-discovery'] === false ? ['https'] : ['https', 'http']) {
     try {
-      const records = await dns.resolveSrv(`_etcd-client${scheme === 'https' ? '-ssl' : ''}${suffix}._tcp.${domain}`);
+      const name = `_etcd-client${scheme === 'https' ? '-ssl' : ''}${suffix}._tcp.${domain}`;
+      const records = await reportWait(`the SRV records of ${domain}`, dns.resolveSrv(name));
       endpoints.push(...records.map(({ name, port }) => `${scheme}://${name}:${port}`));
     } catch (error) {
       failures.push((error as Error).message);

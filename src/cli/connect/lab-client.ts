@@ -1,6 +1,8 @@
 /** Requests to the lab of a running cluster. */
+
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
+import { reportWait } from '../terminal/waiting.js';
 import { type Credentials, LOGIN_REMEDY } from './credentials.js';
 
 export interface LabAddress {
@@ -51,7 +53,8 @@ export function formatQuery(params: object): string {
 function send({ url, token, etcdToken }: LabAddress, path: string, request: RequestInit): Promise<Response> {
   const login = etcdToken === undefined ? {} : { 'etcd-token': etcdToken };
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json', ...login };
-  return fetch(url + path, { ...request, headers }).catch((error: Error) => {
+  const subject = `the lab at ${url} to respond to ${path.split('?')[0]}`;
+  return reportWait(subject, fetch(url + path, { ...request, headers })).catch((error: Error) => {
     throw new StartError(
       'KVORUM_COMMAND_FAILED',
       `cannot connect to the lab at ${url}: ${(error.cause as Error | undefined)?.message ?? error.message}`,

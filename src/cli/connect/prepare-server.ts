@@ -1,8 +1,11 @@
 /** Prepares the connection of a command to the cluster of a data directory. */
+
+import { connectInternally } from '../../client/connect.js';
 import type { InternalConnectOptions } from '../../client/connect-options.js';
+import { reportWait } from '../terminal/waiting.js';
 import { canReadLinearizably } from './probe.js';
 import { findRunningCluster, type Target } from './running-cluster.js';
-import { connectInternally, type Server } from './server.js';
+import type { Server } from './server.js';
 
 const QUORUM_TIMEOUT_MS = 2_000;
 
@@ -37,7 +40,7 @@ async function findMemberWithQuorum({ endpoints, tls }: Server, timeoutMs: numbe
     throw new Error('no quorum');
   });
   try {
-    return await Promise.any(reads).catch(() => undefined);
+    return await reportWait('a member that has a quorum', Promise.any(reads)).catch(() => undefined);
   } finally {
     for (const client of clients) client.close();
   }

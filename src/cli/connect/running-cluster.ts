@@ -6,8 +6,8 @@
  *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
+
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { hasRemoteMembers } from '../../host/data/description.js';
@@ -17,8 +17,11 @@ import { DirectoryLock } from '../../host/data/lock.js';
 import { isSuspended } from '../../host/data/process-identity.js';
 import { RECORD_FILE, type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
 import { isPortFree } from '../../host/endpoint/ports.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
+import { reportWait } from '../terminal/waiting.js';
 import { accessFlags, endpointsFlag, readServer, type Server } from './server.js';
 import { withRecordedTls } from './tls.js';
 
@@ -100,16 +103,19 @@ export async function requireRunningCluster(
   addressFlag = '--endpoints',
 ): Promise<RunningCluster> {
   if (dataDir === '') throw invalidOption('--data-dir must not be empty');
-  for (const untilMs = performance.now() + waitMs; ; await sleep(POLL_INTERVAL_MS)) {
-    const cluster = await findRunningCluster(dataDir);
-    if (cluster !== undefined && !isSuspended(cluster.pid)) return cluster;
-    if (performance.now() < untilMs) continue;
-    const message =
-      cluster === undefined
-        ? describeMissingCluster(dataDir, addressFlag)
-        : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
-    throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
-  }
+  let cluster: RunningCluster | undefined;
+  const findAwake = async () => {
+    cluster = await findRunningCluster(dataDir);
+    return cluster !== undefined && !isSuspended(cluster.pid) && cluster;
+  };
+  const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: waitMs };
+  const awake = await reportWait(`a running cluster in ${dataDir}`, poll(realClock, findAwake, options));
+  if (awake !== undefined) return awake;
+  const message =
+    cluster === undefined
+      ? describeMissingCluster(dataDir, addressFlag)
+      : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
+  throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
 }
 
 /** Returns the data directory that selects a command's cluster; undefined if endpoints do. */

@@ -1,5 +1,7 @@
 /** Reads what etcd's API does not report from a member's /metrics: the quota of etcd 3.5, and whether fsync is on. */
+
 import type { Route } from '../../load/route.js';
+import { reportWait } from '../terminal/waiting.js';
 import { httpGet } from './http-get.js';
 
 const TIMEOUT_MS = 5_000;
@@ -21,7 +23,8 @@ export async function readMetrics(routes: readonly Route[], timeoutMs = TIMEOUT_
     const target = 'path' in address.target ? { socketPath: address.target.path } : address.target;
     const options = { ...tls, ...target, ALPNProtocols: ['http/1.1'], path: '/metrics', agent: false };
     try {
-      return parseMetrics(await httpGet({ ...options, signal: AbortSignal.timeout(timeoutMs) }, tls !== undefined));
+      const response = httpGet({ ...options, signal: AbortSignal.timeout(timeoutMs) }, tls !== undefined);
+      return parseMetrics(await reportWait("a member's /metrics", response));
     } catch {
       // The member is down, or a proxy forwards only gRPC.
     }

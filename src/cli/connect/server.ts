@@ -4,12 +4,12 @@
  */
 
 import { invalidOption } from '../../base/start-error.js';
-import type { EtcdClient } from '../../client/client.js';
-import { type ConnectOptions, connect, connectInternally as connectWithoutRules } from '../../client/connect.js';
-import { endpointsOf } from '../../client/connect-options.js';
+import { EtcdClient } from '../../client/client.js';
+import { type ConnectOptions, endpointsOf } from '../../client/connect-options.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
+import { ReportingChannel } from './reporting-channel.js';
 import { readTlsOptions, tlsFlags } from './tls.js';
 
 export const endpointsFlag = {
@@ -39,19 +39,22 @@ export async function readServer(
   };
 }
 
-/** Returns a client of `server`. Throws StartError for an invalid endpoint. */
+/**
+ * Returns a client of `server` that reports slow requests on a terminal. Background and measured requests therefore use
+ * the library's client. Throws StartError for an invalid endpoint.
+ */
 export function connectTo(server: ConnectOptions): EtcdClient {
-  return withStartError(() => connect(server));
+  return createClient(server, false);
 }
 
 /** Like {@link connectTo}, for requests that the user has not asked for. Rules and traces do not see them. */
 export function connectInternally(server: ConnectOptions): EtcdClient {
-  return withStartError(() => connectWithoutRules(server));
+  return createClient(server, true);
 }
 
-function withStartError(createClient: () => EtcdClient): EtcdClient {
+function createClient(server: ConnectOptions, isInternal: boolean): EtcdClient {
   try {
-    return createClient();
+    return new EtcdClient(new ReportingChannel(server, isInternal));
   } catch (error) {
     if (error instanceof TypeError) throw invalidOption(error.message.replace(/^connect: /, ''));
     throw error;

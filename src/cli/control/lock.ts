@@ -2,12 +2,14 @@
  * `kvorum lock NAME [COMMAND ARGS…]`: holds a lock until interrupted, or while a command runs. The command finds the
  * lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.
  */
+
 import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv/requests.js';
 import { runUserCommand } from '../../runtime/user-command.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
 import type { FlagTable } from '../args/flag.js';
+import { reportWait } from '../terminal/waiting.js';
 import type { Subcommand } from './command.js';
 import { ControlError, ExitCode } from './errors.js';
 
@@ -37,7 +39,7 @@ export const lockSubcommand: Subcommand<typeof flags> = {
     const interrupt = (): void => interrupted.abort(new ControlError(ExitCode.Error, 'context canceled'));
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, interrupt);
     const ttlSeconds = Math.max(values.ttl, 0) || DEFAULT_TTL_SECONDS;
-    const lock = await client.lock(name, { ttlSeconds, signal: interrupted.signal });
+    const lock = await reportWait(`the lock ${name}`, client.lock(name, { ttlSeconds, signal: interrupted.signal }));
     if (program !== undefined) {
       try {
         return await runWith(lock, program, args);

@@ -9,11 +9,13 @@
  *     put key1 "created"
  *     get --prefix key
  */
+
 import { Method } from '../../wire/methods.js';
 import { decode, encode, enums, type MessageInput } from '../../wire/schema.js';
 import type { FlagTable } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';
 import { parseDecimalInt64 } from '../args/values.js';
+import { beginInputWait } from '../terminal/input.js';
 import { ETCDCTL_DIALECT, type Subcommand } from './command.js';
 import { delFlags, toDeleteRequest } from './del.js';
 import { ControlError, ExitCode } from './errors.js';
@@ -47,10 +49,12 @@ export const txnSubcommand: Subcommand<typeof flags> = {
   async run({ connect, output, print, values, words }) {
     if (words.length > 0) throw new ControlError(ExitCode.BadArguments, 'txn command does not accept argument');
     const client = await connect();
+    const endWait = values.interactive ? undefined : beginInputWait();
+    const readNext = () => readLine().finally(endWait);
     const readSection = async <Item>(title: string, parse: (line: string) => Item | Promise<Item>): Promise<Item[]> => {
       if (values.interactive) print.out(`${title}:\n`);
       const items: Item[] = [];
-      for (let line = await readLine(); line !== ''; line = await readLine()) {
+      for (let line = await readNext(); line !== ''; line = await readNext()) {
         if (line === undefined) throw invalidInput('EOF');
         items.push(await parse(line));
       }

@@ -1,8 +1,10 @@
 /** Chooses what runs Prometheus and Grafana, and tells the user what to do if one of them is missing. */
+
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { findProgram } from '../../runtime/programs.js';
 import type { Printer } from '../terminal/printer.js';
+import { reportWait } from '../terminal/waiting.js';
 import { findBinaries } from './binaries.js';
 import { findContainerRuntime } from './compose.js';
 import type { Row, Runtime } from './runtime.js';
@@ -44,7 +46,7 @@ export async function chooseRuntime(
   );
   const obstacles: string[] = [];
   for (const engine of engines) {
-    const found = await findContainerRuntime(engine);
+    const found = await reportWait(`${engine} to respond`, findContainerRuntime(engine));
     if (typeof found !== 'string') return found;
     if (!obstacles.includes(found)) obstacles.push(found);
   }

@@ -3,6 +3,7 @@
  *
  * A member that is down stays in the list, so that Prometheus reports it as down instead of forgetting it.
  */
+
 import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -10,6 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError, GrpcCode, type Member } from '../../client/client.js';
 import type { TlsOptions } from '../../client/connect.js';
+import { connectInternally } from '../../client/connect.js';
 import { type ListenAddress, parseClientUrl, urlOf } from '../../host/config/listen-address.js';
 import {
   type ConnectionValues,
@@ -17,9 +19,10 @@ import {
   findRunningCluster,
   type RunningCluster,
 } from '../connect/running-cluster.js';
-import { connectInternally, type Server } from '../connect/server.js';
+import type { Server } from '../connect/server.js';
 import { readTlsOptions, withRecordedTls } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';
+import { reportWait } from '../terminal/waiting.js';
 
 export interface ScrapeTarget {
   /** The value of the `member` label. */
@@ -105,10 +108,12 @@ export function followMemberList(first: ScrapedCluster, server: Server, signal: 
  */
 export async function askForMembers(server: Server, print: Printer): Promise<ScrapedCluster | undefined> {
   for (const endpoint of server.endpoints) parseEndpoint(endpoint, false);
-  const results = await Promise.allSettled(
-    server.endpoints.map(endpoint =>
-      listMembers({ ...server, endpoints: [endpoint], connectTimeoutMs: CONNECT_TIMEOUT_MS }),
-    ),
+  const lists = server.endpoints.map(endpoint =>
+    listMembers({ ...server, endpoints: [endpoint], connectTimeoutMs: CONNECT_TIMEOUT_MS }),
+  );
+  const results = await reportWait(
+    `the list of started members from ${server.endpoints.join(',')}`,
+    Promise.allSettled(lists),
   );
   const [members] = results.flatMap(result => (result.status === 'fulfilled' && result.value ? [result.value] : []));
   if (members === undefined) {

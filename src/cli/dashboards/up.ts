@@ -3,6 +3,7 @@
  *
  *     browser ──> Grafana ──> Prometheus ──> relay, in this process ──> members
  */
+
 import { randomBytes } from 'node:crypto';
 import { parse } from 'yaml';
 import { StartError } from '../../base/start-error.js';
@@ -13,6 +14,7 @@ import { watchNpm } from '../../runtime/npm-parent.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import type { Printer } from '../terminal/printer.js';
+import { reportWait } from '../terminal/waiting.js';
 import { type Discovery, instanceOf, type ScrapedCluster } from './discovery.js';
 import { describeRequestError, getText } from './http.js';
 import { Relay } from './relay.js';
@@ -35,7 +37,8 @@ export async function checkTls({ targets, tls }: ScrapedCluster): Promise<void> 
   if (running.length === 0 || running.some(({ address }) => !address.secure)) return;
   const signal = AbortSignal.timeout(TLS_CHECK_TIMEOUT_MS);
   try {
-    await Promise.any(running.map(({ address }) => getText(address, '/version', { signal, tls })));
+    const requests = running.map(({ address }) => getText(address, '/version', { signal, tls }));
+    await reportWait('a TLS connection to a member', Promise.any(requests));
   } catch (error) {
     // A cluster that is merely slow is worth watching.
     if (signal.aborted) return;
@@ -62,9 +65,10 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
     const settings = { directory: workspace.directory, ports, password: randomBytes(8).toString('hex') };
     print.error(`starting ${runtime.description}\n`);
     const servers = await startServers(runtime.plan(texts, settings), workspace, relay, ending, print);
-    await waitForPrometheus(settings, servers, relay, ending.signal);
+    await reportWait('Prometheus to start', waitForPrometheus(settings, servers, relay, ending.signal));
     const isGrafanaReady = () => responds(grafana, '/api/health', ending.signal);
-    if (runtime.hasGrafana) await expect(isGrafanaReady, 'Grafana does not respond', ending.signal);
+    if (runtime.hasGrafana)
+      await reportWait('Grafana to start', expect(isGrafanaReady, 'Grafana does not respond', ending.signal));
     print.out(describeServers(await discover(), settings, runtime));
     const [{ uid }] = parse(texts.get(DATA_SOURCE) as string).datasources as [{ uid: string }];
     if (runtime.hasGrafana) await checkDataSource(settings, uid, ending.signal, print);
@@ -74,7 +78,7 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
     ending.abort(error);
   }
   relay.close();
-  const problem = await workspace.close().catch((error: Error) => error.message);
+  const problem = await reportWait('the servers to stop', workspace.close()).catch((error: Error) => error.message);
   for (const signal of STOP_SIGNALS) process.off(signal, interrupt);
   stopWatchingNpm();
   if (problem !== undefined) print.error(`kvorum: ${problem}\n`);

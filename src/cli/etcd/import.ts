@@ -5,6 +5,7 @@ import { clusterWithAllMembers, importCluster } from '../../host/cluster/initial
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import { resolveOptions } from '../../host/resolve-options.js';
 import { announceServer } from '../connect/announcement.js';
+import { reportWait } from '../terminal/waiting.js';
 import { logFatal, openEtcdLog } from './serve.js';
 import type { Settings } from './settings.js';
 
@@ -20,7 +21,8 @@ export async function importBeforeStart({ options, peers }: Settings, restored: 
         ? clusterWithAllMembers(restored, resolved)
         : { clusterId, token, members, standsFor: peers.name };
     const log = openEtcdLog(options);
-    await importCluster(dataDir, cluster, resolved.settings, log.logger).finally(() => log.close());
+    const importing = importCluster(dataDir, cluster, resolved.settings, log.logger);
+    await reportWait(`the import of etcd's files in ${dataDir}`, importing).finally(() => log.close());
     return true;
   } catch (error) {
     if (!(error instanceof StartError)) throw error;

@@ -13,8 +13,10 @@ import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
 import { watchNpm } from '../../runtime/npm-parent.js';
 import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
+import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
 import { stopOnSignals } from '../start/start.js';
+import { reportWait } from '../terminal/waiting.js';
 import type { Settings } from './settings.js';
 import { notifySystemd } from './systemd.js';
 
@@ -28,7 +30,8 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
   try {
     const all = { ...(await withServer(options)), keepProcessAlive: true, tuneV8: true };
     remote = peers && new MemberProcess(peers);
-    cluster = await (remote === undefined ? Cluster.start(all, threads) : Cluster.startMember(all, threads, remote));
+    const starting = remote === undefined ? Cluster.start(all, threads) : Cluster.startMember(all, threads, remote);
+    cluster = await reportWait(describeStart(options), starting);
   } catch (error) {
     stopWatchingNpm();
     if (!(error instanceof StartError)) throw error;
@@ -47,7 +50,7 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
     logEnd(isReady ? 'stopped the server' : 'failed to start etcd', error, options);
     process.exit();
   });
-  await remote?.ready;
+  if (remote !== undefined) await reportWait('a majority of the members', remote.ready);
   isReady = true;
   for (const { name, id, endpoint } of cluster.members.filter(({ damage }) => damage === undefined)) {
     logStarted(logger, name, id, cluster.dataDir);

@@ -21,11 +21,13 @@ import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { toValues } from '../args/parse.js';
+import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
 import { writeGitIgnore } from '../start/git-ignore.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
+import { reportWait } from '../terminal/waiting.js';
 import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
 
 /** The flags that `start` does not have. */
@@ -88,12 +90,15 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const wantsLab = readLabFlags(texts) ?? controlPlane !== undefined;
   await using workspace = new Workspace('exec');
   const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
-  await using cluster = await Cluster.start({ ...(await withServer(options)), tuneV8: true });
+  const settings = { ...(await withServer(options)), tuneV8: true };
+  await using cluster = await reportWait(describeStart(options), Cluster.start(settings));
   await using _closedFirst = controlPlane;
   if (!options.ephemeral) writeGitIgnore(cluster);
   // Under chaos, the API server's connections drop like the command's.
   const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
-  const kubernetes = await controlPlane?.start(cluster, { endpoints: proxy?.endpoints });
+  const kubernetes =
+    controlPlane &&
+    (await reportWait('Kubernetes to start', controlPlane.start(cluster, { endpoints: proxy?.endpoints })));
   void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
   const lab = wantsLab
     ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster, kubernetes)

@@ -12,7 +12,7 @@ import { decode } from '../../wire/schema.js';
 import { connectInternally, type Server } from '../connect/server.js';
 import { formatStartVariables } from '../control/member-output.js';
 import type { Printer } from '../terminal/printer.js';
-import { waitFor } from '../terminal/waiting.js';
+import { reportWait } from '../terminal/waiting.js';
 
 /** How long to wait for an added member to start. */
 const START_TIMEOUT_MS = 30_000;
@@ -72,7 +72,7 @@ async function choosePeerUrl(others: readonly Member[], starter: Starter): Promi
 async function waitUntilStarted(lister: EtcdClient, id: bigint): Promise<Member> {
   const findStarted = async () => (await lister.memberList()).find(member => member.id === id && member.name !== '');
   const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: START_TIMEOUT_MS };
-  const started = await waitFor(`member ${id.toString(16)} to start`, poll(realClock, findStarted, options));
+  const started = await reportWait(`member ${id.toString(16)} to start`, poll(realClock, findStarted, options));
   if (started !== undefined) return started;
   const message = `member ${id.toString(16)} was added but has not started; see the cluster's log, or start its process`;
   throw new StartError('KVORUM_MEMBER_NOT_RUNNING', message);

@@ -1,7 +1,7 @@
 /** `kvorum member replace` and `kvorum member recover`: rebuild damaged members from the data of the others. */
+
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { findMember } from '../../host/arguments.js';
@@ -14,11 +14,14 @@ import {
   remoteReplacementError,
   StoppedCluster,
 } from '../../host/data/stopped-cluster.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { MEMBER_REPLACE } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import { connectInternally, connectTo, type Server } from '../connect/server.js';
 import type { Printer } from '../terminal/printer.js';
+import { reportWait } from '../terminal/waiting.js';
 
 const POLL_MS = 100;
 /** How long a running cluster may take to accept a request. A start that finds no leader takes 30 s. */
@@ -76,27 +79,24 @@ async function requestFromCluster(
   request: ReplaceRequest,
   print: Printer,
 ): Promise<boolean> {
-  const deadlineMs = performance.now() + ACCEPT_TIMEOUT_MS;
-  request.submit();
-  try {
-    for (let isRunning = true; isRunning; ) {
-      await sleep(POLL_MS);
-      isRunning = isInUse(dataDir);
-      const result = request.takeResult();
-      if (result !== undefined) {
-        if ('code' in result) throw new StartError(result.code, result.message);
-        printRebuilt({ name, source: 'the other members', previousFiles: result.previousFiles }, print);
-        return true;
-      }
-      if (request.isPending && performance.now() > deadlineMs) {
-        const message = `the kvorum that uses ${dataDir} does not respond; stop it and run the command again`;
-        throw new StartError('KVORUM_DATA_DIR_IN_USE', message);
-      }
+  const deadlineMs = realClock.nowMs() + ACCEPT_TIMEOUT_MS;
+  const findOutcome = () => {
+    // In this order, so that the result of a cluster that has just stopped is not missed.
+    const isRunning = isInUse(dataDir);
+    const result = request.takeResult();
+    if (result === undefined && request.isPending && realClock.nowMs() > deadlineMs) {
+      const message = `the kvorum that uses ${dataDir} does not respond; stop it and run the command again`;
+      throw new StartError('KVORUM_DATA_DIR_IN_USE', message);
     }
-    return false;
-  } finally {
-    request.remove();
-  }
+    return result ?? (!isRunning && 'stopped');
+  };
+  request.submit();
+  const polling = poll(realClock, findOutcome, { delayMs: POLL_MS }).finally(() => request.remove());
+  const outcome = await reportWait(`the cluster in ${dataDir} to rebuild ${name}`, polling);
+  if (typeof outcome === 'string') return false;
+  if ('code' in outcome) throw new StartError(outcome.code, outcome.message);
+  printRebuilt({ name, source: 'the other members', previousFiles: outcome.previousFiles }, print);
+  return true;
 }
 
 function isInUse(dataDir: string): boolean {
@@ -120,7 +120,10 @@ async function rebuildStopped(
   const directories: DataDirectory[] = [];
   try {
     for (const path of dataDirs) directories.push(DataDirectory.open(resolve(path), { ephemeral: false }));
-    const { rebuilt, warnings } = await rebuild(new StoppedCluster(directories));
+    const { rebuilt, warnings } = await reportWait(
+      'the members to be checked and rebuilt',
+      rebuild(new StoppedCluster(directories)),
+    );
     for (const member of rebuilt) printRebuilt(member, print);
     for (const warning of warnings) print.error(`warning: ${warning}\n`);
     print.out(rebuilt.length === 0 ? 'no member needs to be rebuilt\n' : 'start the cluster as before\n');

@@ -4,8 +4,8 @@
  */
 
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { EtcdError } from '../../client/client.js';
-import { type ConnectOptions, connect } from '../../client/connect.js';
+import { EtcdClient, EtcdError } from '../../client/client.js';
+import type { ConnectOptions } from '../../client/connect.js';
 import { peekDescription } from '../../host/data/description.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
@@ -15,9 +15,11 @@ import { ETCDCTL_GLOBAL_FLAGS } from '../args/etcdctl-flags.js';
 import type { FlagTable } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';
 import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { ReportingChannel } from '../connect/reporting-channel.js';
 import { findRunningCluster, hasEndpoints, targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
+import { reportWait } from '../terminal/waiting.js';
 import { requireOneFile } from './file-argument.js';
 
 const DEFAULT_ENDPOINT = '127.0.0.1:2379';
@@ -66,9 +68,11 @@ async function saveIfStopped(dataDirs: readonly string[], path: string, print: P
   for (const dataDir of dataDirs) if (await isServing(dataDir)) return false;
   await checkSnapshotPath(path);
   const { saveOfflineSnapshot } = await import('../../host/data/offline-snapshot.js');
-  const saved = await saveOfflineSnapshot(dataDirs, path).catch((error: StartError) => {
-    if (error.code !== 'KVORUM_DATA_DIR_IN_USE') throw error;
-  });
+  const saved = await reportWait("the members' files to be read", saveOfflineSnapshot(dataDirs, path)).catch(
+    (error: StartError) => {
+      if (error.code !== 'KVORUM_DATA_DIR_IN_USE') throw error;
+    },
+  );
   if (saved === undefined) return false;
   for (const warning of saved.warnings) print.error(`warning: ${warning}\n`);
   if (saved.omission !== undefined) {
@@ -99,7 +103,7 @@ export async function saveSnapshot(
   const file = newFile(path);
   try {
     const { timeoutMs } = server;
-    const client = connect(server);
+    const client = new EtcdClient(new ReportingChannel(server));
     let version = '';
     let position = 0;
     const progress = new ProgressLine(print, `saving ${path}`);

@@ -13,6 +13,8 @@ import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
 import type { FlagTexts } from '../args/parse.js';
 import { announceServer, announceStopping } from '../connect/announcement.js';
 import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plane.js';
+import { reportWait } from '../terminal/waiting.js';
+import { describeStart } from './describe-start.js';
 import { withServer } from './from.js';
 import { writeGitIgnore } from './git-ignore.js';
 import { prepareKubernetes } from './kubernetes-flags.js';
@@ -36,7 +38,7 @@ export async function start(
     keepProcessAlive: true,
     tuneV8: true,
   };
-  const cluster = await Cluster.start(settings, threads);
+  const cluster = await reportWait(describeStart(options), Cluster.start(settings, threads));
   const voters = (await cluster.internals.client().memberList({ serializable: true })).filter(
     ({ isLearner }) => !isLearner,
   );
@@ -79,7 +81,7 @@ async function startKubernetes(
   close: () => Promise<void>,
 ): Promise<RunningKubernetes | undefined> {
   try {
-    const kubernetes = await controlPlane.start(cluster, { savesKubeconfig: true });
+    const kubernetes = await reportWait('Kubernetes to start', controlPlane.start(cluster, { savesKubeconfig: true }));
     void kubernetes.failed.then(async ({ message }) => {
       cluster.logger.error(`${message}; shutting down`);
       await close();
@@ -137,7 +139,7 @@ export function stopOnSignals(
     onStopping();
     cluster.logger.info({ signal }, 'received signal; shutting down');
     setTimeout(() => process.exit(1), SHUTDOWN_TIMEOUT_MS).unref();
-    void cluster.close().then(() => end(signal));
+    void reportWait('the cluster to stop', cluster.close()).then(() => end(signal));
   };
   process.on('SIGINT', onSignal);
   process.on('SIGTERM', onSignal);

@@ -22,7 +22,7 @@ import { type AnnouncedServer, listAnnouncedServers } from '../connect/announcem
 import { DEFAULT_DATA_DIR, defaultDataDir, findRecord } from '../connect/running-cluster.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
-import { waitFor } from '../terminal/waiting.js';
+import { reportWait } from '../terminal/waiting.js';
 
 const POLL_INTERVAL_MS = 20;
 /** A program that embeds the cluster may close it and keep running. Any other process exits within this time. */
@@ -84,7 +84,7 @@ async function awaitProcesses(dataDir: string, deadlineMs: number): Promise<Clus
   const first = await findProcesses(dataDir);
   if (first !== undefined) return first;
   const describeHolder = (): string => findHolder(dataDir)?.description ?? 'another process';
-  const found = await waitFor(
+  const found = await reportWait(
     `${describeHolder()} to release ${dataDir}`,
     pollUntil(deadlineMs, () => findProcesses(dataDir)),
   );
@@ -122,7 +122,7 @@ async function stopAll(processes: readonly ClusterProcess[], deadlineMs: number)
   for (const each of processes) terminate(each);
   const findRunning = () => processes.find(({ pid, lockedDir }) => findHolder(lockedDir)?.pid === pid);
   const pids = processes.map(({ pid }) => pid);
-  await waitFor(
+  await reportWait(
     `process ${pids.join(', ')} to stop`,
     pollUntil(deadlineMs, () => findRunning() === undefined),
   );

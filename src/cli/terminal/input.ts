@@ -1,5 +1,7 @@
 /** Reads standard input as bytes. A password, lines and the rest can be read one after another. */
+
 import type { Readable } from 'node:stream';
+import { beginWait } from './waiting.js';
 
 type Input = Readable & { ref?(): void; unref?(): void };
 
@@ -16,10 +18,17 @@ export function readInputLine(): Promise<Buffer> {
 /** Returns the rest of the input. Stops once it has more than `bytesMax`, which the length of the result then shows. */
 export function readInput(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
   let bytes = 0;
+  const endWait = beginInputWait();
   return readUntil(({ length }) => {
+    if (length > 0) endWait();
     bytes += length;
     return bytes > bytesMax ? length : 0;
-  });
+  }).finally(endWait);
+}
+
+/** Starts a wait for input that has no prompt. A user who types is told at once, before there is text to overwrite. */
+export function beginInputWait(): () => void {
+  return process.stdin.isTTY ? beginWait('standard input, which you type here', 0) : beginWait('standard input');
 }
 
 /** `findEnd` returns the number of bytes of a chunk that complete the result, or 0 if more must follow. */

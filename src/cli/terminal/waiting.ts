@@ -24,7 +24,7 @@ export function beginWait(subject: string, delayMs = REPORT_DELAY_MS): () => voi
 }
 
 /** Settles as `result` does. `subject` completes "waiting for". */
-export function waitFor<Result>(subject: string, result: Promise<Result>): Promise<Result> {
+export function reportWait<Result>(subject: string, result: Promise<Result>): Promise<Result> {
   return result.finally(beginWait(subject));
 }
 

@@ -3,10 +3,10 @@
  * transactions and linearizable reads at all members in turn, while many watchers are idle and one receives the writes.
  */
 import type { EtcdClient } from '../../../client/client.js';
+import { connect } from '../../../client/connect.js';
 import type { Watch } from '../../../client/watch/watch.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { withTimeout } from '../../../runtime/retry.js';
-import { connectTo } from '../../connect/server.js';
 import type { Reading } from '../figures.js';
 import { median } from '../numbers.js';
 import type { Target } from '../target.js';
@@ -23,7 +23,7 @@ const CALL_OPTIONS = { timeoutMs: REQUEST_TIMEOUT_MS } as const;
 /** Rejects if a request fails, a read is stale, or the events differ from the writes. */
 export async function measureMixed(target: Target, warmUpSeconds: number, seconds: number): Promise<Reading[]> {
   const { tls } = target.access;
-  const clients = target.endpoints.map(endpoint => connectTo({ endpoints: [endpoint], ...(tls && { tls }) }));
+  const clients = target.endpoints.map(endpoint => connect({ endpoints: [endpoint], ...(tls && { tls }) }));
   try {
     const prefixOf = (watcher: number): string => `${target.prefix}kind${watcher}/`;
     const watches = Array.from({ length: WATCHERS }, (_, at) =>
