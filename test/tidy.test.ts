@@ -370,6 +370,36 @@ test('tests use the shared helpers for waits and temporary directories', () => {
   assert.deepEqual(found, []);
 });
 
+test('loops that sleep between attempts use src/runtime/retry.ts', () => {
+  const exempt = [
+    // These loops do periodic work, and wait for no condition.
+    /^src\/(cli\/(bench\/(monitor|compare\/pace)|control\/lease)|host\/(api\/trace-feed|cluster\/backups))\.ts$/,
+    // A policy or a member decides whether and how long these loops sleep.
+    /^src\/(client\/(kv\/range-stream|recipes\/stm)|host\/cluster\/(advance|supervisor))\.ts$/,
+    // The console runs in a browser, and the simulator imitates Node's timers.
+    /^src\/(console|simulator\/node)\//,
+    /^src\/kubernetes\//,
+  ];
+  const found = files
+    .filter(({ path }) => path.startsWith('src/') && !exempt.some(pattern => pattern.test(path)))
+    .flatMap(({ path, lines }) => findSleepingLoops(lines).map(line => `${path}:${line}`));
+  assert.deepEqual(found, [], 'use poll or retry');
+});
+
+test('findSleepingLoops reports a sleep in the head or body of a loop, and none after it', () => {
+  const lines = [
+    'for (;;) {',
+    '  if (a) {',
+    '    await sleep(1);',
+    '  }',
+    '}',
+    'while (a) await delay(1);',
+    'while (a) b();',
+    'await sleep(1);',
+  ];
+  assert.deepEqual(findSleepingLoops(lines), [1, 6]);
+});
+
 test('no file contains a banned pattern', () => {
   const bans: readonly [RegExp, string][] = [
     [/\b(TODO|FIXME|XXX)\b/, 'finish it or write an issue'],
@@ -412,6 +442,17 @@ function findCycles(graph: ReadonlyMap<string, ReadonlySet<string>>): string[] {
   };
   for (const node of graph.keys()) visit(node, []);
   return cycles;
+}
+
+/** Returns the line numbers of the loops that await a timer. The body of a loop is what is indented below it. */
+function findSleepingLoops(lines: readonly string[]): number[] {
+  const sleeps = /await (sleep|delay)\(|await new Promise\(.*setTimeout/;
+  return lines.flatMap((line, at) => {
+    const indent = /^( *)(for \(|while \(|do \{)/.exec(line)?.[1];
+    if (indent === undefined) return [];
+    const end = lines.findIndex((other, index) => index > at && other !== '' && !other.startsWith(`${indent} `));
+    return lines.slice(at, end === -1 ? undefined : end).some(each => sleeps.test(each)) ? [at + 1] : [];
+  });
 }
 
 function isComment(line: string): boolean {

@@ -14,6 +14,8 @@ interface RetryOptions extends RepeatOptions {
 interface PollOptions extends RepeatOptions {
   /** The first check that fails after this time is the last. */
   readonly timeoutMs?: number;
+  /** Replaces `timeoutMs` with a time of the clock. */
+  readonly deadlineMs?: number;
 }
 
 type Check<Value> = () => Value | false | undefined | Promise<Value | false | undefined>;
@@ -41,11 +43,11 @@ export async function retry<Value>(
 export function poll<Value>(
   clock: Clock,
   check: Check<Value>,
-  options: RepeatOptions & { timeoutMs?: never },
+  options: RepeatOptions & { timeoutMs?: never; deadlineMs?: never },
 ): Promise<Value>;
 export function poll<Value>(clock: Clock, check: Check<Value>, options: PollOptions): Promise<Value | undefined>;
 export async function poll<Value>(clock: Clock, check: Check<Value>, options: PollOptions): Promise<Value | undefined> {
-  const deadlineMs = clock.nowMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
+  const deadlineMs = options.deadlineMs ?? clock.nowMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
   for (let attempt = 1; ; attempt++) {
     const value = await check();
     if (value) return value;

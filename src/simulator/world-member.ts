@@ -3,7 +3,7 @@ import { checkCanPause } from '../host/arguments.js';
 import { START_READY_TIMEOUT_MS } from '../host/cluster/supervisor.js';
 import type { TestMember } from '../host/cluster/test-cluster.js';
 import { type HostedMember, ROLE_NAMES } from '../host/cluster/topology.js';
-import { sleep } from '../runtime/clock.js';
+import { poll } from '../runtime/retry.js';
 import { Cell } from '../transport/control.js';
 import { DiskFaultCells } from '../transport/disk-faults.js';
 import type { SimulatedCluster } from './cluster.js';
@@ -82,10 +82,8 @@ export class HostedWorldMember implements WorldMember, HostedMember {
     const { time } = this.#cluster;
     if (!this.running) this.#record('started');
     this.#cluster.start(this.#member);
-    const deadlineMs = time.nowMs + START_READY_TIMEOUT_MS;
-    while (this.running && !this.paused && !this.#member.isReady && time.nowMs < deadlineMs) {
-      await sleep(time.clock, READY_POLL_MS);
-    }
+    const isOver = (): boolean => !this.running || this.paused || this.#member.isReady;
+    await poll(time.clock, isOver, { delayMs: READY_POLL_MS, timeoutMs: START_READY_TIMEOUT_MS });
   };
 
   readonly pause = (...ignored: unknown[]): Promise<void> => {

@@ -61,6 +61,13 @@ test('poll checks once more after its timeout, and then resolves with undefined'
   }
 });
 
+test('poll takes its deadline as a time of the clock', async () => {
+  const { clock, delays } = createSkippingClock();
+  delays.push(100);
+  assert.equal(await poll(clock, () => delays.length > 5, { delayMs: 10, deadlineMs: 115 }), undefined);
+  assert.deepEqual(delays, [100, 10, 10]);
+});
+
 test('poll rejects with the error of a check', async () => {
   await assert.rejects(
     poll(realClock, () => Promise.reject(failure), { delayMs: 10 }),

@@ -1,6 +1,8 @@
 /** Waits until a cluster's background work is done, so that it does not slow down the other side. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { cpuMicros, elapsed } from '../../load/processes.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import type { Target } from './target.js';
 
 /** kvorum's members start background work one second after the last write. */
@@ -14,9 +16,9 @@ export async function waitUntilIdle({ pids }: Target, busySeconds: number, hasWr
   const pauseMs = Math.min(MAX_PAUSE_MS, busySeconds * MAX_PAUSE_MS);
   if (hasWritten) await delay(pauseMs);
   const pollMs = pauseMs / 4;
-  for (let poll = 0; poll < MAX_IDLE_POLLS; poll += 1) {
-    const before = cpuMicros(pids);
-    await delay(pollMs);
-    if ((elapsed(before, cpuMicros(pids)) ?? 0) < IDLE_CPU_FRACTION * pollMs * 1_000) return;
-  }
+  const readings: (number | undefined)[] = [];
+  const isIdle = (): boolean =>
+    readings.push(cpuMicros(pids)) > 1 &&
+    (elapsed(readings.at(-2), readings.at(-1)) ?? 0) < IDLE_CPU_FRACTION * pollMs * 1_000;
+  await poll(realClock, isIdle, { delayMs: pollMs, timeoutMs: MAX_IDLE_POLLS * pollMs });
 }

@@ -2,7 +2,6 @@
  * Starts a cluster of three members for a run: kvorum in a separate process, three processes of etcd or of
  * `kvorum-etcd`, or kvorum in this process for the in-process client. All sync their data to a temporary directory.
  */
-
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

@@ -1,5 +1,4 @@
 /** etcdctl's global flags for the connection, for the subcommands that etcdctl has too. */
-
 import { invalidOption } from '../../base/start-error.js';
 import type { InternalConnectOptions } from '../../client/connect-options.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';

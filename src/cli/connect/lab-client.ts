@@ -1,5 +1,4 @@
 /** Requests to the lab of a running cluster. */
-
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { reportWait } from '../terminal/waiting.js';

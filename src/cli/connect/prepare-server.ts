@@ -1,5 +1,4 @@
 /** Prepares the connection of a command to the cluster of a data directory. */
-
 import { connectInternally } from '../../client/connect.js';
 import type { InternalConnectOptions } from '../../client/connect-options.js';
 import { reportWait } from '../terminal/waiting.js';

@@ -6,7 +6,6 @@
  *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
-
 import { join, resolve } from 'node:path';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { OPTIONS } from '../../host/config/schema.js';

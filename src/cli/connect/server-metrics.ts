@@ -1,5 +1,4 @@
 /** Reads what etcd's API does not report from a member's /metrics: the quota of etcd 3.5, and whether fsync is on. */
-
 import type { Route } from '../../load/route.js';
 import { reportWait } from '../terminal/waiting.js';
 import { httpGet } from './http-get.js';

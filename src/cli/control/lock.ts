@@ -2,7 +2,6 @@
  * `kvorum lock NAME [COMMAND ARGS…]`: holds a lock until interrupted, or while a command runs. The command finds the
  * lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.
  */
-
 import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv/requests.js';
 import { runUserCommand } from '../../runtime/user-command.js';

@@ -9,7 +9,6 @@
  *     put key1 "created"
  *     get --prefix key
  */
-
 import { Method } from '../../wire/methods.js';
 import { decode, encode, enums, type MessageInput } from '../../wire/schema.js';
 import type { FlagTable } from '../args/flag.js';

@@ -1,5 +1,4 @@
 /** Chooses what runs Prometheus and Grafana, and tells the user what to do if one of them is missing. */
-
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { findProgram } from '../../runtime/programs.js';

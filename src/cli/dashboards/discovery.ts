@@ -3,16 +3,16 @@
  *
  * A member that is down stays in the list, so that Prometheus reports it as down instead of forgetting it.
  */
-
 import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError, GrpcCode, type Member } from '../../client/client.js';
 import type { TlsOptions } from '../../client/connect.js';
 import { connectInternally } from '../../client/connect.js';
 import { type ListenAddress, parseClientUrl, urlOf } from '../../host/config/listen-address.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import {
   type ConnectionValues,
   DEFAULT_DATA_DIR,
@@ -160,25 +160,22 @@ function toCluster(targets: readonly ScrapeTarget[], { tls }: Server): ScrapedCl
 
 /** Returns the members once all have published their client URLs, or undefined if no server listens. */
 async function listMembers(server: Server): Promise<Member[] | undefined> {
-  const client = connectInternally(server);
+  using client = connectInternally(server);
   const untilMs = performance.now() + MEMBER_LIST_TIMEOUT_MS;
   const isTimedOut = (): boolean => performance.now() >= untilMs;
-  try {
-    for (;;) {
-      try {
-        // A serializable request works without a leader.
-        const members = await client.memberList({ serializable: true, timeoutMs: MEMBER_LIST_TIMEOUT_MS });
-        if (isTimedOut() || members.every(({ clientUrls }) => clientUrls.length > 0)) return members;
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-        if (/ECONNREFUSED|ENOENT|ENOTFOUND|EAI_AGAIN/.test(error.message)) return undefined;
-        if (isTimedOut() || error.code !== GrpcCode.Unavailable) throw error;
-      }
-      await delay(POLL_INTERVAL_MS);
+  const findOutcome = async () => {
+    try {
+      // A serializable request works without a leader.
+      const members = await client.memberList({ serializable: true, timeoutMs: MEMBER_LIST_TIMEOUT_MS });
+      return (isTimedOut() || members.every(({ clientUrls }) => clientUrls.length > 0)) && { members };
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      if (/ECONNREFUSED|ENOENT|ENOTFOUND|EAI_AGAIN/.test(error.message)) return { members: undefined };
+      if (isTimedOut() || error.code !== GrpcCode.Unavailable) throw error;
+      return false;
     }
-  } finally {
-    client.close();
-  }
+  };
+  return (await poll(realClock, findOutcome, { delayMs: POLL_INTERVAL_MS })).members;
 }
 
 function toTargets(members: readonly Member[]): ScrapeTarget[] {

@@ -3,7 +3,6 @@
  *
  *     browser ──> Grafana ──> Prometheus ──> relay, in this process ──> members
  */
-
 import { randomBytes } from 'node:crypto';
 import { parse } from 'yaml';
 import { StartError } from '../../base/start-error.js';

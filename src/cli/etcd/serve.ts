@@ -2,7 +2,6 @@
  * Runs a cluster with the output that etcd's test harnesses expect: JSON lines on stderr, `ready to serve client
  * requests` on success, and `address already in use` if the harness should try another port.
  */
-
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';

@@ -1,5 +1,4 @@
 /** `kvorum member replace` and `kvorum member recover`: rebuild damaged members from the data of the others. */
-
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';

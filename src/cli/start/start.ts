@@ -4,7 +4,6 @@
  * On a terminal it opens the lab, prints a summary and reports changes (session.ts). Otherwise it logs JSON
  * lines on stderr, and the last line of the startup is etcd's `ready to serve client requests`.
  */
-
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';

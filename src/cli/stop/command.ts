@@ -150,7 +150,7 @@ function terminate({ pid, isStopping }: ClusterProcess): void {
 }
 
 function pollUntil<Value>(deadlineMs: number, check: () => Value | Promise<Value>): Promise<Value | undefined> {
-  return poll(realClock, check, { delayMs: POLL_INTERVAL_MS, timeoutMs: deadlineMs - realClock.nowMs() });
+  return poll(realClock, check, { delayMs: POLL_INTERVAL_MS, deadlineMs });
 }
 
 /** Describes what the user may have meant: the other servers that were started in this folder or above it. */

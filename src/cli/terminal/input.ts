@@ -1,5 +1,4 @@
 /** Reads standard input as bytes. A password, lines and the rest can be read one after another. */
-
 import type { Readable } from 'node:stream';
 import { beginWait } from './waiting.js';
 

@@ -9,6 +9,7 @@ import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
 import { nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { retry } from '../../runtime/retry.js';
 import { GrpcCode } from '../../wire/errors.js';
 import type { ReadAccess } from '../auth/read-access.js';
 import type { Trace, TraceOptions, TraceRecord } from '../intercept/types.js';
@@ -113,15 +114,9 @@ async function filterWhenAvailable(
   records: readonly TraceRecord[],
   signal: AbortSignal,
 ): Promise<readonly TraceRecord[]> {
-  while (!signal.aborted) {
-    try {
-      return await access.filter(records);
-    } catch (error) {
-      if (!(error instanceof EtcdError && error.code === GrpcCode.Unavailable)) throw error;
-      await sleep(realClock, POLL_INTERVAL_MS, { ref: false });
-    }
-  }
-  return [];
+  const filter = async () => (signal.aborted ? [] : await access.filter(records));
+  const shouldRetry = (error: unknown) => error instanceof EtcdError && error.code === GrpcCode.Unavailable;
+  return await retry(realClock, filter, { delayMs: POLL_INTERVAL_MS, shouldRetry, ref: false });
 }
 
 /** A token bucket that holds one second's worth. */

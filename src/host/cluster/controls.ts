@@ -6,7 +6,7 @@ import { inspect } from 'node:util';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
-import { sleep } from '../../runtime/clock.js';
+import { poll } from '../../runtime/retry.js';
 import { BOOLEAN, DURATION, NUMBER, SIGNAL } from '../../runtime/value-rules.js';
 import type { Faults } from '../../transport/faults.js';
 import { type FaultOptions, type FaultSyntax, resolveLinkFaults } from '../../transport/link-faults.js';
@@ -160,13 +160,15 @@ export class ClusterControls<Member extends HostedMember> {
   /** Resolves with undefined once every member serves, or with the last problem at the deadline. */
   async #waitUntilServing(deadlineMs: number): Promise<string | undefined> {
     const { clock } = this.#context;
-    for (;;) {
-      const problem = await this.#findProblem(deadlineMs);
-      if (problem === undefined || clock.nowMs() + RETRY_MS >= deadlineMs) return problem;
-      await sleep(clock, RETRY_MS);
+    let problem: string | undefined;
+    const isServing = async (): Promise<boolean> => {
       // A member can still crash from a disk fault that it met before.
-      await this.#startMembers();
-    }
+      if (problem !== undefined) await this.#startMembers();
+      problem = await this.#findProblem(deadlineMs);
+      return problem === undefined;
+    };
+    await poll(clock, isServing, { delayMs: RETRY_MS, deadlineMs: deadlineMs - RETRY_MS });
+    return problem;
   }
 
   get #presentMembers(): Member[] {

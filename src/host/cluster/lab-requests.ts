@@ -7,7 +7,7 @@
 import { StartError } from '../../base/start-error.js';
 import { type CallOptions, EtcdError } from '../../client/channel.js';
 import { ClosedError, type EtcdClient } from '../../client/client.js';
-import { sleep } from '../../runtime/clock.js';
+import { poll } from '../../runtime/retry.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
@@ -48,17 +48,19 @@ export class LabRequests<Member extends HostedMember> {
     const { clock } = this.#context;
     const deadlineMs = clock.nowMs() + this.topology.timeoutMs;
     let cause: EtcdError | undefined;
-    while (clock.nowMs() < deadlineMs) {
-      const leader = await this.topology.waitForLeader(deadlineMs);
-      if (leader === undefined) break;
+    const tryLeader = async () => {
+      const leader = clock.nowMs() < deadlineMs ? await this.topology.waitForLeader(deadlineMs) : undefined;
+      if (leader === undefined) return undefined;
       try {
-        return await attempt(leader);
+        return { result: await attempt(leader) };
       } catch (error) {
         if (!(error instanceof EtcdError) || error instanceof ClosedError) throw error;
         cause = error;
+        return undefined;
       }
-      await sleep(clock, RETRY_MS);
-    }
+    };
+    const outcome = await poll(clock, tryLeader, { delayMs: RETRY_MS, deadlineMs });
+    if (outcome !== undefined) return outcome.result;
     const reason = cause?.message ?? 'no leader has a quorum';
     const message = `the cluster does not respond: ${reason}; start, resume or reconnect a majority of its members`;
     throw new StartError('KVORUM_NO_LEADER', message, cause && { cause });
@@ -94,15 +96,15 @@ export class LabRequests<Member extends HostedMember> {
   /** Sends a request until a leader responds or the cluster is closed. The waits do not keep the process alive. */
   async sendEventually(request: LabRequest): Promise<void> {
     const { clock } = this.#context;
-    for (;;) {
+    const trySending = async () => {
       try {
         const leader = await this.topology.waitForLeader(clock.nowMs());
-        if (leader !== undefined) return void (await this.send(leader, request));
+        return leader && (await this.send(leader, request));
       } catch (error) {
-        if (error instanceof ClosedError) return;
+        return error instanceof ClosedError;
       }
-      await sleep(clock, BACKGROUND_RETRY_MS, { ref: false });
-    }
+    };
+    await poll(clock, trySending, { delayMs: BACKGROUND_RETRY_MS, ref: false });
   }
 
   /** Resolves when `member` has applied everything that was committed before the call. */

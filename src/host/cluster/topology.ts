@@ -5,7 +5,8 @@
  * faults of all links, so it detects immediately that such a leader has no quorum.
  */
 import { ClosedError } from '../../client/client.js';
-import { type Clock, sleep } from '../../runtime/clock.js';
+import type { Clock } from '../../runtime/clock.js';
+import { poll } from '../../runtime/retry.js';
 import { Cell, Role, type StatusCells } from '../../transport/control.js';
 import type { DiskFaultCells } from '../../transport/disk-faults.js';
 import type { Faults } from '../../transport/faults.js';
@@ -154,14 +155,13 @@ export class Topology<Member extends HostedMember> {
     signal?: AbortSignal,
   ): Promise<Member | undefined> {
     const { clock, isClosed } = this.#context;
-    for (;;) {
+    const findLeader = () => {
       if (isClosed()) throw new ClosedError();
       const leader = this.#leaderWithQuorum();
-      if (leader !== undefined && isWanted(leader) && this.#isFollowed(leader)) return leader;
-      const leftMs = deadlineMs - clock.nowMs();
-      if (leftMs <= 0) return undefined;
-      await sleep(clock, Math.min(POLL_MS, leftMs), { signal });
-    }
+      return leader !== undefined && isWanted(leader) && this.#isFollowed(leader) && leader;
+    };
+    const delayMs = (): number => Math.min(POLL_MS, deadlineMs - clock.nowMs());
+    return await poll(clock, findLeader, { delayMs, deadlineMs, signal });
   }
 
   #isFollowed(leader: Member): boolean {

@@ -12,7 +12,6 @@
  * Invariant: only the owner of the lock writes the file or removes it. A process that has just locked a file therefore
  * checks that the file is still in the directory: the previous owner may have removed it.
  */
-
 import {
   closeSync,
   constants,

@@ -8,7 +8,6 @@
  * the member's own calls; snapshots, which a task thread encodes; and calls with a password, which another thread
  * hashes or compares.
  */
-
 import { SOURCES_HASHED } from '../../transport/envelope.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import {

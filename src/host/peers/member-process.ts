@@ -11,6 +11,7 @@ import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { poll, retry } from '../../runtime/retry.js';
 import type { BootstrapResult } from '../cluster/bootstrap.js';
 import { type MemberTable, REMOVED_STOP_DELAY_MS } from '../cluster/membership.js';
 import type { LocalMember, RemoteMembers } from '../cluster/remote-members.js';
@@ -182,25 +183,21 @@ export class MemberProcess implements RemoteMembers {
 
   async #listenForAddedMember(port: PeerPort, logger: Logger): Promise<void> {
     this.#isListening = true;
-    for (let attempt = 0; !this.#isClosed; attempt += 1) {
-      try {
-        return void (await port.listen());
-      } catch (error) {
-        const message =
-          'cannot listen for the added member; free the address, or restart with other --listen-peer-urls';
-        if (attempt === 0) logger.error({ error: (error as Error).message }, message);
-      }
-      await sleep(realClock, LISTEN_RETRY_MS, { ref: false });
-    }
+    const listen = async () => this.#isClosed || (await port.listen());
+    const shouldRetry = (error: unknown, attempt: number): boolean => {
+      const message = 'cannot listen for the added member; free the address, or restart with other --listen-peer-urls';
+      if (attempt === 1) logger.error({ error: (error as Error).message }, message);
+      return true;
+    };
+    await retry(realClock, listen, { delayMs: LISTEN_RETRY_MS, shouldRetry, ref: false });
   }
 
   async #waitUntilReady({ member }: LocalMember): Promise<void> {
     const warning = realClock.setTimeout(() => this.#warnOfMissingMajority(), MAJORITY_WARNING_MS).unref();
     // A thread that dies is started again, with a new promise.
-    while (!this.#isClosed) {
-      if (await Promise.race([member.handle.ready.then(() => true), member.handle.exited])) break;
-      await sleep(realClock, POLL_MS, { ref: false });
-    }
+    const isOver = async () =>
+      this.#isClosed || (await Promise.race([member.handle.ready.then(() => true), member.handle.exited]));
+    await poll(realClock, isOver, { delayMs: POLL_MS, ref: false });
     warning.close();
     if (this.#isClosed) return;
     this.#isForcing = false;

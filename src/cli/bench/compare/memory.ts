@@ -4,10 +4,11 @@
  * No GC is forced on either side, so garbage from the setup is included. The RSS of a garbage-collected process varies
  * by about 20 MiB, which is why the scenarios create many objects.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import { requestTemplate } from '../../../load/request-templates.js';
 import { createKeyGenerator, runUnaryLoad } from '../../../load/unary-load.js';
 import { openWatchers } from '../../../load/watchers.js';
+import { realClock } from '../../../runtime/real-clock.js';
+import { poll } from '../../../runtime/retry.js';
 import { count } from '../numbers.js';
 import type { Task } from '../runner.js';
 import type { Target } from '../target.js';
@@ -66,12 +67,15 @@ async function withWatchers(target: Target, watchers: number, measure: () => Pro
 }
 
 async function readStableBytes(target: Target, seconds: number): Promise<number> {
-  for (const readings: number[] = []; ; await delay((seconds * 1_000) / STABLE.readings)) {
+  const readings: number[] = [];
+  const isDone = (): boolean => {
     const bytes = readRss(target);
     readings.push(bytes);
     const last = readings.slice(-STABLE.readings);
     const isStable =
       last.length === STABLE.readings && Math.max(...last) - Math.min(...last) <= STABLE.fraction * bytes;
-    if (isStable || readings.length === STABLE.maxReadings) return bytes;
-  }
+    return isStable || readings.length === STABLE.maxReadings;
+  };
+  await poll(realClock, isDone, { delayMs: (seconds * 1_000) / STABLE.readings });
+  return readings.at(-1) as number;
 }

@@ -5,6 +5,7 @@ import type { Cluster } from '../../../host/cluster/cluster.js';
 import type { HeldRequest, RequestMethod, Trace } from '../../../host/intercept/types.js';
 import { sleep } from '../../../runtime/clock.js';
 import { realClock } from '../../../runtime/real-clock.js';
+import { poll } from '../../../runtime/retry.js';
 import type { ChaosContext } from './context.js';
 import type { RequestFault } from './schedule.js';
 
@@ -77,11 +78,12 @@ async function expireLeases({ cluster, client, signal, note }: ChaosContext): Pr
   );
   const expiring = ids.filter((_, at) => isExpiring[at]);
   let remaining = expiring;
-  while (remaining.length > 0 && realClock.nowMs() < deadlineMs) {
-    await sleep(realClock, EXPIRY_POLL_MS, { signal });
+  const haveEnded = async (): Promise<boolean> => {
     const alive = new Set(await client.leases({ signal }));
     remaining = remaining.filter(id => alive.has(id));
-  }
+    return remaining.length === 0;
+  };
+  await poll(realClock, haveEnded, { delayMs: EXPIRY_POLL_MS, deadlineMs, signal });
   const ended = expiring.length - remaining.length;
   if (ended > 0) note(`${plural(ended, 'lease')} expired or ${ended === 1 ? 'was' : 'were'} revoked`);
 }

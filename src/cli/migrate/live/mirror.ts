@@ -12,6 +12,8 @@ import { invalidOption } from '../../../base/start-error.js';
 import { CompactedError, type EtcdClient, type WatchBatch } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
 import { isTransient } from '../../../client/retry/failure.js';
+import { realClock } from '../../../runtime/real-clock.js';
+import { retry } from '../../../runtime/retry.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { ALL_KEYS, type Change, currentRevision, differences, isBookmark } from './comparison.js';
 import { migrationError } from './errors.js';
@@ -49,16 +51,13 @@ export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
     throw invalidOption('--to and --endpoints are the same cluster; give the client URLs of the new etcd with --to');
   }
   const migration = new Migration(options, clusterId);
+  const shouldRetry = (error: unknown): boolean => {
+    if (!needsNewComparison(error)) return false;
+    log(`comparing again: ${(error as Error).message}`);
+    return true;
+  };
   try {
-    for (;;) {
-      try {
-        return await migration.run();
-      } catch (error) {
-        if (!needsNewComparison(error)) throw error;
-        log(`comparing again: ${(error as Error).message}`);
-        await delay(POLL_INTERVAL_MS);
-      }
-    }
+    return await retry(realClock, () => migration.run(), { delayMs: POLL_INTERVAL_MS, shouldRetry });
   } finally {
     migration.close();
   }
