@@ -11,7 +11,7 @@ import { identifyDirectory, RECORD_FILE } from '../../src/host/data/running-reco
 import { runKvorum, startCommand, startKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
-import { READY_MESSAGE, startKvorumServer } from '../support/server.js';
+import { READY_MESSAGE, startKvorumServer, startServer } from '../support/server.js';
 import { runSubcommand } from '../support/subcommand.js';
 
 const ONE_MEMBER = ['--members=1', '--port=0'];
@@ -104,6 +104,24 @@ test(
     const { out } = await runSubcommand(stopCommand, '--data-dir', join(options.cwd, 'kvorum.data'));
     assert.match(out, /^stopped the cluster/);
     assert.equal((await command.waitForExit()).stderr.includes(READY_MESSAGE), false);
+  },
+);
+
+test(
+  'stop waits for a server that is stopping, and sends it no second signal',
+  needsPosix('handles signals'),
+  async t => {
+    const { options } = newProject(t);
+    const module = new URL('../../src/cli/connect/announcement.js', import.meta.url).href;
+    const script = `const { announceServer, announceStopping } = await import(${JSON.stringify(module)});
+    announceServer('kvorum.data');
+    announceStopping();
+    process.stdin.resume().on('end', () => process.exit(0));
+    console.error('stopping');`;
+    const server = await startServer(t, process.execPath, ['--input-type=module', '-e', script], 'stopping', options);
+    assert.equal((await runKvorum(['stop', '--timeout=0'], options)).code, 1);
+    server.child.stdin.end();
+    assert.equal((await server.waitForExit()).code, 0);
   },
 );
 

@@ -16,6 +16,7 @@ import { autoTls } from '../../host/tls/auto.js';
 import type { RunOptions, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
+import { platform } from '../../runtime/platform.js';
 import { reportWait } from '../terminal/waiting.js';
 
 export interface StartedCluster {
@@ -95,8 +96,10 @@ export async function startOwnCluster(side: string, hasTls: boolean): Promise<St
 /** Runs a program whose speed is measured, without the variables that configure etcd or its tools. */
 export function runMeasured(workspace: Workspace, command: Command, options: RunOptions): Subprocess {
   const variables = Object.entries(options.env ?? process.env).filter(([name]) => !/^ETCD(CTL)?_/.test(name));
+  // A killed server cannot remove its temporary files.
+  const env = { ...Object.fromEntries(variables), [platform.temporaryDirectoryVariable]: workspace.directory };
   // Linux may divide the CPUs equally among sessions, which would favor the side with more processes.
-  return workspace.run(command, { ...options, env: Object.fromEntries(variables), hasOwnSession: false });
+  return workspace.run(command, { ...options, env, hasOwnSession: false });
 }
 
 async function startKvorum({ workspace, scheme, tlsFlags }: Setup): Promise<Ready> {

@@ -1,7 +1,7 @@
 /**
  * The announcement of a server: `kvorum start` and `kvorum-etcd` say in a temporary directory which cluster they run.
  *
- *     kvorum-server-ID/
+ *     kvorum-ID-server/
  *       lock          held by the server, so that a killed one announces nothing
  *       server.json   an {@link Announcement}
  *
@@ -13,9 +13,9 @@ import { join, resolve } from 'node:path';
 import { DataDirectory } from '../../host/data/directory.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { writePrivateFile } from '../../host/data/running-record.js';
-import { temporaryPath } from '../../host/data/temporary.js';
+import { temporaryPathPrefix } from '../../host/data/temporary.js';
 
-const KIND = 'server-';
+const SUFFIX = '-server';
 const FILE = 'server.json';
 
 interface Announcement {
@@ -40,8 +40,10 @@ export function announceServer(dataDir: string | undefined): void {
   ignoreFailure(() => {
     const announcement = { folder: process.cwd(), dataDir: dataDir && resolve(dataDir) };
     if (own === undefined) process.once('exit', withdrawAnnouncement);
-    own = { directory: own?.directory ?? DataDirectory.lock(temporaryPath(KIND), { ephemeral: true }), announcement };
-    writePrivateFile(join(own.directory.path, FILE), announcement);
+    // With this prefix, a watchdog of this process removes the directory too.
+    const path = temporaryPathPrefix() + SUFFIX;
+    own = { directory: own?.directory ?? DataDirectory.lock(path, { ephemeral: true }), announcement };
+    writePrivateFile(join(path, FILE), announcement);
   });
 }
 
@@ -62,7 +64,7 @@ export function withdrawAnnouncement(): void {
 export function listAnnouncedServers(): AnnouncedServer[] {
   const names = ignoreFailure(() => readdirSync(tmpdir())) ?? [];
   return names
-    .filter(name => name.startsWith(`kvorum-${KIND}`))
+    .filter(name => name.startsWith('kvorum-') && name.endsWith(SUFFIX))
     .flatMap(name => ignoreFailure(() => readServer(join(tmpdir(), name))) ?? []);
 }
 

@@ -69,8 +69,8 @@ export async function stopCommand(args: readonly string[], print: Printer): Prom
     print.out(`stopped ${escapeLine(what)}\n`);
     return 0;
   }
-  const where = escapeLine(dataDir ?? 'this folder');
-  print.out(`no ${dataDir === undefined ? 'ephemeral ' : ''}cluster is running in ${where}\n`);
+  const kind = dataDir === undefined ? 'cluster of kvorum start --ephemeral' : 'cluster';
+  print.out(`no ${kind} is running in ${escapeLine(dataDir ?? 'this folder')}\n`);
   for (const hint of listHints(dataDir)) print.error(`kvorum: ${escapeLine(hint)}\n`);
   return 0;
 }
@@ -120,7 +120,7 @@ function findHolder(directory: string): LockHolder | undefined {
 /** Rejects with StartError if a cluster still runs at the deadline. */
 async function stopAll(processes: readonly ClusterProcess[], deadlineMs: number): Promise<void> {
   for (const each of processes) terminate(each);
-  const findRunning = () => processes.find(({ pid, lockedDir }) => findHolder(lockedDir)?.pid === pid);
+  const findRunning = () => processes.find(holdsLock);
   const pids = processes.map(({ pid }) => pid);
   await reportWait(
     `process ${pids.join(', ')} to stop`,
@@ -134,6 +134,12 @@ async function stopAll(processes: readonly ClusterProcess[], deadlineMs: number)
   await pollUntil(realClock.nowMs() + EXIT_WAIT_MS, () => !pids.some(pid => isAlive({ pid, startTime: '' })));
   // A process cannot clean up if the signal ends it at once: during its start, and on Windows.
   await removeAbandonedDirectories();
+}
+
+function holdsLock({ pid, lockedDir }: ClusterProcess): boolean {
+  const holder = findHolder(lockedDir);
+  // A dying process can no longer be identified, but keeps the lock until its last thread has ended.
+  return holder !== undefined && (holder.pid ?? pid) === pid;
 }
 
 /** Windows ends the process at once, which loses no acknowledged write. */

@@ -105,6 +105,19 @@ export const COMMAND_STEPS = {
     );
   },
 
+  /** `stop` finds its processes by their locks, and leaves no temporary data. */
+  async stop() {
+    const servers = [await startServer(['--data-dir', 'data']), await startServer(['--ephemeral'])];
+    assert.match(await kvorum(['stop', '--data-dir', 'data']), /^stopped/m);
+    assert.match(await kvorum(['stop', '--data-dir', 'data']), /--ephemeral/);
+    assert.match(await kvorum(['stop', '--ephemeral']), /^stopped 1/m);
+    await Promise.all(servers.map(({ server }) => server.ended));
+    assert.deepEqual(
+      readdirSync(tmpdir()).filter(name => name.startsWith('kvorum-')),
+      [],
+    );
+  },
+
   async lab() {
     const { server } = await startServer(['--ephemeral', '--lab']);
     const [, lab = ''] = await server.waitForOutput(/KVORUM_LAB=(\S+)\s/);
