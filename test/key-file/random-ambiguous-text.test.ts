@@ -68,6 +68,21 @@ for (const style of ['block', 'flow', 'wrapped flow'] as const) {
   });
 }
 
+test('text that YAML would drop is an error, and a warning where the file may mean it', async () => {
+  for (const text of ['#fff', '&x7', '&copy; 2024', '>5', '{name}']) {
+    assert.match((await tryParse(`a:\n  - b: ${text}\n`)).error ?? '', /^f:2: .*quotes/, text);
+  }
+  for (const [text, b] of [
+    ['&x7 Tq', 'Tq'],
+    ['|', ''],
+    ['>-', ''],
+  ]) {
+    const { keys, warnings } = await tryParse(`a:\n  b: ${text}\n`);
+    assert.deepEqual(keys, { a: JSON.stringify({ b }) });
+    assert.match(warnings.join(), /at line 2/);
+  }
+});
+
 test('comments, anchors and empty values keep their meaning within a value', async () => {
   const file = `a: #note
   b: # none

@@ -122,7 +122,7 @@ export class YamlValues {
     const [start, end] = node.range;
     if (node.anchor !== undefined && !ANCHOR_NAME.test(node.anchor)) return '&';
     if (!isScalar(node) || node.source !== '') return undefined;
-    if (isBlock(node.type)) return this.#piece[start];
+    if (isBlock(node.type)) return /^([|>])[+-]?\d/.exec(this.#piece.slice(start, start + 3))?.[1];
     if (start < end) return undefined;
     if (node.anchor !== undefined) return '&';
     ATTACHED_COMMENT.lastIndex = start;
@@ -150,6 +150,11 @@ export class YamlValues {
     if (tag?.endsWith(':binary')) {
       const stored = parseBase64(source) ?? this.#fail(range[0], 'invalid base64 after !!binary; encode it again');
       return { stored, kind: 'string' };
+    }
+    if (isBlock(type) && source === '') {
+      // A template can leave an empty block, so this is no error.
+      const found = `${this.#piece[range[0]]} at line ${this.#context.lineAt(range[0])} begins an empty block`;
+      this.#context.file.warn('block', `${found}; if it is the value, put it in quotes, and otherwise write ''`);
     }
     const style = type === 'PLAIN' ? 'plain' : isBlock(type) ? 'block' : undefined;
     if (style !== undefined) checkValueText(source, style, this.#context.lineAt(range[0]), this.#context.file);
