@@ -20,6 +20,7 @@ import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { type AnnouncedServer, listAnnouncedServers } from '../connect/announcement.js';
 import { DEFAULT_DATA_DIR, defaultDataDir, findRecord } from '../connect/running-cluster.js';
+import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
@@ -61,6 +62,7 @@ export async function stopCommand(args: readonly string[], print: Printer): Prom
   }
   const dataDir = values.ephemeral ? undefined : (values['data-dir'] ?? defaultDataDir());
   if (dataDir === '') throw invalidOption('--data-dir must not be empty');
+  exitWhenOutputCloses();
   const deadlineMs = realClock.nowMs() + values.timeout;
   const processes = dataDir === undefined ? findEphemeral() : await awaitProcesses(dataDir, deadlineMs);
   if (processes.length > 0) {
