@@ -31,6 +31,8 @@ export const CPU_BOUND = [
   'host/endpoint/long-large-puts',
   'host/grpc/long-one-connection',
   'interop/long-etcdctl-check',
+  'key-file/long',
+  'key-file/random-ambiguous-text',
   'key-file/random-format',
   'kubernetes/long-load',
   'snapshot/random-converters',
