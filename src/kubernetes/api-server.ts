@@ -2,6 +2,8 @@
 import { StartError } from '../base/start-error.js';
 import type { Workspace } from '../host/workspace/workspace.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
+import { realClock } from '../runtime/real-clock.js';
+import { retry } from '../runtime/retry.js';
 import { ApiClient } from './api-client.js';
 import { type Credentials, type ServingCertificate, writeCredentials } from './credentials.js';
 import { DEFAULT_FLAGS, mergeFlags } from './flags.js';
@@ -36,18 +38,24 @@ export interface ApiServerLaunch {
 const PORT_ATTEMPTS_MAX = 5;
 /** The texts of Unix and of Windows. */
 const PORT_IN_USE = /address already in use|Only one usage of each socket address/;
+/** Kubernetes 1.17 lacks a default flag. 1.18 and 1.19 also listen on a fixed port, so only one of them can run. */
+const TOO_OLD = /unknown flag: --enable-priority-and-fairness|:8080: bind/;
 
 /** Rejects with StartError, or with the signal's reason. Closing the workspace stops the program in either case. */
 export async function launchApiServer(launch: ApiServerLaunch, signal: AbortSignal): Promise<ApiServer> {
   const { port = 0 } = launch;
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await launchOnPort(launch, await findPort(port), signal);
-    } catch (error) {
-      // Another process can take a port between its selection and the API server's bind.
-      const isTaken = port === 0 && PORT_IN_USE.test((error as Error | undefined)?.message ?? '');
-      if (!isTaken || attempt === PORT_ATTEMPTS_MAX) throw error;
-    }
+  const isTooOld = (error: unknown): boolean =>
+    port !== 8080 && error instanceof StartError && TOO_OLD.test(error.message);
+  // Another process can take a port between its selection and the API server's bind.
+  const shouldRetry = (error: unknown, attempt: number): boolean =>
+    port === 0 && attempt < PORT_ATTEMPTS_MAX && !isTooOld(error) && PORT_IN_USE.test(String(error));
+  try {
+    const launchOnce = async () => launchOnPort(launch, await findPort(port), signal);
+    return await retry(realClock, launchOnce, { delayMs: 0, shouldRetry });
+  } catch (cause) {
+    if (!isTooOld(cause)) throw cause;
+    const remedy = 'this release is too old, so install Kubernetes 1.20 or later';
+    throw new StartError('KVORUM_KUBERNETES_EXITED', `${(cause as Error).message}; ${remedy}`, { cause });
   }
 }
 

@@ -1,8 +1,8 @@
 /** Keeps an object graph up to date with one watch on etcd, across leader changes and compactions. */
 import type { KeyValue } from '../../client/kv/results.js';
 import type { Watch } from '../../client/watch/watch.js';
-import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import type { ControlPlaneContext } from '../context.js';
 import { REGISTRY } from '../registry.js';
 import { type DataObject, toPlainJson } from '../values/data.js';
@@ -53,14 +53,15 @@ export class StoreMirror {
 
   async #run(): Promise<void> {
     const { signal } = this.#stopped;
-    while (!signal.aborted) {
+    const follow = async (): Promise<boolean> => {
       try {
         await this.#listAndWatch(signal);
       } catch (error) {
         if (!signal.aborted) this.#context.logger.debug({ err: error }, 'the watch of the built-in controllers failed');
       }
-      await sleep(realClock, RELIST_DELAY_MS, { signal, ref: false }).catch(() => {});
-    }
+      return signal.aborted;
+    };
+    await poll(realClock, follow, { delayMs: RELIST_DELAY_MS, signal, ref: false }).catch(() => {});
   }
 
   async #listAndWatch(signal: AbortSignal): Promise<void> {

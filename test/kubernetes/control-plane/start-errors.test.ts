@@ -103,6 +103,13 @@ test('a start that fails leaves nothing behind, and a running cluster usable', n
     await assert.rejects(start(createFakeApiServer(t, script)), { message: /second$/ });
   });
 
+  await t.test('a release that is too old is reported as such', async t => {
+    for (const error of ['unknown flag: --enable-priority-and-fairness', ':8080: bind: address already in use']) {
+      const starting = start(createFakeApiServer(t, `echo 'Error: ${error}'; exit 1`));
+      await assert.rejects(starting, { code: 'KVORUM_KUBERNETES_EXITED', message: /install Kubernetes 1\.20/ });
+    }
+  });
+
   await t.test('a port of the options that is in use is reported', async t => {
     const server = createServer().listen(0, '127.0.0.1');
     t.after(() => server.close());
