@@ -11,7 +11,7 @@ import type { Workspace } from '../host/workspace/workspace.js';
 import { type ApiServer, type ApiServerLaunch, launchApiServer } from './api-server.js';
 import { checkVersion } from './binaries/check-version.js';
 import { type BinaryName, findBinary } from './binaries/find.js';
-import { parseVersionPattern } from './binaries/versions.js';
+import { parseMinorVersion, parseVersionPattern } from './binaries/versions.js';
 import { BootstrapCache, type BootstrapData } from './bootstrap-cache.js';
 import { issueServingCertificate } from './credentials.js';
 import { isEtcdAccessFlag, resolveEtcdFlags } from './etcd-access.js';
@@ -96,7 +96,7 @@ async function checkVersions({ binary, options, workspace }: BootstrapParts, sig
 }
 
 function waitForFirstObjects(store: EtcdClient, version: string, signal: AbortSignal): Promise<true> {
-  const keys = Number(version.split('.')[1]) >= 27 ? [...FIRST_OBJECTS, TOKEN_TRACKING_OBJECT] : FIRST_OBJECTS;
+  const keys = parseMinorVersion(version) >= 27 ? [...FIRST_OBJECTS, TOKEN_TRACKING_OBJECT] : FIRST_OBJECTS;
   return waitFor('the system namespaces', () => hasKeys(store, keys), { signal, intervalMs: 5 });
 }
 

@@ -12,6 +12,8 @@ export interface ControlPlaneContext {
   /** Has all permissions, and bypasses rules and traces. Its watches need `unref()`. */
   readonly store: EtcdClient;
   readonly api: ApiClient;
+  /** The API server's, such as 34. */
+  readonly minorVersion: number;
   readonly workspace: Workspace;
   readonly files: {
     readonly kubeconfig: string;

@@ -21,6 +21,7 @@ import { allowManyListeners } from '../runtime/signals.js';
 import type { ApiServer } from './api-server.js';
 import { Baseline } from './baseline.js';
 import { findBinary } from './binaries/find.js';
+import { parseMinorVersion } from './binaries/versions.js';
 import { bootstrapApiServer } from './bootstrap.js';
 import { adviseOnTimeout, watchMembers } from './cluster-faults.js';
 import type { Controller, ControlPlaneContext } from './context.js';
@@ -89,7 +90,16 @@ class ControlPlane {
       void server.program.exited.then(error => this.#lifetime.abort(error));
       const { api, credentials } = server;
       const { files } = credentials;
-      const context: ControlPlaneContext = { options, store, api, workspace, files, logger: cluster.logger };
+      const minorVersion = parseMinorVersion(server.version);
+      const context: ControlPlaneContext = {
+        options,
+        store,
+        api,
+        minorVersion,
+        workspace,
+        files,
+        logger: cluster.logger,
+      };
       const barrier = await InformerBarrier.open(store, server, signal);
       const initial = await waitFor('the store', () => Baseline.take(store), { signal });
       const manifests = groupByStage(await loadManifests(inputs, context, signal));

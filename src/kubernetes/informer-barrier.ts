@@ -8,6 +8,7 @@ import type { EtcdClient } from '../client/client.js';
 import type { ApiClient } from './api-client.js';
 import type { ApiServer } from './api-server.js';
 import type { Baseline, Written } from './baseline.js';
+import { parseMinorVersion } from './binaries/versions.js';
 import { type Probe, selectProbes } from './informer-probes.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
@@ -17,15 +18,17 @@ export class InformerBarrier {
   readonly #store: EtcdClient;
   readonly #api: ApiClient;
   readonly #flags: Flags;
+  readonly #minorVersion: number;
   readonly #usesRbac: boolean;
   /** The keys that were written since the last successful wait. They outlast a reset that has failed. */
   readonly #pending = new Set<string>();
   #count = 0;
 
-  private constructor(store: EtcdClient, { api, flags }: ApiServer, usesRbac: boolean) {
+  private constructor(store: EtcdClient, { api, flags, version }: ApiServer, usesRbac: boolean) {
     this.#store = store;
     this.#api = api;
     this.#flags = flags;
+    this.#minorVersion = parseMinorVersion(version);
     this.#usesRbac = usesRbac;
   }
 
@@ -51,7 +54,14 @@ export class InformerBarrier {
   async wait(baseline: Baseline, signal: AbortSignal, inFlight?: Promise<Written>): Promise<void> {
     this.#count += 1;
     const keys = [...this.#pending];
-    const probes = selectProbes({ keys, baseline, flags: this.#flags, usesRbac: this.#usesRbac, number: this.#count });
+    const probes = selectProbes({
+      keys,
+      baseline,
+      flags: this.#flags,
+      minorVersion: this.#minorVersion,
+      usesRbac: this.#usesRbac,
+      number: this.#count,
+    });
     const markers = probes.flatMap(probe => Object.entries(probe.markers));
     const markerKeys = markers.map(([key]) => REGISTRY + key);
     // The API server reads JSON as well as protobuf.

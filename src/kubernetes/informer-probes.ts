@@ -6,9 +6,12 @@
  *
  * The user's webhooks and policies may reject any write, as a webhook does whose server is stopped. A probe therefore
  * gets its result before they are consulted, or uses a request to which they do not apply.
+ *
+ * The wording of errors differs between releases, so a probe searches a message only for the name of its own marker.
  */
 import { type ApiClient, ApiError, type ApiResponse } from './api-client.js';
 import type { Baseline } from './baseline.js';
+import { Discovery } from './controllers/resources.js';
 import { DEFINITIONS, isServed } from './definitions.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
@@ -31,9 +34,16 @@ export interface ProbeSelection {
   readonly keys: readonly string[];
   readonly baseline: Pick<Baseline, 'get'>;
   readonly flags: Flags;
+  readonly minorVersion: number;
   readonly usesRbac: boolean;
   /** Differs from call to call. */
   readonly number: number;
+}
+
+/** The body of a rejection. */
+interface Status {
+  readonly message?: string;
+  readonly details?: { readonly kind?: string; readonly causes?: readonly { readonly field?: string }[] };
 }
 
 const RBAC_GROUP = 'rbac.authorization.k8s.io';
@@ -45,7 +55,7 @@ const PROBE_NAMESPACE = 'kube-public';
 const PROBE_RULE = { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['podtemplates'] };
 const POD_SPEC = { containers: [{ name: 'probe', image: 'probe' }] };
 
-export function selectProbes({ keys, baseline, flags, usesRbac, number }: ProbeSelection): Probe[] {
+export function selectProbes({ keys, baseline, flags, minorVersion, usesRbac, number }: ProbeSelection): Probe[] {
   const name = `kvorum-reset-${number}`;
   const has = (...resources: string[]): boolean =>
     resources.some(resource => keys.some(key => key.startsWith(`${REGISTRY}${resource}/`)));
@@ -63,9 +73,9 @@ export function selectProbes({ keys, baseline, flags, usesRbac, number }: ProbeS
     admits('ValidatingAdmissionWebhook') && has('validatingwebhookconfigurations') && probeValidatingWebhooks(name),
     admits('ValidatingAdmissionPolicy') &&
       has('validatingadmissionpolicies', 'validatingadmissionpolicybindings') &&
-      probePolicies(name),
+      probePolicies(name, minorVersion),
     admits('Priority') && has('priorityclasses') && probePriorityClasses(name),
-    definitions.length > 0 && probeDefinitions(name, definitions, baseline),
+    definitions.length > 0 && probeDefinitions(name, definitions, baseline, minorVersion),
   ].filter(probe => probe !== false);
 }
 
@@ -122,10 +132,13 @@ function probeValidatingWebhooks(name: string): Probe {
       if (response.body.message?.includes(label)) return true;
       if (response.status < 300) return false;
       // Those are current by now. If they reject the request, the informer cannot be observed.
-      if (response.body.message?.includes('ValidatingAdmissionPolicy')) return true;
+      // Only a policy's rejection has both the name of the resource and a cause.
+      const { kind, causes } = response.body.details ?? {};
+      if (kind === 'podtemplates' && causes !== undefined) return true;
       // Validation rejects a template without containers, unless a mutating webhook has done so before.
       const { body } = await createDryRun(api, label, {});
-      return !body.message?.includes('spec.containers: Required value') || throwIfRejected(response);
+      const isValidated = body.details?.causes?.some(({ field }) => field?.endsWith('spec.containers'));
+      return !isValidated || throwIfRejected(response);
     },
   };
 }
@@ -173,9 +186,12 @@ function describeWebhook(type: 'Validating' | 'Mutating', label: string, namespa
  * Policies apply to webhook configurations, but webhooks do not, and a warning is sent even if another policy denies the
  * request. The API server compiles policies once a second, so this probe takes up to that long.
  */
-function probePolicies(name: string): Probe {
+function probePolicies(name: string, minorVersion: number): Probe {
   const label = `${name}-policy`;
-  const common = { apiVersion: ADMISSION_VERSION, metadata: { name: label } };
+  const common = {
+    apiVersion: minorVersion < 30 ? `${ADMISSION_VERSION}beta1` : ADMISSION_VERSION,
+    metadata: { name: label },
+  };
   const resource = 'validatingwebhookconfigurations';
   const rule = { ...PROBE_RULE, apiGroups: [ADMISSION_GROUP], resources: [resource] };
   const matchConstraints = { resourceRules: [rule], objectSelector: selectLabel(label) };
@@ -212,9 +228,9 @@ function probePriorityClasses(name: string): Probe {
     markers: { [`priorityclasses/${name}`]: marker },
     async hasEffect(api) {
       const path = `/api/v1/namespaces/${PROBE_NAMESPACE}/pods?dryRun=All`;
-      const response = await api.send<{ message?: string }>('POST', path, { body });
-      // Another plugin before it may reject the pod for its own reasons.
-      return response.status === 403 ? !response.body.message?.includes('no PriorityClass') : throwIfRejected(response);
+      const response = await api.send<Status>('POST', path, { body });
+      // Only the error for an unknown class names it. An earlier plugin may reject the pod for its own reasons.
+      return response.status === 403 ? !response.body.message?.includes(name) : throwIfRejected(response);
     },
   };
 }
@@ -223,12 +239,18 @@ function probePriorityClasses(name: string): Probe {
  * Discovery shows which definitions are served. A restored one may differ only in its schema, and then needs a marker:
  * a definition that serves nothing, and whose names the API server accepts when it receives it.
  */
-function probeDefinitions(name: string, keys: readonly string[], baseline: ProbeSelection['baseline']): Probe {
+function probeDefinitions(
+  name: string,
+  keys: readonly string[],
+  baseline: ProbeSelection['baseline'],
+  minorVersion: number,
+): Probe {
   const expected = keys.map(key => {
     const value = baseline.get(key);
     return { name: key.slice(DEFINITIONS.length), isServed: value !== undefined && isServed(value) };
   });
-  const needsMarker = keys.some(key => baseline.get(key) !== undefined);
+  // Before aggregated discovery, a version disappears with its API service, while its definition may still be served.
+  const needsMarker = minorVersion < 27 || keys.some(key => baseline.get(key) !== undefined);
   const markerName = `${name}.${MARKER_GROUP}`;
   const schema = { openAPIV3Schema: { type: 'object' } };
   const marker = {
@@ -251,7 +273,10 @@ function probeDefinitions(name: string, keys: readonly string[], baseline: Probe
     markers: needsMarker ? { [DEFINITIONS.slice(REGISTRY.length) + markerName]: marker } : {},
     async hasEffect(api) {
       if (needsMarker && !(await hasStatus(api))) return false;
-      const served = await listServedResources(api);
+      const served = await listServedResources(
+        api,
+        expected.map(each => each.name.replace(/^.*?\./, '')),
+      );
       return expected.every(each => each.isServed === undefined || each.isServed === served.includes(each.name));
     },
   };
@@ -271,11 +296,7 @@ function selectLabel(label: string): object {
   return { matchLabels: { [MARKER_GROUP]: label } };
 }
 
-function createDryRun(
-  api: ApiClient,
-  label: string,
-  spec: object = POD_SPEC,
-): Promise<ApiResponse<{ readonly message?: string }>> {
+function createDryRun(api: ApiClient, label: string, spec: object = POD_SPEC): Promise<ApiResponse<Status>> {
   const body = { metadata: { name: 'probe', labels: { [MARKER_GROUP]: label } }, template: { spec } };
   return api.send('POST', `/api/v1/namespaces/${PROBE_NAMESPACE}/podtemplates?dryRun=All`, { body });
 }
@@ -285,12 +306,17 @@ interface DiscoveredGroup {
   readonly versions?: readonly { readonly resources?: readonly { readonly resource: string }[] }[];
 }
 
-/** Returns the names in the form `plural.group`. */
-async function listServedResources(api: ApiClient): Promise<string[]> {
-  const accept = ['v2', 'v2beta1']
-    .map(version => `application/json;g=apidiscovery.k8s.io;v=${version};as=APIGroupDiscoveryList`)
-    .join(',');
-  const { items } = await api.request<{ items: DiscoveredGroup[] }>('GET', '/apis', { headers: { accept } });
+/** Returns the names in the form `plural.group`, at least those in `groups`. */
+async function listServedResources(api: ApiClient, groups: readonly string[]): Promise<string[]> {
+  const aggregated = ['v2', 'v2beta1'].map(
+    v => `application/json;g=apidiscovery.k8s.io;v=${v};as=APIGroupDiscoveryList`,
+  );
+  const accept = [...aggregated, 'application/json'].join(',');
+  const { items } = await api.request<{ items?: DiscoveredGroup[] }>('GET', '/apis', { headers: { accept } });
+  if (items === undefined) {
+    const discovery = new Discovery(api);
+    return (await Promise.all([...new Set(groups)].map(group => discovery.listGroup(group)))).flat();
+  }
   return items.flatMap(({ metadata, versions = [] }) =>
     versions.flatMap(({ resources = [] }) => resources.map(({ resource }) => `${resource}.${metadata.name}`)),
   );

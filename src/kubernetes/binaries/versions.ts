@@ -22,3 +22,8 @@ export function selectVersions(versions: readonly string[], pattern: string | un
     .filter(version => VERSION.test(version) && matches(version))
     .sort((a, b) => b.localeCompare(a, 'en', { numeric: true }));
 }
+
+/** Returns 34 for a version that a program reports, such as `v1.34.1+k3s1`. */
+export function parseMinorVersion(version: string): number {
+  return Number(version.split('.')[1]);
+}

@@ -5,6 +5,7 @@
 import { orAborted } from '../../client/scope.js';
 import { sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import { findBinary } from '../binaries/find.js';
 import type { Controller, ControlPlaneContext } from '../context.js';
 import { type Program, runProgram } from '../program.js';
@@ -77,11 +78,13 @@ export class ControllerManager implements Controller {
   }
 
   #start(): void {
-    const { options, files, workspace, logger } = this.#context;
+    const { options, files, minorVersion, workspace, logger } = this.#context;
     const common = {
       kubeconfig: files.kubeconfig,
       'leader-elect': false,
       'secure-port': 0,
+      // Older releases serve HTTP on a fixed port of every interface, and later ones reject the flag.
+      port: minorVersion < 24 ? 0 : undefined,
       'kube-api-qps': REQUESTS_PER_SECOND,
       'kube-api-burst': REQUESTS_PER_SECOND,
     };
@@ -121,11 +124,13 @@ export class ControllerManager implements Controller {
     };
     const read = (): Promise<number> => waitFor('the API server', readAfterRoundTrip, { signal });
     let revision = await read();
-    for (let attempt = 0; attempt < QUIET_ATTEMPTS_MAX; attempt += 1) {
-      await sleep(realClock, durationMs, { signal });
+    let attempts = 0;
+    const isDone = async (): Promise<boolean> => {
       const previous = revision;
       revision = await read();
-      if (revision === previous) return;
-    }
+      return revision === previous || ++attempts === QUIET_ATTEMPTS_MAX;
+    };
+    await sleep(realClock, durationMs, { signal });
+    await poll(realClock, isDone, { delayMs: durationMs, signal });
   }
 }

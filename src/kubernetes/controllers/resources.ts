@@ -48,16 +48,27 @@ export class Discovery {
 
   /** Finds the kind in any version of a named group. The version in etcd is not always one that is served. */
   async findInGroup(group: string, kind: string, signal: AbortSignal): Promise<Resource | undefined> {
-    type Group = { readonly versions: readonly { readonly groupVersion: string }[] };
-    const { versions = [] } = (await this.#get<Group>(`/apis/${encodeURIComponent(group)}`, signal)) ?? {};
-    for (const { groupVersion } of versions) {
-      const resource = await this.find(groupVersion, kind, signal);
+    for (const apiVersion of await this.#listVersions(group, signal)) {
+      const resource = await this.find(apiVersion, kind, signal);
       if (resource !== undefined) return resource;
     }
     return undefined;
   }
 
-  async #get<Body>(path: string, signal: AbortSignal): Promise<Body | undefined> {
+  /** Resolves with the resources of all versions of a named group, in the form `plural.group`. */
+  async listGroup(group: string): Promise<string[]> {
+    const versions = await this.#listVersions(group);
+    const lists = await Promise.all(versions.map(apiVersion => this.#get<ResourceList>(pathOfVersion(apiVersion))));
+    return lists.flatMap(list => list?.resources?.map(({ name }) => `${name}.${group}`) ?? []);
+  }
+
+  async #listVersions(group: string, signal?: AbortSignal): Promise<string[]> {
+    type Group = { readonly versions: readonly { readonly groupVersion: string }[] };
+    const { versions = [] } = (await this.#get<Group>(`/apis/${encodeURIComponent(group)}`, signal)) ?? {};
+    return versions.map(({ groupVersion }) => groupVersion);
+  }
+
+  async #get<Body>(path: string, signal?: AbortSignal): Promise<Body | undefined> {
     const response = await this.#api.send<Body>('GET', path, { signal });
     if (response.status === 404) return undefined;
     if (response.status !== 200) throw new ApiError(response);

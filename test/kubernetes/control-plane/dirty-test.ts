@@ -104,10 +104,15 @@ export async function runDirtyTest(api: Api, round: number): Promise<void> {
 }
 
 /** The webhook's service does not exist, so the API server rejects every new config map without a connection. */
-export async function createRejectingWebhook(api: Api, type: 'validating' | 'mutating'): Promise<void> {
+export async function createRejectingWebhook(
+  api: Api,
+  type: 'validating' | 'mutating',
+  namespaceSelector = {},
+): Promise<void> {
   const webhook = {
     name: 'reject.example.test',
     clientConfig: { service: { namespace: 'default', name: 'missing' } },
+    namespaceSelector,
     sideEffects: 'None',
     admissionReviewVersions: ['v1'],
     rules: [{ operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['configmaps'] }],

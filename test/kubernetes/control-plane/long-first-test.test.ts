@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { startKubernetes } from 'kvorum/kubernetes';
 import { startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { hasRelease, KUBERNETES_OPTIONS, NEEDS_KUBERNETES, needsRelease } from '../../support/kubernetes.js';
 import { CONFIG_MAPS, create, DEFINITIONS, defineVersions } from './dirty-test.js';
 
 /** Longer than the API server's delay for a new CRD, which the start also waits for. */
@@ -25,7 +25,7 @@ const manifest = (apiVersion: string, kind: string, name: string, rest: object) 
 });
 
 /** Its service does not exist, so it rejects like a webhook whose server is stopped. */
-function describeWebhook(type: 'Mutating' | 'Validating', resource: string): object {
+function describeWebhook(type: 'Mutating' | 'Validating', resource: string) {
   const webhook = {
     name: 'stopped.example.test',
     clientConfig: { service: { namespace: 'default', name: 'missing' } },
@@ -66,7 +66,9 @@ const MANIFESTS = [
 
 test('Kubernetes with roles, policies and stopped webhooks in its manifests', NEEDS_KUBERNETES, async t => {
   const file = join(temporaryDirectory(t), 'manifests.json');
-  writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items: MANIFESTS }));
+  const hasPolicies = hasRelease(30);
+  const items = MANIFESTS.filter(({ kind }) => hasPolicies || !kind.includes('Policy'));
+  writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
   const cluster = await startTestCluster(t, { members: 1 });
   const delay = (resource: string, delayMs: number) =>
     cluster.inject({ method: 'Watch', prefix: `/registry/${resource}/`, delayMs, times: Number.POSITIVE_INFINITY });
@@ -89,7 +91,7 @@ test('Kubernetes with roles, policies and stopped webhooks in its manifests', NE
     ]);
     assert.equal(read.status, 200);
     assert.match(webhook, /stopped.example.test/);
-    assert.match(policy, /ValidatingAdmissionPolicy 'deny'/);
+    if (hasPolicies) assert.match(policy, /ValidatingAdmissionPolicy 'deny'/);
   });
 
   await t.test('resets to a checkpoint that differs in every kind that the API server caches', async () => {
@@ -103,7 +105,7 @@ test('Kubernetes with roles, policies and stopped webhooks in its manifests', NE
       (await readAll()).map(({ key }) => key),
       keys,
     );
-    assert.match(await tryCreate(VALIDATING_WEBHOOKS), /ValidatingAdmissionPolicy 'deny'/);
+    if (hasPolicies) assert.match(await tryCreate(VALIDATING_WEBHOOKS), /ValidatingAdmissionPolicy 'deny'/);
   });
 
   await t.test('no longer applies a deleted webhook when a checkpoint resolves', async () => {
@@ -114,11 +116,15 @@ test('Kubernetes with roles, policies and stopped webhooks in its manifests', NE
     assert.equal(await tryCreate(CONFIG_MAPS), 'created');
   });
 
-  await t.test('resets validating webhooks although a policy rejects the request that probes them', async () => {
-    await cluster.client().delete('/registry/validatingwebhookconfigurations/0');
-    await k8s.reset();
-    assert.equal((await api.send('GET', `${VALIDATING_WEBHOOKS}/0`)).status, 200);
-  });
+  await t.test(
+    'resets validating webhooks although a policy rejects the request that probes them',
+    needsRelease(30),
+    async () => {
+      await cluster.client().delete('/registry/validatingwebhookconfigurations/0');
+      await k8s.reset();
+      assert.equal((await api.send('GET', `${VALIDATING_WEBHOOKS}/0`)).status, 200);
+    },
+  );
 
   await t.test("leaves a new CRD as it is, and takes a checkpoint after the API server's delay for it", async () => {
     const names = { plural: 'widgets', kind: 'Widget' };

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Kubernetes, type KubernetesCheckpoint, startKubernetes } from 'kvorum/kubernetes';
-import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES, needsRelease } from '../../support/kubernetes.js';
 import { eventually } from '../../support/wait.js';
 import {
   admitsConfigMap,
@@ -112,7 +112,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     assert.ok(await admitsConfigMap(api));
   });
 
-  test('waits until an admission policy no longer applies', async () => {
+  test('waits until an admission policy no longer applies', needsRelease(30), async () => {
     const resourceRules = [{ operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['configmaps'] }];
     const metadata = { name: 'reject' };
     const spec = { matchConstraints: { resourceRules }, validations: [{ expression: 'false' }] };
@@ -125,21 +125,16 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
   });
 
   test('waits for the informer of namespaces, and leaves no trace on kube-public', async () => {
-    const createPod = () =>
-      api.send('POST', '/api/v1/namespaces/default/pods?dryRun=All', {
-        body: { metadata: { name: 'p' }, spec: POD_SPEC },
-      });
     const readLabels = async () =>
       (await api.request<{ metadata: { labels: object } }>('GET', '/api/v1/namespaces/kube-public')).metadata.labels;
     const original = await readLabels();
-    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
+    const labels = { closed: 'true' };
+    await createRejectingWebhook(api, 'validating', { matchLabels: labels });
+    await k8s.checkpoint();
     await api.request('PATCH', '/api/v1/namespaces/default', { body: { metadata: { labels } } });
-    await eventually(
-      () => createPod(),
-      ({ status }) => status === 403,
-    );
+    await eventually(async () => !(await admitsConfigMap(api)));
     await resetWithSlowInformer('namespaces');
-    assert.equal((await createPod()).status, 201);
+    assert.ok(await admitsConfigMap(api));
     assert.deepEqual(await readLabels(), original);
   });
 

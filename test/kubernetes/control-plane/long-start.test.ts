@@ -11,7 +11,7 @@ import { startTestCluster } from '../../support/cluster.js';
 import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { installPackage } from '../../support/installed-package.js';
-import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { hasRelease, KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { temporaryDirectoryVariables } from '../../support/platform.js';
 import { POD_SPEC } from '../controllers/objects.js';
 import { CONFIG_MAPS, create, createFixtures, findStaleViews, openViews, runDirtyTest } from './dirty-test.js';
@@ -108,13 +108,14 @@ test('flags replace the defaults that conflict with them', NEEDS_KUBERNETES, asy
   writeFileSync(key, privateKey.export({ type: 'sec1', format: 'pem' }));
   const apiServerFlags = {
     'enable-admission-plugins': 'ServiceAccount',
-    'authorization-config': config,
+    ...(hasRelease(30) && { 'authorization-config': config }),
     'service-account-signing-key-file': key,
   };
   await using k8s = await start({ apiServerFlags, cacheDir: false });
   const core = '/api/v1/namespaces/default';
   const pod = await k8s.api.request<{ spec: { serviceAccountName: string } }>('POST', `${core}/pods`, {
-    body: { metadata: { name: 'a' }, spec: POD_SPEC },
+    // Before Kubernetes 1.21, a mounted token would need the real controllers.
+    body: { metadata: { name: 'a' }, spec: { ...POD_SPEC, automountServiceAccountToken: false } },
   });
   assert.equal(pod.spec.serviceAccountName, 'default');
   const tokenPath = `${core}/serviceaccounts/default/token`;

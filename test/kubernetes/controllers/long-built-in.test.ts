@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { type Kubernetes, startKubernetes } from 'kvorum/kubernetes';
-import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { hasRelease, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually, eventuallyResolves } from '../../support/wait.js';
 import { describeCrd } from './crd.js';
@@ -57,7 +57,8 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
   });
 
   // Not a scenario, because the real controller waits for 10 s.
-  testAfterReset('protect a service CIDR while it alone has the address of a service', async () => {
+  testAfterReset('protect a service CIDR while it alone has the address of a service', async t => {
+    if (!hasRelease(33)) return t.skip('needs Kubernetes 1.33');
     const finalizers = ['networking.k8s.io/service-cidr-finalizer'];
     const createRange = (name: string, cidr: string) =>
       objects.create('ServiceCIDR', name, { finalizers }, { spec: { cidrs: [cidr] } });
@@ -74,7 +75,8 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
     await objects.waitUntilGone(wide);
   });
 
-  testAfterReset('protect a resource claim while a pod has reserved it', async () => {
+  testAfterReset('protect a resource claim while a pod has reserved it', async t => {
+    if (!hasRelease(34)) return t.skip('needs Kubernetes 1.34');
     const finalizers = ['resource.kubernetes.io/delete-protection'];
     const claim = await objects.create('ResourceClaim', 'gpu', { finalizers }, { spec: {} });
     const pod = await objects.createPod('web');
@@ -189,7 +191,7 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
     const { status } = await objects.waitForCondition(gated, 'Ready', 'False');
     assert.deepEqual(
       status?.initContainerStatuses?.flatMap(({ state }) => Object.keys(state)),
-      ['terminated', 'running'],
+      ['terminated', hasRelease(29) ? 'running' : 'terminated'],
     );
     await objects.patch(
       gated,

@@ -361,3 +361,11 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     ];
   },
 };
+
+/** The first minor version of Kubernetes with what a scenario needs, if an older one lacks it. */
+export const FIRST_RELEASES: Readonly<Record<string, number>> = {
+  'a volume attributes class is protected while a claim names it': 34,
+  'a resource claim that is not reserved, and a pod of no job, lose the finalizers of Kubernetes': 34,
+  'a namespace deletes its pods before its other contents': 33,
+  'a pod runs only if it selects the node and has no scheduling gate': 27,
+};

@@ -12,7 +12,7 @@ import { SCHEMA_ROWS, SCHEMA_VERSION } from '../../../src/kubernetes/values/sche
 import { formatYaml } from '../../../src/kubernetes/values/yaml.js';
 import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS, NEEDS_KUBERNETES, needsRelease } from '../../support/kubernetes.js';
 import { packageRoot } from '../../support/package-root.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventually } from '../../support/wait.js';
@@ -125,8 +125,8 @@ test('the decoder agrees with a real API server', NEEDS_KUBERNETES, async t => {
     assert.deepEqual((await k8s.api.request<{ data: object }>('GET', path)).data, Object.fromEntries(data));
   });
 
-  await t.test('an object that is encrypted at rest is shown as such', async () => {
-    await create('{apiVersion: storage.k8s.io/v1, kind: CSIStorageCapacity, metadata: {name: a}, storageClassName: a}');
+  await t.test('an object that is encrypted at rest is shown as such', needsRelease(24), async () => {
+    await create('apiVersion: storage.k8s.io/v1\nkind: CSIStorageCapacity\nmetadata: {name: a}\nstorageClassName: a');
     const { provider, name } = parse(await get('/registry/csistoragecapacities/default/a'))['(encrypted)'];
     assert.deepEqual([provider, name], ['aescbc', 'key1']);
   });
