@@ -26,6 +26,8 @@ export interface BootstrapParts {
   readonly cluster: Cluster;
   readonly store: EtcdClient;
   readonly workspace: Workspace;
+  /** Called when a process of the API server has begun to load, which leaves time for other work. */
+  readonly onLoading: () => void;
 }
 
 const SLEEPING_HOOKS = ['rbac/bootstrap-roles', 'scheduling/bootstrap-system-priority-classes'];
@@ -39,7 +41,7 @@ const TOKEN_TRACKING_OBJECT = 'configmaps/kube-system/kube-apiserver-legacy-serv
 
 /** Rejects with StartError, or with the signal's reason. */
 export async function bootstrapApiServer(parts: BootstrapParts, signal: AbortSignal): Promise<ApiServer> {
-  const { binary, options, cluster, store, workspace } = parts;
+  const { binary, options, cluster, store, workspace, onLoading } = parts;
   await checkVersions(parts, signal);
   const userFlags = options.apiServerFlags ?? {};
   const behavior = {
@@ -51,6 +53,7 @@ export async function bootstrapApiServer(parts: BootstrapParts, signal: AbortSig
     workspace,
     port: options.port,
     flags: { ...behavior, ...(await resolveEtcdFlags(cluster, store, userFlags, signal)) },
+    whileLoading: async () => onLoading(),
     whenReady: (version, whileRunning) => waitForFirstObjects(store, version, whileRunning),
   } satisfies Partial<ApiServerLaunch>;
   const cache = new BootstrapCache(options.cacheDir, binary, { ...DEFAULT_FLAGS, ...behavior });
@@ -67,7 +70,7 @@ export async function bootstrapApiServer(parts: BootstrapParts, signal: AbortSig
   if (cached !== undefined) {
     const { certificate, objects, version } = cached;
     const whileLoading = (whileRunning: AbortSignal) =>
-      waitFor('the store', () => createObjects(store, objects), { signal: whileRunning });
+      waitFor('the store', () => createObjects(store, objects), { signal: whileRunning }).then(onLoading);
     const server = await launchApiServer(
       { ...common, certificate, whileLoading, ignoredHooks: SLEEPING_HOOKS },
       signal,

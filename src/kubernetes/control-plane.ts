@@ -29,7 +29,8 @@ import { prepareControllers, type StartControllers } from './controllers/start.j
 import { settleDefinitions } from './definitions.js';
 import { InformerBarrier } from './informer-barrier.js';
 import { applyManifests, groupByStage } from './manifests/apply.js';
-import { loadManifests, type ManifestInput } from './manifests/load.js';
+import type { Manifest } from './manifests/manifest.js';
+import { type ManifestInput, readManifests } from './manifests/read.js';
 import { checkKubernetesOptions } from './options.js';
 import { type ResetParts, resetTo } from './reset.js';
 import type { Kubernetes, KubernetesOptions } from './types.js';
@@ -45,8 +46,7 @@ export async function startControlPlane(given: KubernetesOptions, startCluster: 
   options.signal?.throwIfAborted();
   const binary = findBinary('kube-apiserver', { directory: options.binaries, version: options.version });
   const startControllers = prepareControllers(options);
-  // Only manifests need the YAML parser.
-  const manifests = options.manifests ? (await import('./manifests/read.js')).readManifests(options.manifests) : [];
+  const manifests = readManifests(options.manifests ?? []);
   const plane = new ControlPlane(options);
   try {
     return await plane.start(binary, manifests, startCluster, startControllers);
@@ -85,7 +85,10 @@ class ControlPlane {
     const store = cluster.internals.client();
     this.#store = store;
     const start = async (signal: AbortSignal) => {
-      const server = await bootstrapApiServer({ binary, options, cluster, store, workspace }, signal);
+      let loading: Promise<Manifest[]> | undefined;
+      const load = () => (loading ??= this.#loadManifests(inputs, signal));
+      const onLoading = (): void => void load().catch(() => {});
+      const server = await bootstrapApiServer({ binary, options, cluster, store, workspace, onLoading }, signal);
       this.#server = server;
       void server.program.exited.then(error => this.#lifetime.abort(error));
       const { api, credentials } = server;
@@ -102,7 +105,7 @@ class ControlPlane {
       };
       const barrier = await InformerBarrier.open(store, server, signal);
       const initial = await waitFor('the store', () => Baseline.take(store), { signal });
-      const manifests = groupByStage(await loadManifests(inputs, context, signal));
+      const manifests = groupByStage(await load());
       await applyManifests(manifests.definitions, context, signal);
       this.#controllers = await startControllers(context, signal);
       await applyManifests(manifests.objects, context, signal);
@@ -124,6 +127,13 @@ class ControlPlane {
     if (cluster !== given) this.#ownCluster = cluster;
     this.#detach = attachTo(cluster, () => this.#stop());
     return cluster;
+  }
+
+  async #loadManifests(inputs: readonly ManifestInput[], signal: AbortSignal): Promise<Manifest[]> {
+    if (inputs.length === 0) return [];
+    // Only manifests need the YAML parser.
+    const { loadManifests } = await import('./manifests/load.js');
+    return await loadManifests(inputs, { options: this.#options, workspace: this.#workspace }, signal);
   }
 
   #createHandle(

@@ -8,7 +8,8 @@ export interface KubernetesOptions {
   /**
    * YAML or JSON files, directories of them, or kustomizations, whose objects are stored as by `kubectl apply` before
    * the first checkpoint. CRDs come first, and are established when the start resolves. A kustomization that changes
-   * objects needs kubectl. An invalid manifest fails the start with `KVORUM_INVALID_MANIFEST`.
+   * objects needs kubectl, and so do some changes to objects that exist. An invalid manifest fails the start with
+   * `KVORUM_INVALID_MANIFEST`.
    */
   readonly manifests?: readonly string[] | undefined;
   /**

@@ -44,17 +44,23 @@ function findStage({ object }: Manifest): keyof ManifestStages | 'namespaces' {
 /** Creates the objects in order, and waits until the CRDs among them are served. Rejects with StartError. */
 export async function applyManifests(
   manifests: readonly Manifest[],
-  { api, store }: ControlPlaneContext,
+  context: ControlPlaneContext,
   signal: AbortSignal,
 ): Promise<void> {
+  const { api, store } = context;
   const discovery = new Discovery(api);
-  for (const manifest of manifests) await apply(manifest, api, discovery, signal);
+  for (const manifest of manifests) await apply(manifest, context, discovery, signal);
   const crds = manifests.filter(manifest => findStage(manifest) === 'definitions');
   if (crds.length > 0) await settleDefinitions(store, signal);
   for (const manifest of crds) await waitUntilServed(manifest, api, discovery, signal);
 }
 
-async function apply(manifest: Manifest, api: ApiClient, discovery: Discovery, signal: AbortSignal): Promise<void> {
+async function apply(
+  manifest: Manifest,
+  context: ControlPlaneContext,
+  discovery: Discovery,
+  signal: AbortSignal,
+): Promise<void> {
   const { source, object } = manifest;
   const { apiVersion, kind, metadata } = object;
   try {
@@ -65,7 +71,7 @@ async function apply(manifest: Manifest, api: ApiClient, discovery: Discovery, s
         `unknown kind ${kind} in ${apiVersion}; correct it, or add its CRD to the manifests`,
       );
     }
-    await applyObject(object, resource, api, signal);
+    await applyObject(manifest, resource, context, signal);
   } catch (error) {
     if (!(error instanceof ApiError)) throw explainOverflow(source, error);
     const name = metadata.name || metadata.generateName;

@@ -1,108 +1,97 @@
-/** Turns the inputs of the option `manifests` into objects, once the API server runs. */
-import { dirname, resolve } from 'node:path';
-import { orAborted } from '../../client/scope.js';
-import { findProgramIn } from '../../runtime/programs.js';
-import type { ApiClient } from '../api-client.js';
-import { findBinary } from '../binaries/find.js';
-import type { ControlPlaneContext } from '../context.js';
+/** Turns the inputs of the option `manifests` into objects, without the API server. It brings in the YAML library. */
+import { dirname } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { groupKindOf } from '../controllers/objects.js';
 import { type Document, parseJsonValues, readText, splitDocuments } from './documents.js';
-import { explainOverflow, invalidManifest, type Manifest, toManifests } from './manifest.js';
+import { findKubectl, type Kubectl, type KubectlContext } from './kubectl.js';
+import { arrangeResources, checkAnnotations, listResources } from './kustomization.js';
+import { explainOverflow, GET_KUBECTL, invalidManifest, type Manifest, toManifests } from './manifest.js';
+import { type ManifestFile, type ManifestInput, readManifests } from './read.js';
 import { parseYaml } from './yaml.js';
-
-/** A kustomization that only `kubectl kustomize` can build. */
-export interface Kustomization {
-  readonly file: string;
-  /** The reason, such as `the field patches`. */
-  readonly needsKubectl: string;
-}
-
-/** One path of the option. Paths that lead to the same file share its parts. */
-export interface ManifestInput {
-  readonly path: string;
-  readonly parts: readonly (Document | Kustomization)[];
-}
-
-type LoadContext = Pick<ControlPlaneContext, 'api' | 'options' | 'workspace'>;
 
 /** Resolves with the objects of `inputs`, in order. Rejects with StartError, or with the signal's reason. */
 export async function loadManifests(
   inputs: readonly ManifestInput[],
-  context: LoadContext,
+  context: KubectlContext,
   signal: AbortSignal,
 ): Promise<Manifest[]> {
-  const loaded = new Map<Document | Kustomization, readonly Manifest[]>();
-  for (const { path, parts } of inputs) {
-    for (const part of parts) if (!loaded.has(part)) loaded.set(part, await loadPart(part, context, signal));
-    if (parts.every(part => loaded.get(part)?.length === 0))
-      throw invalidManifest(path, 'contains no Kubernetes objects; expected .yaml, .yml or .json files');
-  }
-  const manifests = [...loaded.values()].flat();
-  checkDuplicates(manifests);
-  return manifests;
-}
-
-async function loadPart(
-  part: Document | Kustomization,
-  context: LoadContext,
-  signal: AbortSignal,
-): Promise<Manifest[]> {
-  const documents = 'needsKubectl' in part ? await kustomize(part, context, signal) : [part];
+  const loader = new Loader(findKubectl(context, signal));
   const groups: Manifest[][] = [];
-  for (const document of documents) groups.push(await parseDocument(document, context.api, signal));
-  return groups.flat();
+  for (const { path, files } of inputs) {
+    const manifests = await loader.load(files);
+    if (manifests.length === 0) {
+      throw invalidManifest(path, 'contains no Kubernetes objects; expected .yaml, .yml or .json files');
+    }
+    groups.push(manifests);
+  }
+  return removeDuplicates([...new Set(groups.flat())]);
 }
 
-async function parseDocument(document: Document, api: ApiClient, signal: AbortSignal): Promise<Manifest[]> {
+class Loader {
+  readonly #kubectl: Kubectl | undefined;
+  /** Paths that lead to the same file share its objects. */
+  readonly #loaded = new Map<string, readonly Manifest[]>();
+
+  constructor(kubectl: Kubectl | undefined) {
+    this.#kubectl = kubectl;
+  }
+
+  async load(files: readonly ManifestFile[], isKustomized = false): Promise<Manifest[]> {
+    for (const { file, realPath, text, isKustomization } of files) {
+      if (this.#loaded.has(realPath)) continue;
+      // A kustomization may lead back to itself.
+      this.#loaded.set(realPath, []);
+      this.#loaded.set(realPath, isKustomization ? await this.#build(file, text) : parseFile(file, text, isKustomized));
+    }
+    return files.flatMap(({ realPath }) => this.#loaded.get(realPath) ?? []);
+  }
+
+  async #build(file: string, text: string): Promise<Manifest[]> {
+    const built = await this.#kubectl?.kustomize(dirname(file));
+    if (built?.isDone) {
+      const manifests = parseFile(`the output of kubectl kustomize ${dirname(file)}`, readText(built.output), false);
+      return manifests.map(manifest => ({ ...manifest, isBuilt: true }));
+    }
+    // kustomize rejects some lists that can be followed, such as one with a file outside of its directory.
+    const resources = listResources(file, text);
+    if (!Array.isArray(resources)) {
+      const remedy = `${GET_KUBECTL}, or list the output of kubectl kustomize instead`;
+      throw invalidManifest(file, built?.failure ?? `cannot read ${resources.needsKubectl} without kubectl; ${remedy}`);
+    }
+    const files = readManifests(resources).flatMap(input => input.files);
+    const manifests = arrangeResources(await this.load(files, built === undefined));
+    if (built === undefined) manifests.forEach(checkAnnotations);
+    return manifests;
+  }
+}
+
+function parseFile(file: string, text: string, isKustomized: boolean): Manifest[] {
+  return splitDocuments(file, text).flatMap(document => parseDocument(document, isKustomized));
+}
+
+function parseDocument(document: Document, isKustomized: boolean): Manifest[] {
   const { file, line: first } = document;
   try {
-    const values = parseJsonValues(document) ?? [{ line: first, value: await parseYaml(document, api, signal) }];
+    const values = parseJsonValues(document) ?? [{ line: first, value: parseYaml(document, isKustomized) }];
     return values.flatMap(({ line, value }) => (value === null ? [] : toManifests(`${file}:${line}`, value)));
   } catch (error) {
     throw explainOverflow(`${file}:${first}`, error);
   }
 }
 
-async function kustomize(
-  { file, needsKubectl }: Kustomization,
-  { options, workspace }: LoadContext,
-  signal: AbortSignal,
-): Promise<Document[]> {
-  const kubectl = findKubectl(options.binaries);
-  if (kubectl === undefined) {
-    const remedy = 'put kubectl on the PATH, or list the output of kubectl kustomize instead';
-    throw invalidManifest(file, `cannot read ${needsKubectl} without kubectl; ${remedy}`);
-  }
-  const output = workspace.write('kustomized.yaml', '');
-  const { exited } = workspace.run([kubectl, 'kustomize', `--output=${output}`, resolve(dirname(file))]);
-  const { code, description, lastLines } = await orAborted(exited, signal);
-  if (code !== 0) {
-    // Warnings about deprecated fields precede the error.
-    const reason = lastLines.filter(line => !line.startsWith('#')).join(' ');
-    throw invalidManifest(file, `kubectl kustomize ${description}${reason && `: ${reason}`}`);
-  }
-  return splitDocuments(`the output of kubectl kustomize ${dirname(file)}`, readText(output));
-}
-
-/** Any version can build a kustomization, so the directory of the API server is only the first choice. */
-function findKubectl(directory: string | undefined): string | undefined {
-  try {
-    return findProgramIn('kubectl', directory === undefined ? [] : [directory]) ?? findBinary('kubectl');
-  } catch {
-    return undefined;
-  }
-}
-
-/** The second definition of an object would silently replace the first. */
-function checkDuplicates(manifests: readonly Manifest[]): void {
-  const sources = new Map<string, string>();
-  for (const { source, object } of manifests) {
+/**
+ * Rejects the second definition of an object, which would silently replace the first. kubectl does not tell the file of
+ * a built object, so an equal one counts as the same file that another path has reached.
+ */
+function removeDuplicates(manifests: readonly Manifest[]): Manifest[] {
+  const firsts = new Map<string, Manifest>();
+  return manifests.filter(manifest => {
+    const { source, object, isBuilt } = manifest;
     const { name, namespace } = object.metadata;
-    if (!name) continue;
     const identity = `${groupKindOf(object)}/${namespace || 'default'}/${name}`;
-    const first = sources.get(identity);
-    if (first !== undefined)
-      throw invalidManifest(source, `${object.kind} ${name} is also defined at ${first}; remove one`);
-    sources.set(identity, source);
-  }
+    const first = name ? firsts.get(identity) : undefined;
+    if (first === undefined) return firsts.set(identity, manifest);
+    if ((isBuilt || first.isBuilt) && isDeepStrictEqual(object, first.object)) return false;
+    throw invalidManifest(source, `${object.kind} ${name} is also defined at ${first.source}; remove one`);
+  });
 }

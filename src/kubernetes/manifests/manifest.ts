@@ -1,19 +1,29 @@
 /** An object of the option `manifests`, and how it is taken from a parsed document. */
 import { escapeLine } from '../../base/escape.js';
 import { StartError } from '../../base/start-error.js';
-import { formatJson, isJsonObject } from './json.js';
+import { formatJson, isJsonObject, type JsonObject } from './json.js';
 
 /** An object to create. The API server validates everything but its type and name. */
 export interface Manifest {
   /** `file:line`, for messages. */
   readonly source: string;
+  /** Whether it is from the output of `kubectl kustomize`. */
+  readonly isBuilt?: boolean;
   /** Integers beyond 53 bits are bigints. */
   readonly object: {
     readonly apiVersion: string;
     readonly kind: string;
-    readonly metadata: { readonly name?: string; readonly generateName?: string; readonly namespace?: string };
+    readonly metadata: {
+      readonly name?: string;
+      readonly generateName?: string;
+      readonly namespace?: string;
+      readonly annotations?: JsonObject;
+    };
   };
 }
+
+/** The remedy for what only kubectl can do. */
+export const GET_KUBECTL = 'put kubectl on the PATH';
 
 /** Returns the error for the manifest at `source`. */
 export function invalidManifest(source: string, problem: string, cause?: unknown): StartError {

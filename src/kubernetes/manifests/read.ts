@@ -2,44 +2,44 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { explainFileError } from '../../base/start-error.js';
-import { readText, splitDocuments } from './documents.js';
-import { listResources } from './kustomization.js';
-import type { Kustomization, ManifestInput } from './load.js';
+import { readText } from './documents.js';
 
-type FileEntry = { readonly file: string } | Kustomization;
+export interface ManifestFile {
+  readonly file: string;
+  readonly realPath: string;
+  readonly text: string;
+  readonly isKustomization: boolean;
+}
+
+/** One path of the option. */
+export interface ManifestInput {
+  readonly path: string;
+  readonly files: readonly ManifestFile[];
+}
 
 const MANIFEST_FILE = /\.(ya?ml|json)$/i;
 const KUSTOMIZATION_FILES = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
 
-/** Returns the documents and kustomizations in each path. Throws StartError. */
+/** Returns the files in each path. A kustomization stands for its whole directory. Throws StartError. */
 export function readManifests(paths: readonly string[]): ManifestInput[] {
-  const partsByFile = new Map<string, ManifestInput['parts']>();
-  const readOnce = (entry: FileEntry): ManifestInput['parts'] => {
-    const { file } = entry;
-    const realPath = realpathSync(file);
-    const parts =
-      partsByFile.get(realPath) ?? ('needsKubectl' in entry ? [entry] : splitDocuments(file, readText(file)));
-    partsByFile.set(realPath, parts);
-    return parts;
-  };
   try {
-    return paths.map(path => ({ path, parts: listFiles(path, []).flatMap(readOnce) }));
+    return paths.map(path => ({ path, files: readFiles(path, []) }));
   } catch (error) {
     throw explainFileError(error);
   }
 }
 
-/** `ancestors` are the real paths that have led here, which a link or a kustomization may lead back to. */
-function listFiles(path: string, ancestors: readonly string[]): FileEntry[] {
+/** `ancestors` are the real paths that have led here, which a link may lead back to. */
+function readFiles(path: string, ancestors: readonly string[]): ManifestFile[] {
   const isDirectory = statSync(path).isDirectory();
   const realPath = realpathSync(path);
   if (ancestors.includes(realPath)) return [];
-  const descend = (child: string) => listFiles(child, [...ancestors, realPath]);
   if (!isDirectory) {
-    if (!KUSTOMIZATION_FILES.includes(basename(path))) return [{ file: path }];
-    const resources = listResources(path);
-    return Array.isArray(resources) ? resources.flatMap(descend) : [{ file: path, ...resources }];
+    return [
+      { file: path, realPath, text: readText(path), isKustomization: KUSTOMIZATION_FILES.includes(basename(path)) },
+    ];
   }
+  const descend = (child: string) => readFiles(child, [...ancestors, realPath]);
   const names = readdirSync(path).filter(name => !name.startsWith('.'));
   const kustomization = KUSTOMIZATION_FILES.find(name => names.includes(name));
   if (kustomization !== undefined) return descend(join(path, kustomization));

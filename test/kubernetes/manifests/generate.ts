@@ -11,8 +11,25 @@ const SCALARS = [
   ...WORDS.split(' '),
   ...['!!binary aGVsbG8=', '!!binary /w==', '!!str 010', '!!int "12"', '!!float 3', '!custom 1', '""', '[]', '{}'],
   ...[String.raw`"\x41\u00e9\e\N \"1234567890123456789\" \\"`, `'it''s <a> & # b'`, '"a\u2028b"', 'two  words'],
+  ...[String.raw`"it\'s"`, '"a\\\n\n b"', '[a:, { b:}]', '"a"#comment', '0X1f', '.5_0', '+0b1', '_1'],
 ];
-const KEYS = ['a', 'b', 'c', '"a"', 'on', 'n', '10', '9', '0x10', '2.50', '__proto__', 'constructor', 'x/y.z', '"a b"'];
+const KEYS = [
+  'a',
+  'b',
+  'c',
+  '"a"',
+  'on',
+  'n',
+  '10',
+  '9',
+  '0x10',
+  '2.50',
+  '1e6',
+  '__proto__',
+  'constructor',
+  'x/y.z',
+  '"a b"',
+];
 const BLOCK_HEADERS = ['|', '|-', '|+', '>', '>-', '>+', '|2'];
 const BLOCK_LINES = ['text', '  indented', '', '# no comment', '--- no separator', 'a: 1', 'tab\there', '- item  '];
 

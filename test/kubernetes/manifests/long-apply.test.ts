@@ -4,14 +4,12 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Kubernetes, startKubernetes } from 'kvorum/kubernetes';
 import { stringify } from 'yaml';
-import { ApiClient } from '../../../src/kubernetes/api-client.js';
-import type { ControlPlaneContext } from '../../../src/kubernetes/context.js';
-import { applyManifests } from '../../../src/kubernetes/manifests/apply.js';
 import { toManifests } from '../../../src/kubernetes/manifests/manifest.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES, needsRelease } from '../../support/kubernetes.js';
 import { describeCrd } from '../controllers/crd.js';
 import { type Created, Objects, POD_SPEC } from '../controllers/objects.js';
+import { apply } from './files.js';
 
 const toYaml = (objects: readonly object[]): string => objects.map(object => stringify(object)).join('---\n');
 
@@ -82,8 +80,6 @@ test('manifests are created in the order of their dependencies, and survive a re
     ['Running'],
   );
 
-  const context = { api: new ApiClient(k8s), store: k8s.cluster.client() } as ControlPlaneContext;
-  t.after(() => context.api.close());
   const conflicting = describeCrd('Widget', 'Namespaced', 'others');
   const rejected: Readonly<Record<string, readonly [object, RegExp]>> = {
     'an unknown kind': [{ apiVersion: 'example.com/v1', kind: 'Gizmo', metadata: { name: 'g' } }, /Gizmo.*add its CRD/],
@@ -96,13 +92,13 @@ test('manifests are created in the order of their dependencies, and survive a re
   };
   for (const [problem, [object, message]] of Object.entries(rejected)) {
     await t.test(`applyManifests rejects ${problem}`, async () => {
-      const applying = applyManifests(toManifests('a.yaml:1', object), context, t.signal);
+      const applying = apply(t, k8s, toManifests('a.yaml:1', object));
       await assert.rejects(applying, { code: 'KVORUM_INVALID_MANIFEST', message });
     });
   }
 });
 
-test('a misspelled field in a manifest fails the start, with the file and the line', NEEDS_KUBERNETES, async t => {
+test('a misspelled field in a manifest fails the start, with the file and the line', needsRelease(25), async t => {
   const valid = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a' } };
   const starting = start(t, valid, { ...valid, metadata: { name: 'b' }, date: { a: 'b' } });
   await assert.rejects(starting, { code: 'KVORUM_INVALID_MANIFEST', message: /all\.yaml:6: .*ConfigMap b.*date/ });

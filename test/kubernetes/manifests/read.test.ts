@@ -1,9 +1,8 @@
-/** What needs no API server: finding files, splitting them, and JSON. */
+/** What needs no API server: finding files, splitting them, and parsing. */
 import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { findBinary } from '../../../src/kubernetes/binaries/find.js';
 import { formatJson, parseJson } from '../../../src/kubernetes/manifests/json.js';
 import { type Files, load, writeFiles } from './files.js';
 
@@ -73,8 +72,28 @@ test('parseJson and formatJson keep 64-bit integers, and leave digits in strings
   assert.equal(formatJson(parseJson(text)), text);
 });
 
+const MAP = 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: a\n';
+const BOMB = Array.from({ length: 12 }, (_, at) => `a${at}: &a${at} [${`*a${at - 1}, `.repeat(at && 9)}]\n`).join('');
+const RESOURCES = { 'kustomization.yaml': 'resources: [a.yaml]' };
+
 const INVALID: Readonly<Record<string, readonly [Files, RegExp]>> = {
   'a file that is not an object': [{ 'values.json': '{"replicas": 3}' }, /values\.json:1: .*apiVersion/],
+  'a syntax error': [{ 'a.yaml': `${MAP}---\na: 1\nb: c: 2\n` }, /a\.yaml:7: invalid YAML/],
+  'an unknown alias': [{ 'a.yaml': `${MAP}data: *missing\n` }, /a\.yaml:5: .*'missing'/],
+  'an alias that contains itself': [{ 'a.yaml': `${MAP}data: &self { a: *self }\n` }, /a\.yaml:5: .*'self'/],
+  'aliases that multiply': [{ 'a.yaml': MAP + BOMB }, /a\.yaml:\d+: .*aliases/],
+  'an invisible character': [{ 'a.yaml': `${MAP}data: a\x1b\n` }, /a\.yaml:5: .*u001b/],
+  'JSON that ends early': [{ 'a.json': '{"a": 1}\n{"b":' }, /a\.json:\d: invalid YAML or JSON/],
+  'a number that JSON lacks': [{ 'a.yaml': `${MAP}data: { a: .inf }\n` }, /a\.yaml:5: .*\.inf/],
+  'YAML that is nested too deeply': [{ 'a.yaml': `a: ${'['.repeat(1e4)}${']'.repeat(1e4)}` }, /a\.yaml:1: .*nested/],
+  'a time that only kustomize can convert': [
+    { ...RESOURCES, 'a.yaml': `${MAP}data: { a: 2024-01-02 }` },
+    /a\.yaml:5: .*2024-01-02 without kubectl/,
+  ],
+  'an annotation that only kustomize can convert': [
+    { ...RESOURCES, 'a.yaml': `${MAP}  annotations: { port: 80 }` },
+    /a\.yaml:1: .*port without kubectl/,
+  ],
   'a null item': [{ 'a.json': '[null]' }, /a\.json:1, item 1: /],
   'a name that is a number': [{ 'a.yaml': json(2 ** 60) }, /a\.yaml:1: metadata\.name .* got 1152921504606847000$/],
   'an object that is defined twice': [{ 'a.yaml': json('a'), 'b.yaml': json('a') }, /b\.yaml:1: .*a\.yaml:1/],
@@ -92,13 +111,6 @@ for (const [problem, [files, message]] of Object.entries(INVALID)) {
 }
 
 test('without kubectl, a kustomization that needs it is rejected with the reason and the remedy', async t => {
-  const previous = process.env.TEST_ASSET_KUBECTL;
-  t.after(() => {
-    if (previous === undefined) delete process.env.TEST_ASSET_KUBECTL;
-    else process.env.TEST_ASSET_KUBECTL = previous;
-  });
-  process.env.TEST_ASSET_KUBECTL = join(writeFiles(t, {}), 'missing');
-  assert.throws(() => findBinary('kubectl'));
   const reasons = {
     'namePrefix: x-': 'namePrefix',
     'resources: [https://example.invalid/a]': 'local path',
