@@ -4,6 +4,9 @@ import { loadBuiltIn } from '../runtime/built-in.js';
 import { keepAliveUntil } from '../runtime/hold-process.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 
+/** Node counts the unsent bodies of requests against this limit, and by default fails every stream beyond 10 MB. */
+const SESSION_MEGABYTES_MAX = 1_024;
+
 export type HttpMethod = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
 
 export interface ApiAccess {
@@ -126,6 +129,15 @@ export class ApiClient {
           fail(error);
         }
       });
+      stream.on('end', () => {
+        if (received === undefined || stream.rstCode !== 0 || stream.writableFinished) return;
+        // The server has responded without reading the whole request, as with status 413. Node would keep the stream
+        // open for the rest, and count it against the memory of the session even after the stream is destroyed.
+        resolve(received);
+        const { session } = stream;
+        stream.destroy();
+        session?.close();
+      });
       stream.on('close', () => {
         signal?.removeEventListener('abort', onAbort);
         if (received !== undefined && stream.rstCode === 0) resolve(received);
@@ -151,7 +163,10 @@ export class ApiClient {
   #connect(): ClientHttp2Session {
     for (const session of this.#sessions) if (!session.closed && !session.destroyed) return session;
     const { url, ca } = this.#access;
-    const session = loadBuiltIn<typeof import('node:http2')>('node:http2').connect(url, { ca });
+    const session = loadBuiltIn<typeof import('node:http2')>('node:http2').connect(url, {
+      ca,
+      maxSessionMemory: SESSION_MEGABYTES_MAX,
+    });
     // The error also reaches every stream.
     session.on('error', () => {}).on('close', () => this.#sessions.delete(session));
     session.unref();

@@ -23,7 +23,7 @@ const QUERY = '?fieldManager=kvorum&fieldValidation=Strict';
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 /** The API server's limit for all annotations of an object. */
 const ANNOTATION_BYTES_MAX = 256 * 1024;
-/** The API server stops reading a larger request, which then may never end. */
+/** The API server's limit for a request. */
 const REQUEST_BYTES_MAX = 3 * 1024 * 1024;
 /** In an exported object, these describe the cluster that it came from. */
 const SYSTEM_FIELDS = ['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields', 'selfLink'];

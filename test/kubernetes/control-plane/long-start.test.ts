@@ -97,6 +97,16 @@ test('Kubernetes with the watch cache runs on a cluster with auth, by its certif
   assert.equal(cluster.closed, false);
 });
 
+test('a request above the limit of the API server gets status 413, and later ones work', NEEDS_KUBERNETES, async () => {
+  await using k8s = await start({});
+  const statuses: number[] = [];
+  for (const length of [4e6, 4e6, 4e6, 20e6, 1]) {
+    const body = { metadata: { name: 'a' }, data: { a: 'x'.repeat(length) } };
+    statuses.push((await k8s.api.send('POST', CONFIG_MAPS, { body })).status);
+  }
+  assert.deepEqual(statuses, [413, 413, 413, 413, 201]);
+});
+
 test('flags replace the defaults that conflict with them', NEEDS_KUBERNETES, async t => {
   const [config, key] = ['authorization.yaml', 'key.pem'].map(name => join(temporaryDirectory(t), name)) as [
     string,
