@@ -378,7 +378,6 @@ test('loops that sleep between attempts use src/runtime/retry.ts', () => {
     /^src\/(client\/(kv\/range-stream|recipes\/stm)|host\/cluster\/(advance|supervisor))\.ts$/,
     // The console runs in a browser, and the simulator imitates Node's timers.
     /^src\/(console|simulator\/node)\//,
-    /^src\/kubernetes\//,
   ];
   const found = files
     .filter(({ path }) => path.startsWith('src/') && !exempt.some(pattern => pattern.test(path)))

@@ -9,6 +9,7 @@ import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import type { Printer } from '../terminal/printer.js';
+import { beginWait } from '../terminal/waiting.js';
 import { DownloadProgress } from './progress.js';
 
 const ENVTEST_INDEX = 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml';
@@ -57,6 +58,11 @@ function readIndexUrl(flag: string | undefined): URL {
 
 async function install(pattern: string | undefined, indexUrl: URL, print: Printer): Promise<number> {
   const progress = new DownloadProgress(print, process.stderr.isTTY ? process.stderr.columns || 80 : undefined);
+  let endWait = beginWait(`the list of releases from ${indexUrl.host}`);
+  const waitFor = (subject: string): void => {
+    endWait();
+    endWait = beginWait(subject);
+  };
   const stopped = new AbortController();
   const stop = (signal: NodeJS.Signals): void => stopped.abort(signal);
   for (const signal of STOP_SIGNALS) process.once(signal, stop);
@@ -66,8 +72,14 @@ async function install(pattern: string | undefined, indexUrl: URL, print: Printe
       indexUrl,
       pattern,
       signal: stopped.signal,
-      onRelease: ({ version, url }) => print.error(`downloading Kubernetes ${version} from ${url}\n`),
-      onProgress: (doneBytes, totalBytes) => progress.report(doneBytes, totalBytes),
+      onRelease: ({ version, url }) => {
+        print.error(`downloading Kubernetes ${version} from ${url}\n`);
+        waitFor('the download');
+      },
+      onProgress: (doneBytes, totalBytes) => {
+        progress.report(doneBytes, totalBytes);
+        waitFor(doneBytes === totalBytes ? 'the archive to be verified and unpacked' : 'the download');
+      },
     }).finally(() => progress.end());
     print.error(isNew ? 'verified and installed in:\n' : 'already installed in:\n');
     print.out(`${directory}\n`);
@@ -77,6 +89,7 @@ async function install(pattern: string | undefined, indexUrl: URL, print: Printe
     print.error('kvorum: interrupted; nothing was installed\n');
     return 128 + constants.signals[stopped.signal.reason as NodeJS.Signals];
   } finally {
+    endWait();
     for (const signal of STOP_SIGNALS) process.off(signal, stop);
   }
 }
