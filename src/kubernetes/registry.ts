@@ -5,10 +5,10 @@ import type { KeyValue } from '../client/kv/results.js';
 export const REGISTRY = '/registry/';
 
 /** The API server renews these by the clock. */
-const SERVER_LEASE_PREFIXES = [`${REGISTRY}leases/kube-system/apiserver-`, `${REGISTRY}masterleases/`];
+const SERVER_LEASE_PREFIXES = ['leases/kube-system/apiserver-', 'masterleases/', 'peerserverleases/'];
 
 export function isServerLease(key: string): boolean {
-  return SERVER_LEASE_PREFIXES.some(prefix => key.startsWith(prefix));
+  return SERVER_LEASE_PREFIXES.some(prefix => key.startsWith(REGISTRY + prefix));
 }
 
 /**

@@ -33,7 +33,7 @@ test('the bootstrap cache of real starts', NEEDS_KUBERNETES, async t => {
   const startAndClose = async (options: KubernetesOptions = {}) => {
     await using k8s = await start({ cacheDir, ...options });
     const { kvs } = await k8s.cluster.client().getAll({ prefix: '/registry/' }, { keysOnly: true });
-    const keys = kvs.map(({ key }) => key).filter(key => !/^\/registry\/(leases|events)\//.test(key));
+    const keys = kvs.map(({ key }) => key).filter(key => !/^\/registry\/(leases|peerserverleases|events)\//.test(key));
     return { uid: await readSystemUid(k8s), token: k8s.token, keys };
   };
   const firsts = await Promise.all([startAndClose(), startAndClose()]);
