@@ -20,7 +20,7 @@ export function readText(file: string): string {
 }
 
 /** Returns whether a line has more than white space and a comment. */
-function hasContent(line: string): boolean {
+export function hasContent(line: string): boolean {
   return !/^[ \t]*(#|$)/.test(line);
 }
 

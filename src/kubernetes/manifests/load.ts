@@ -6,6 +6,7 @@ import { type Document, parseJsonValues, readText, splitDocuments } from './docu
 import { findKubectl, type Kubectl, type KubectlContext } from './kubectl.js';
 import { arrangeResources, checkAnnotations, listResources } from './kustomization.js';
 import { explainOverflow, GET_KUBECTL, invalidManifest, type Manifest, toManifests } from './manifest.js';
+import { parseInParts } from './parts.js';
 import { type ManifestFile, type ManifestInput, readManifests } from './read.js';
 import { parseYaml } from './yaml.js';
 
@@ -72,7 +73,9 @@ function parseFile(file: string, text: string, isKustomized: boolean): Manifest[
 function parseDocument(document: Document, isKustomized: boolean): Manifest[] {
   const { file, line: first } = document;
   try {
-    const values = parseJsonValues(document) ?? [{ line: first, value: parseYaml(document, isKustomized) }];
+    const values = parseJsonValues(document) ?? [
+      { line: first, value: parseInParts(document, part => parseYaml(part, isKustomized)) },
+    ];
     return values.flatMap(({ line, value }) => (value === null ? [] : toManifests(`${file}:${line}`, value)));
   } catch (error) {
     throw explainOverflow(`${file}:${first}`, error);

@@ -275,7 +275,7 @@ ${head('example.com/v1', 'Settings', local)}`,
       { 'a.json': '{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"a"},"spec":1e999}' },
       /a\.json:1: .*Widget a/,
     ],
-    'a value that exceeds one request': [{ 'a.yaml': `${valid}a: ${'x'.repeat(4e6)}` }, /a\.yaml:2: .*3 MiB/],
+    'a value that exceeds one request': [{ 'a.yaml': `${valid}a: ${'x'.repeat(4e6)}` }, /a\.yaml:6: .*3 MiB/],
     'an annotation that is a number': [{ 'a.yaml': `${valid}  annotations: { a: 1 }` }, /a\.yaml:2: .*annotations/],
     'a kustomization that kubectl rejects': [
       { 'kustomization.yaml': 'bases: [missing]' },
