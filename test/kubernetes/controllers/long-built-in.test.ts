@@ -58,7 +58,7 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
 
   // Not a scenario, because the real controller waits for 10 s.
   testAfterReset('protect a service CIDR while it alone has the address of a service', async t => {
-    if (!hasRelease(33)) return t.skip('needs Kubernetes 1.33');
+    if (!hasRelease(33)) return t.skip('ServiceCIDR is served by default only since Kubernetes 1.33');
     const finalizers = ['networking.k8s.io/service-cidr-finalizer'];
     const createRange = (name: string, cidr: string) =>
       objects.create('ServiceCIDR', name, { finalizers }, { spec: { cidrs: [cidr] } });
@@ -76,7 +76,7 @@ describe('the built-in controllers', NEEDS_KUBERNETES, () => {
   });
 
   testAfterReset('protect a resource claim while a pod has reserved it', async t => {
-    if (!hasRelease(34)) return t.skip('needs Kubernetes 1.34');
+    if (!hasRelease(34)) return t.skip('ResourceClaim is served by default only since Kubernetes 1.34');
     const finalizers = ['resource.kubernetes.io/delete-protection'];
     const claim = await objects.create('ResourceClaim', 'gpu', { finalizers }, { spec: {} });
     const pod = await objects.createPod('web');
