@@ -14,7 +14,7 @@ import { DEFINITIONS } from '../definitions.js';
 import { formatJson, isJsonObject, type JsonObject, parseJson } from './json.js';
 import { findKubectl } from './kubectl.js';
 import { contains, findLostField, needsReplacement, type Versions } from './lists.js';
-import { GET_KUBECTL, invalidManifest, type Manifest } from './manifest.js';
+import { GET_KUBECTL, invalidManifest, type Manifest, REQUEST_BYTES_MAX } from './manifest.js';
 
 type Write = (method: HttpMethod, body: unknown, type: string, query?: string) => Promise<ApiResponse<unknown>>;
 
@@ -23,8 +23,6 @@ const QUERY = '?fieldManager=kvorum&fieldValidation=Strict';
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 /** The API server's limit for all annotations of an object. */
 const ANNOTATION_BYTES_MAX = 256 * 1024;
-/** The API server's limit for a request. */
-const REQUEST_BYTES_MAX = 3 * 1024 * 1024;
 /** In an exported object, these describe the cluster that it came from. */
 const SYSTEM_FIELDS = ['uid', 'resourceVersion', 'generation', 'creationTimestamp', 'managedFields', 'selfLink'];
 /** The error for an unknown field repeats the whole patch before it names the field. */

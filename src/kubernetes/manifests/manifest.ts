@@ -24,6 +24,8 @@ export interface Manifest {
 
 /** The remedy for what only kubectl can do. */
 export const GET_KUBECTL = 'put kubectl on the PATH';
+/** The API server's limit for a request, and so for one object. */
+export const REQUEST_BYTES_MAX = 3 * 1024 * 1024;
 
 /** Returns the error for the manifest at `source`. */
 export function invalidManifest(source: string, problem: string, cause?: unknown): StartError {

@@ -1,15 +1,13 @@
 /** Parses a large YAML document, such as an exported list, in parts. A syntax tree takes 100 times the size of its text. */
 import { type Document, hasContent } from './documents.js';
-import { invalidManifest } from './manifest.js';
+import { invalidManifest, REQUEST_BYTES_MAX } from './manifest.js';
 
-/** The API server's limit for one object. */
-const PART_LENGTH_MAX = 3 * 1024 * 1024;
 const SEQUENCE_ITEM = /^ *-( |$)/;
 
 /** Returns the value of a document. An alias must be in the part of its anchor. Throws StartError. */
 export function parseInParts(document: Document, parse: (part: Document) => unknown): unknown {
   const { file, line, lines } = document;
-  if (lines.reduce((sum, text) => sum + text.length + 1, 0) <= PART_LENGTH_MAX) return parse(document);
+  if (lines.reduce((sum, text) => sum + text.length + 1, 0) <= REQUEST_BYTES_MAX) return parse(document);
   const parseLines = (from: number, to?: number): unknown =>
     parseInParts({ file, line: line + from, lines: lines.slice(from, to) }, parse);
   const first = lines.findIndex(hasContent);
