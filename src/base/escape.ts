@@ -38,7 +38,12 @@ function characterLength(bytes: Uint8Array, at: number): number {
 
 function escapeCharacter(character: string): string {
   const code = character.codePointAt(0) as number;
-  if (code < 0x80) return `\\x${code.toString(16).padStart(2, '0')}`;
+  return code < 0x80 ? `\\x${code.toString(16).padStart(2, '0')}` : escapeCodePoint(character);
+}
+
+/** Returns a character as `\u` with four digits, or beyond U+FFFF as `\U` with eight, which JSON lacks. */
+export function escapeCodePoint(character: string): string {
+  const code = character.codePointAt(0) as number;
   return code < 0x1_0000 ? `\\u${code.toString(16).padStart(4, '0')}` : `\\U${code.toString(16).padStart(8, '0')}`;
 }
 
@@ -74,7 +79,7 @@ export function escapeLine(text: string): string {
 
 /** Escapes the control characters that `JSON.stringify` leaves in one line of JSON. Its value does not change. */
 export function escapeJson(json: string): string {
-  return json.replace(CONTROL, character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return json.replace(CONTROL, escapeCodePoint);
 }
 
 /** Returns bytes as one line: as text if they are UTF-8, and otherwise with `\xff` for each invalid byte. */

@@ -2,6 +2,7 @@
  * The JSON that Go's encoder produces for etcd's messages: fields in order of their numbers, zero values omitted,
  * 64-bit integers as numbers, bytes in base64.
  */
+import { escapeCodePoint } from '../../base/escape.js';
 import { type Message, type MessageName, messageTable } from '../../wire/schema.js';
 
 /** Encodes a value as JSON. A Map becomes an object with its fields in insertion order. */
@@ -12,10 +13,7 @@ export function toGoJson(value: unknown): string {
   if (value instanceof Map) {
     return `{${[...value].map(([name, part]) => `${JSON.stringify(name)}:${toGoJson(part)}`).join(',')}}`;
   }
-  return JSON.stringify(value).replaceAll(
-    /[<>&\u2028\u2029]/g,
-    character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  return JSON.stringify(value).replaceAll(/[<>&\u2028\u2029]/g, escapeCodePoint);
 }
 
 /** Returns the fields of a message as Go's encoder writes them. */

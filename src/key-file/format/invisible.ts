@@ -4,6 +4,7 @@
  * An export of every release must pass without an error. Exports have unprintable characters only as escapes, and
  * unusual spaces only in quotes or blocks.
  */
+import { escapeCodePoint } from '../../base/escape.js';
 import type { KeyFileBuilder } from './entries.js';
 
 /** Characters that have no width, that act on a terminal, or that YAML does not allow. */
@@ -36,12 +37,6 @@ const NAMES: Readonly<Record<string, string>> = {
   '\ufeff': 'byte order mark',
 };
 
-/** Returns the escape of a character in YAML's double quotes. */
-export function escapeCharacter(character: string): string {
-  const hex = (character.codePointAt(0) as number).toString(16);
-  return hex.length > 4 ? `\\U${hex.padStart(8, '0')}` : `\\u${hex.padStart(4, '0')}`;
-}
-
 /** Returns the name of an invisible character for a message, such as `U+00A0 (no-break space)`. */
 export function nameInvisible(character: string): string {
   const hex = (character.codePointAt(0) as number).toString(16).toUpperCase().padStart(4, '0');
@@ -51,7 +46,7 @@ export function nameInvisible(character: string): string {
 
 /** Returns the cause and the remedy for an invisible character that is not allowed at its position. */
 export function describeInvisible(character: string): string {
-  const remedy = `delete it or type a space, or to keep it write ${escapeCharacter(character)} in double quotes`;
+  const remedy = `delete it or type a space, or to keep it write ${escapeCodePoint(character)} in double quotes`;
   return `found ${nameInvisible(character)}; ${remedy}`;
 }
 
@@ -77,7 +72,7 @@ export function checkValueText(text: string, style: 'plain' | 'block', line: num
 }
 
 function warnAboutCharacter(part: 'key' | 'value', character: string, line: number, file: KeyFileBuilder): void {
-  const remedy = `delete it, or confirm it by writing ${escapeCharacter(character)} in double quotes`;
+  const remedy = `delete it, or confirm it by writing ${escapeCodePoint(character)} in double quotes`;
   file.warn(`invisible in ${part}`, `the ${part} at line ${line} contains ${nameInvisible(character)}; ${remedy}`);
 }
 

@@ -2,10 +2,12 @@
  * Writes key files. Each entry has its own lines, so that a changed key changes only those. The text has no control
  * character other than tabs and line feeds, and no white space at the end of a line.
  */
-import { utf8Decode, utf8Encode } from '../../base/bytes.js';
+
+import { utf8Decode } from '../../base/bytes.js';
+import { escapeCodePoint } from '../../base/escape.js';
 import { encodeBase64 } from '../../base/json-bytes.js';
 import type { KeyEntry } from './entries.js';
-import { escapeCharacter, INVISIBLE, UNPRINTABLE } from './invisible.js';
+import { INVISIBLE, UNPRINTABLE } from './invisible.js';
 import { BINARY_MARK } from './text.js';
 import { estimateLexemeBytes, SCALAR_BYTES_MAX } from './yaml-memory.js';
 
@@ -50,7 +52,7 @@ function formatJsonString(bytes: Uint8Array, escaped: RegExp): string {
 function formatYamlEntry({ key, value }: KeyEntry): string {
   const name = formatYamlBytes(key, text => formatYamlLine(text, KEY_ESCAPES));
   const written = formatYamlBytes(value, formatYamlValue);
-  const isLong = 3 * name.length > IMPLICIT_KEY_BYTES_MAX && utf8Encode(name).length > IMPLICIT_KEY_BYTES_MAX;
+  const isLong = Buffer.byteLength(name) > IMPLICIT_KEY_BYTES_MAX;
   return isLong ? `? ${name}\n: ${written}\n` : `${name}: ${written}\n`;
 }
 
@@ -86,6 +88,6 @@ function formatBlock(text: string): string {
 function doubleQuote(text: string, escaped: RegExp, format: KeyFileFormat): string | undefined {
   // JSON escapes each half of a surrogate pair. Other YAML parsers reject or misread that.
   const unit = format === 'json' ? /./gs : /./gsu;
-  const quoted = JSON.stringify(text).replace(escaped, found => found.replace(unit, escapeCharacter));
+  const quoted = JSON.stringify(text).replace(escaped, found => found.replace(unit, escapeCodePoint));
   return quoted.length > Math.max(ESCAPED_LENGTH_MAX, 2 * text.length) ? undefined : quoted;
 }

@@ -1,5 +1,7 @@
 /** JSON as Kubernetes reads and writes it. Integers that need more than 53 of their 64 bits are bigints. */
+
 import { randomUUID } from 'node:crypto';
+import { escapeCodePoint } from '../../base/escape.js';
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -30,7 +32,7 @@ function needsBigInt(token: string): boolean {
 
 /** Returns the text that kubectl would write, with sorted keys. Properties that are undefined are left out. */
 export function formatJson(value: unknown): string {
-  return format(value).replace(ESCAPED_BY_GO, found => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return format(value).replace(ESCAPED_BY_GO, escapeCodePoint);
 }
 
 function format(value: unknown): string {

@@ -2,7 +2,9 @@
  * Parses YAML as kubectl does. The library supplies only the syntax tree, because its own values differ from those of
  * kubectl's go-yaml in numbers, booleans, tags, repeated keys and merge keys.
  */
+
 import { Composer, CST, isAlias, isMap, isScalar, isSeq, Lexer, type ParsedNode, Parser, type Scalar } from 'yaml';
+import { escapeCodePoint } from '../../base/escape.js';
 import type { Document } from './documents.js';
 import { isJsonObject } from './json.js';
 import { GET_KUBECTL, invalidManifest } from './manifest.js';
@@ -49,7 +51,7 @@ export function parseYaml({ file, line, lines }: Document, isKustomized = false)
   };
   const unreadable = UNREADABLE.exec(text.replace(SEPARATOR_IN_WORD, ' '));
   if (unreadable) {
-    const escaped = `\\u${unreadable[0].charCodeAt(0).toString(16).padStart(4, '0')}`;
+    const escaped = escapeCodePoint(unreadable[0]);
     fail(unreadable.index, `invalid YAML: an invisible character; remove it, or write "${escaped}" in double quotes`);
   }
   const [document, second] = new Composer(COMPOSER_OPTIONS).compose(parseTokens(text, fail));

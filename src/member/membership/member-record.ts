@@ -6,7 +6,9 @@
  * isLearner is only present when true, name and clientURLs only when not empty. The bytes must equal etcd's: ids are
  * 64-bit decimal numbers, and strings escape `<`, `>`, `&` and the two Unicode line separators as Go does.
  */
+
 import { utf8Decode, utf8Encode } from '../../base/bytes.js';
+import { escapeCodePoint } from '../../base/escape.js';
 
 export interface MemberRecord {
   readonly id: bigint;
@@ -73,8 +75,5 @@ function toStringArray(value: unknown): string[] {
 }
 
 function toGoJson(value: string | readonly string[]): string {
-  return JSON.stringify(value).replace(
-    /[<>&\u2028\u2029]/g,
-    character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  return JSON.stringify(value).replace(/[<>&\u2028\u2029]/g, escapeCodePoint);
 }
