@@ -60,6 +60,12 @@ const HEAD_BYTE_WORK_MS = 1e-5;
 const SHUTDOWN_PING = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x01);
 /** The payload of the pings of `ping`. */
 const ROUND_TRIP_PING = Uint8Array.of(0x6b, 0x76, 0x6f, 0x72, 0x75, 0x6d, 0x00, 0x03);
+/**
+ * The payload of the pings with which grpc-go estimates the bandwidth-delay product (BDP). It sends one after a response
+ * unless one is in flight, and never waits for it. An immediate ack would double the writes to the socket, so the ack
+ * follows the next output, or the next tick.
+ */
+const BDP_PING = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
 
 export class Connection {
   readonly #options: ConnectionOptions;
@@ -78,6 +84,7 @@ export class Connection {
   #partialLength = 0;
   #receiving = false;
   #awake = false;
+  #hasDeferredAck = false;
   /** The connection's receive window, and the bytes received since the last WINDOW_UPDATE. */
   #receiveWindow: number;
   #receivedBytes = 0;
@@ -181,7 +188,10 @@ export class Connection {
   /** Returns what has to be written to the socket now. The segments go back to the pool afterwards. */
   takeOutput(): Segment[] {
     this.#awake = false;
-    if (this.#phase !== Phase.Finished) this.#finishIfIdle();
+    if (this.#phase !== Phase.Finished) {
+      this.#sendDeferredAck();
+      this.#finishIfIdle();
+    }
     return this.#output.take();
   }
 
@@ -224,6 +234,7 @@ export class Connection {
     const action = this.#keepalive.tick(nowMs);
     if (action === 'dead') return this.fail(ErrorCode.NoError, 'keepalive ping timed out');
     if (action === 'ping') frames.sendPing(this.#output, false, Keepalive.data, 0);
+    this.#sendDeferredAck();
     this.#finishIfIdle();
     this.#notifyOutput();
   }
@@ -499,14 +510,20 @@ export class Connection {
         return this.fail(ErrorCode.EnhanceYourCalm, 'too_many_pings');
       }
     }
-    frames.sendPing(this.#output, true, bytes, from);
+    this.#sendDeferredAck();
+    if (hasPayload(BDP_PING, bytes, from)) this.#hasDeferredAck = true;
+    else frames.sendPing(this.#output, true, bytes, from);
+  }
+
+  #sendDeferredAck(): void {
+    if (this.#hasDeferredAck) frames.sendPing(this.#output, true, BDP_PING, 0);
+    this.#hasDeferredAck = false;
   }
 
   #handlePingAck(bytes: Uint8Array, from: number) {
-    const isAckOf = (ping: Uint8Array): boolean => ping.every((byte, index) => byte === bytes[from + index]);
-    const acknowledged = isAckOf(ROUND_TRIP_PING) ? this.#pingCallbacks.shift() : undefined;
+    const acknowledged = hasPayload(ROUND_TRIP_PING, bytes, from) ? this.#pingCallbacks.shift() : undefined;
     if (acknowledged !== undefined) return acknowledged();
-    const isShutdownAck = this.#phase === Phase.Draining && isAckOf(SHUTDOWN_PING);
+    const isShutdownAck = this.#phase === Phase.Draining && hasPayload(SHUTDOWN_PING, bytes, from);
     if (isShutdownAck && this.#streams.lastAcceptedId === frames.STREAM_ID_LARGEST) return this.#announceLastStream();
     this.#countNoopFrame();
   }
@@ -542,4 +559,8 @@ export class Connection {
   #countNoopFrame(): void {
     if (!this.#rateLimits.noopFrames.tryTake()) this.fail(ErrorCode.EnhanceYourCalm, 'too many frames without effect');
   }
+}
+
+function hasPayload(ping: Uint8Array, bytes: Uint8Array, from: number): boolean {
+  return ping.every((byte, index) => byte === bytes[from + index]);
 }

@@ -191,3 +191,35 @@ it('a connection calls wake once until its output is taken', () => {
   peer.requests[2]!.respond();
   assert.equal(peer.wakes, before + 2);
 });
+
+describe("the ack of grpc-go's bandwidth ping", () => {
+  const payload = [2, 4, 16, 16, 9, 14, 7, 7];
+  const ping = frame(FrameType.Ping, 0, 0, payload);
+  const takeAcks = (peer: Peer) =>
+    peer
+      .frames()
+      .filter(({ type, flags }) => type === FrameType.Ping && flags === Flag.Ack)
+      .map(ack => [...ack.payload]);
+
+  for (const [when, trigger] of Object.entries({
+    'with the next response': (peer: Peer) => peer.request.respond(),
+    'at the next tick': (peer: Peer) => peer.connection.tick(peer.nowMs + 1_000),
+  })) {
+    it(`causes no write of its own, and is sent once ${when}`, () => {
+      const peer = Peer.open();
+      peer.wakes = 0;
+      peer.send(ping, headersFrame(1, true));
+      assert.equal(peer.wakes, 0);
+      trigger(peer);
+      assert.deepEqual([peer.wakes, takeAcks(peer), takeAcks(peer)], [1, [payload], []]);
+    });
+  }
+
+  it('precedes the ack of a later ping, which is not delayed', () => {
+    const peer = Peer.open();
+    const other = Array<number>(8).fill(0);
+    peer.wakes = 0;
+    peer.send(ping, frame(FrameType.Ping, 0, 0, other));
+    assert.deepEqual([peer.wakes, takeAcks(peer)], [1, [payload, other]]);
+  });
+});
