@@ -301,7 +301,8 @@ class SocketPump {
   /** Starts reading. `first` holds the bytes that were read to detect the protocol. */
   start(first: Buffer | undefined): void {
     this.socket.on('data', chunk => this.#read(chunk));
-    this.socket.on('drain', () => this.#drained());
+    // 'drain' follows a synchronous write in the same tick, so a large response would otherwise block the event loop.
+    this.socket.on('drain', () => realClock.setImmediate(() => this.#drained()));
     this.socket.on('end', () => this.connection.abort());
     if (first === undefined) return;
     if (this.#isFrozen) this.socket.unshift(first);
@@ -387,6 +388,8 @@ class SocketPump {
   }
 
   #drained(): void {
+    // The socket has backed up again since the event, and another one follows.
+    if (this.socket.writableNeedDrain) return;
     this.connection.setBacklog(0);
     this.#resume();
   }

@@ -6,6 +6,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type ClientHttp2Session, constants } from 'node:http2';
 import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 import { describe, it } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { ErrorCode } from '../../src/http2/error-codes.js';
@@ -367,5 +368,34 @@ describe('closing a listener or connection', () => {
     assert.equal(parseFrames(Buffer.concat(parts)).at(-1)!.type, FrameType.Goaway);
     const { bytesRead } = fixture.sockets[0] as Socket;
     assert.ok(bytesRead < 1024 * 1024, `${bytesRead} bytes were read`);
+  });
+});
+
+describe('a large response', () => {
+  it('yields to the event loop although the socket accepts every write at once', async t => {
+    const fixture = await Fixture.start(t);
+    const total = 20_000_000;
+    let written = 0;
+    const socket = new Duplex({
+      read() {},
+      write(chunk: Buffer, _, done) {
+        written += chunk.length;
+        done();
+      },
+    });
+    fixture.listener.attach(Object.assign(socket, { setNoDelay() {} }) as unknown as Socket, 'h2');
+    const request = headersFrame(1, true, [
+      [':method', 'POST'],
+      [':scheme', 'http'],
+      [':path', `/zeros/${total}`],
+    ]);
+    const windows = [settingsFrame([[Setting.InitialWindowSize, total]]), windowUpdateFrame(0, total)];
+    socket.push(Buffer.concat([CLIENT_PREFACE, ...windows, request]));
+    await nextRound();
+    assert.ok(written > 0 && written < 3 * HTTP2_LIMITS_DEFAULT.outputBytesMax, `${written} bytes in one round`);
+    await eventually(
+      () => written,
+      bytes => bytes > total,
+    );
   });
 });
