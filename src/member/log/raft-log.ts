@@ -451,7 +451,7 @@ export class RaftLog implements LogStorage {
    *   - If the log was idle for a second, moves the entries that are only in memory.
    *   - If there is much garbage in LMDB, removes some.
    *   - If the log was idle for half a minute, moves everything and shrinks the WAL files.
-   *   - If the current file is filling up and the other one is free but short, extends that one.
+   *   - If the current file is filling up and the other one is short, extends that one.
    *
    * Work that does not fit on the disk is postponed.
    */
@@ -466,7 +466,8 @@ export class RaftLog implements LogStorage {
     const garbage = this.#garbage;
     const isLongIdle = nowMs - this.#activityMs >= SHRINK_AFTER_MS && this.#deferred.length === 0;
     if (this.#wal.waitsForMove && !isLongIdle) {
-      if (!this.#isMoveDue) return false;
+      // Under load the other file is rarely free. If it stayed short, every entry would be moved before its compaction.
+      if (!this.#isMoveDue) return this.#freeSpace.mayGrow && this.#guard(() => this.#wal.growIfDue());
       const flushesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
       return this.#tryMove(() => (flushesSome ? this.#move(0, 0) : this.#moveBatch()));
     }

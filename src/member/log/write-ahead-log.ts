@@ -37,7 +37,7 @@ const NO_RECORDS = -1;
 /** Files begin small: a cluster that writes little neither waits for more zeros nor keeps them on disk. */
 const FILE_BYTES_INITIAL = 256 << 10;
 const GROW_BYTES = 1 << 20;
-/** Once the current file is filled to this ratio, the other one is extended while it is free. */
+/** Once the current file is filled to this ratio, the other one is extended. That leaves its records untouched. */
 const GROW_FROM_RATIO = 0.25;
 
 export interface WriteAheadLogOptions {

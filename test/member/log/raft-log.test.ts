@@ -251,6 +251,28 @@ describe('raft log', () => {
     await again.close();
   });
 
+  test('a WAL file grows before its records are moved, and a power cut during that loses nothing', () => {
+    for (let calls = 0, isCut = true; isCut; calls += 1) {
+      const disk = new SimulatedDisk(new Prng(calls));
+      const open = () => openLog(normalize('/m1'), { disk, walFileBytes: 1 << 20 });
+      const log = open();
+      // The third entry begins the second file.
+      const written = entries(1, 3, 1, 100_000);
+      for (const each of written) log.append([each], hardState(1, each.index), true);
+      disk.cutAfter(calls);
+      try {
+        log.flushIfDue(0);
+        isCut = false;
+      } catch (error) {
+        if (error instanceof AssertionError) throw error;
+      }
+      disk.cutPower();
+      if (!isCut) assert.equal(disk.files.read(normalize('/m1/wal-0'))?.length, 1 << 20);
+      const again = open();
+      assert.deepEqual([contentOf(again), again.uncertainTerm], [described(written), 0], `cut after ${calls} calls`);
+    }
+  });
+
   test('close shrinks the WAL files, and a power cut during it loses nothing', async () => {
     for (let calls = 0, isCut = true; isCut; calls += 1) {
       const { disk, open, sizes, log } = grownLog(calls);
