@@ -113,7 +113,6 @@ export class FrameSocket {
     const { address, tls } = this.#route;
     const options: NetConnectOpts = {
       ...address.target,
-      noDelay: true,
       onread: {
         buffer: Buffer.alloc(READ_BUFFER_BYTES),
         callback: (count, bytes) => {
@@ -123,6 +122,8 @@ export class FrameSocket {
       },
     };
     const socket = tls === undefined ? connect(options) : connectTls({ ...tls, ...options });
+    // tls.connect ignores the option `noDelay`. With Nagle's algorithm, requests wait up to 40 ms for a delayed ACK.
+    socket.setNoDelay(true);
     // The error of a name with several addresses has only a code.
     socket.on('error', (error: NodeJS.ErrnoException) => this.fail(error.message || String(error.code)));
     socket.on('close', () => this.fail('connection closed by the server'));
