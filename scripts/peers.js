@@ -7,6 +7,7 @@
  * | ----------------------------------------- | ------------------------ | ------------------------------ |
  * | etcd 3.4, h2load, Prometheus, Chromium, … | apt, as root or via sudo | the system                     |
  * | etcd 3.7, etcdctl, etcdutl, the Go client | Go, by peers/go.mod      | node_modules/.cache/etcd       |
+ * | kvorum-go-load, from bench/go-load.go     | Go, by peers/go.mod      | node_modules/.cache/etcd       |
  * | controller-runtime                        | Go, by the Go operator   | Go's build cache               |
  * | Python clients, pytest, Ruff and mypy     | pip, by peers/*.txt      | node_modules/.cache/python     |
  * | nginx                                     | apt, only unpacked       | node_modules/.cache/nginx      |
@@ -101,12 +102,18 @@ async function installDebianPackages() {
   for (const { flags, packages } of missing) await run([...APT, 'install', '-y', '-qq', ...flags, ...packages]);
 }
 
-/** Builds etcd's programs from their published modules. Go skips a program that is up to date. */
+/** Builds etcd's programs from their published modules, and the load program on its client. Go skips a program that is up to date. */
 async function buildEtcd() {
   if (!succeeds('go version')) throw new Error('Go is not installed; etcd needs Go 1.26 or later');
-  for (const [program, name] of Object.entries({ etcd: 'server', etcdctl: 'etcdctl', etcdutl: 'etcdutl' })) {
+  const sources = {
+    etcd: 'go.etcd.io/etcd/server/v3',
+    etcdctl: 'go.etcd.io/etcd/etcdctl/v3',
+    etcdutl: 'go.etcd.io/etcd/etcdutl/v3',
+    'kvorum-go-load': join(ROOT, 'bench', 'go-load.go'),
+  };
+  for (const [program, source] of Object.entries(sources)) {
     const output = join(CACHE, 'etcd', 'bin', program);
-    await run(['go', 'build', '-buildvcs=false', '-ldflags=-s', '-o', output, `go.etcd.io/etcd/${name}/v3`], MANIFESTS);
+    await run(['go', 'build', '-buildvcs=false', '-ldflags=-s', '-o', output, source], MANIFESTS);
   }
 }
 

@@ -219,18 +219,19 @@ test('bench compare selects calls by default, and with all every group whose row
       .map(({ name }) => name)
       .join(' ');
   assert.equal(listGroups(), 'calls');
-  assert.equal(listGroups('all'), 'tls tail idle kubernetes bulk cold mixed watch lease memory processes sizes');
+  assert.equal(listGroups('all'), 'tls go tail idle kubernetes bulk cold mixed watch lease memory processes sizes');
 });
 
 function createGroup(name: string, ...flags: string[]) {
   return createGroups(parseArguments(['--vs', 'etcd', ...flags], benchOptions).values, [name])[0]!;
 }
 
-test('every group of bench compare has 3 pairs and may add more, unless --pairs is given', () => {
+test('every group of bench compare has 6 pairs or those of --pairs, each on new clusters', () => {
   for (const name of COMPARE_GROUPS) {
     const [free, fixed] = [createGroup(name), createGroup(name, '--pairs', '2')];
-    assert.deepEqual([free.pairs, free.addsPairs, fixed.pairs, fixed.addsPairs], [3, true, 2, false], name);
+    assert.deepEqual([free.pairs, fixed.pairs, free.restarts], [6, 2, true], name);
   }
+  assert.equal(createGroup('calls', '--running').restarts, false);
 });
 
 test('the group cold measures 1,000 puts, or the time of --seconds', () => {

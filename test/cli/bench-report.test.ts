@@ -54,7 +54,14 @@ function render(
   const { values, words } = parseArguments(args, benchOptions);
   const program = createProgram(values, words);
   const names = values.vs === undefined ? ['<a>'] : ['<a>', '<b>'];
-  const cluster = { endpoints: [], isStartedForRun: true, hasTls: false, members: 3, history: [] };
+  const cluster = {
+    endpoints: [],
+    isStartedForRun: true,
+    hasTls: false,
+    members: 3,
+    history: [],
+    commands: [['server', '<a>']] as const,
+  };
   const cells = program.cells.map(({ row, clients, plan }, at) => ({
     row,
     clients,
@@ -72,6 +79,7 @@ function render(
   const group = {
     name: 'calls',
     sides: names,
+    commands: [],
     conditions: '',
     seconds: 1,
     figures: cells.flatMap((program.mode === 'compare' && program.groups[0]?.toFigures) || toThroughput),
@@ -227,6 +235,12 @@ test('a comparison prints undecided for a row whose pairs disagree, in the termi
   assert.match(text, /^\| puts, 100 in flight .*\| 2\.00–2\.00 \| <a> +\|/m);
   assert.equal(html.match(/<td>undecided<\/td>/g)?.length, 1);
   assert.match(svg, /pale bars are undecided/);
+});
+
+test('a comparison shows the command of each side, in the terminal and in HTML', () => {
+  const { text, html } = render(['compare', '--vs', 'etcd'], () => ({}));
+  assert.equal(text.match(/^ {2}command +server ['"]<a>['"]$/gm)?.length, 2);
+  assert.equal(html.match(/<dt>command<\/dt><dd>server /g)?.length, 2);
 });
 
 test('a comparison prints no latency and no ratio for a side that does not sustain the rate', () => {

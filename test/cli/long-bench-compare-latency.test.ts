@@ -7,6 +7,6 @@ import { compareGroups } from './bench-support.js';
 test('bench compare measures the groups tail, idle, cold and mixed', async t => {
   const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
-  const { report } = await compareGroups(t, etcd.server, { tail: 5, idle: 2, cold: 2, mixed: 2 });
+  const { report } = await compareGroups(t, etcd.server, { tail: 5, idle: 2, cold: 2, mixed: 4 });
   assert.equal(report.cells[0]?.row, '10,000 puts/s');
 });

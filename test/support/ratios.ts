@@ -23,7 +23,8 @@ export function checkRatios(markdown: string): string[] {
       const isFirstAhead = own.unit === '/s' ? own.value > other.value : own.value < other.value;
       const better = ['1.00', '-'].includes(ratio) ? 'undecided' : head[isFirstAhead ? 1 : 2]?.split(' ')[0];
       const range = cells[head.indexOf('range')];
-      if (range === undefined) assert.ok(ahead === better || ahead === 'undecided', name);
+      if (Number(cells[head.indexOf('pairs')]) < 6) assert.equal(ahead, 'undecided', name);
+      else if (range === undefined) assert.ok(ahead === better || ahead === 'undecided', name);
       else assert.equal(ahead, isOnSideOf(range, Number(ratio)) ? better : 'undecided', name);
       return name;
     });

@@ -6,8 +6,10 @@
 import type { Spread } from './method.js';
 import { median } from './numbers.js';
 
-/** Extreme values are dropped only while the confidence stays at this level. A higher one needs too many pairs. */
-const MIN_CONFIDENCE = 0.85;
+/** Extreme values are dropped only while the confidence stays at this level. */
+const MIN_CONFIDENCE = 0.95;
+/** The fewest pairs whose range has that confidence: all six favor the same one of two equal sides in 1 run of 32. */
+export const MIN_PAIRS = 6;
 
 /** Returns how many of `size` sorted values the interval drops at each end. */
 export function countDropped(size: number): number {

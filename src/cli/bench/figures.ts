@@ -1,5 +1,5 @@
 /** The results of a comparison, and their ratios. A ratio is the quotient of the two values as they are printed. */
-import { estimateMedian } from './confidence.js';
+import { estimateMedian, MIN_PAIRS } from './confidence.js';
 import type { Outcome } from './measure.js';
 import type { Spread } from './method.js';
 import { median } from './numbers.js';
@@ -33,7 +33,7 @@ export interface Comparison {
   readonly ratio: number;
   /** The median of the per-pair ratios, and its confidence interval. */
   readonly spread: Spread;
-  /** The side with the better value. Undefined unless the ratio and both ends of the interval favor that side. */
+  /** The side with the better value. Undefined unless there are enough pairs, and the ratio and interval favor it. */
   readonly ahead: number | undefined;
 }
 
@@ -59,14 +59,9 @@ export function compareSides(figure: Figure): Comparison {
   const ratio = overloaded === undefined ? divide(values) : Number.NaN;
   const spread = estimateMedian(listPairRatios(figure));
   const favored = findFavoredSide(unit, ratio);
-  const isDecided = pairs.length > 1 && [spread.min, spread.max].every(end => findFavoredSide(unit, end) === favored);
+  const isDecided =
+    pairs.length >= MIN_PAIRS && [spread.min, spread.max].every(end => findFavoredSide(unit, end) === favored);
   return { values, ratio, spread, ahead: isDecided ? favored : undefined };
-}
-
-/** Returns the number of pairs that do not favor the side that most pairs favor. */
-export function countDissent(figure: Figure): number {
-  const favored = listPairRatios(figure).map(ratio => findFavoredSide(figure.unit, ratio));
-  return Math.min(...[0, 1].map(side => favored.filter(each => each !== side).length));
 }
 
 function listPairRatios({ pairs, overloaded }: Figure): number[] {

@@ -8,6 +8,7 @@ import { type HelpText, helpFlags } from '../args/help.js';
 import { oneOf, requireValue } from '../args/parse.js';
 import { targetFlags as clusterFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
+import { MIN_PAIRS } from './confidence.js';
 
 /** The operations, named as in etcd's benchmark tool. */
 const BENCH_OPERATIONS = ['put', 'range', 'txn-put', 'txn-mixed', 'watch', 'watch-latency', 'lease-keepalive'] as const;
@@ -15,10 +16,14 @@ type BenchOperation = (typeof BENCH_OPERATIONS)[number];
 /** The operations that support --cold. The others need setup, which would warm up the cluster. */
 const COLD_OPERATIONS: readonly BenchOperation[] = ['put', 'txn-put', 'txn-mixed'];
 
+/** The report of an operation names no side as being ahead, so it needs fewer pairs. */
+export const OPERATION_PAIRS = 3;
+
 /** The scenario groups of `compare`, in the order in which they run. */
 export const COMPARE_GROUPS = [
   'calls',
   'tls',
+  'go',
   'tail',
   'idle',
   'kubernetes',
@@ -45,7 +50,7 @@ const targetFlags = {
   pairs: {
     kind: 'count',
     min: 1,
-    help: 'measurements per side (default 3 with --vs; compare: more if undecided; matrix: 5)',
+    help: `measurements per side (default with --vs: ${MIN_PAIRS}, or ${OPERATION_PAIRS} for an OPERATION)`,
   },
 } as const satisfies FlagTable;
 
@@ -285,8 +290,8 @@ export function findSelector(values: Values): string | undefined {
 }
 
 /** Returns the value of --pairs, or its default. */
-export function countPairs(values: Values, defaultPairs = values.vs === undefined ? 1 : 3): number {
-  return values.pairs ?? defaultPairs;
+export function countPairs(values: Values, defaultWithTwoSides = MIN_PAIRS): number {
+  return values.pairs ?? (values.vs === undefined ? 1 : defaultWithTwoSides);
 }
 
 /** Throws StartError if one of `flags` is set. */

@@ -3,7 +3,15 @@
 import { plural } from '../../base/prose.js';
 import { invalidOption } from '../../base/start-error.js';
 import { createGroups, createSizeFlags, type Group } from './compare/groups.js';
-import { type BenchPlan, countPairs, createPlan, rejectFlags, startsAllSides, type Values } from './flags.js';
+import {
+  type BenchPlan,
+  countPairs,
+  createPlan,
+  OPERATION_PAIRS,
+  rejectFlags,
+  startsAllSides,
+  type Values,
+} from './flags.js';
 import type { Cell } from './measure.js';
 import { type Goal, isSteady } from './method.js';
 import { count } from './numbers.js';
@@ -27,7 +35,7 @@ export function createProgram(values: Values, words: readonly string[]): BenchPr
   rejectFlags(values, ['max-p99'], `bench ${name}`);
   if (plan === undefined) return name === 'compare' ? createComparison(values, rest) : createMatrix(values, rest);
   const cells = plan.clients.map(clients => ({ row: `${name}, ${plural(clients, 'client')}`, clients, plan }));
-  return { mode: 'operation', plan, cells, pairs: countPairs(values) };
+  return { mode: 'operation', plan, cells, pairs: countPairs(values, OPERATION_PAIRS) };
 }
 
 const GOAL = { rate: 10_000, maxP99Ms: 100, seconds: 10, maxWarmUpSeconds: 10 } as const;
@@ -101,7 +109,7 @@ function createMatrix(values: Values, rest: readonly string[]): BenchProgram {
     }),
   );
   const warmUps = cells.filter(({ row }) => row === MATRIX_ROWS[0]?.name);
-  return { mode: 'matrix', cells, warmUps, pairs: countPairs(values, 5), restarts: true };
+  return { mode: 'matrix', cells, warmUps, pairs: countPairs(values), restarts: true };
 }
 
 function requireSecondSide({ vs }: Values, mode: string): void {

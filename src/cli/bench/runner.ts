@@ -1,16 +1,18 @@
 /**
  * The one runner of all modes: measures each cell on each side, `pairs` times.
  *
- *     open the sides; warm up each; for each pair that pairs.ts selects: measure the sides, alternating which is first
+ *     open the sides; warm up each; for each pair: measure the sides, alternating which is first
+ *     a program that restarts does all of that for one pair at a time
  *     a cold cell or task starts a new cluster for every measurement
  *
- * A ratio compares two consecutive measurements, so that a machine whose speed drifts affects both equally.
+ * A ratio compares two consecutive measurements, so that a machine whose speed drifts affects both equally. The
+ * number of pairs never depends on the results: measuring until a side wins would name a winner between equal sides.
  */
+import type { Command } from '../../host/data/watchdog.js';
 import { type Figure, type Reading, toFigures, toThroughput } from './figures.js';
 import type { LiveView } from './live.js';
 import { type Cell, measure, type Outcome } from './measure.js';
 import { orderSides } from './method.js';
-import { type ExtraTime, measurePairs, type Scenario } from './pairs.js';
 import { waitUntilIdle } from './settle.js';
 import type { Side } from './sides.js';
 import { type ClusterInfo, type Target, type TargetOptions, withTargets } from './target.js';
@@ -31,13 +33,13 @@ export interface Program {
   /** Runs once on each cluster before the warm-ups. */
   readonly prepare?: (target: Target) => Promise<void>;
   readonly pairs: number;
-  /** If set, each cell after the first is measured only if this returns true for the cell before it. */
+  /** If set, a cell is measured only if this returns true for the cell before it. Tasks are not measured. */
   readonly needsNextCell?: (cell: MeasuredCell) => boolean;
   /** Returns the figures of a cell. The default is its throughput. */
   readonly toFigures?: (cell: MeasuredCell) => Figure[];
   /** Run once on each cluster before the cells. */
   readonly warmUps?: readonly Cell[];
-  /** Starts new clusters for each pair, which bounds the size of their data. */
+  /** Starts new clusters for each pair, which makes the pairs independent and bounds the size of the data. */
   readonly restarts?: boolean;
   /** The space that each cluster must have before anything is written. */
   readonly requiredBytes?: number;
@@ -60,6 +62,8 @@ export interface Results {
 export interface ProgramResults extends Results {
   /** The figures of the cells, followed by those of the tasks. */
   readonly figures: readonly Figure[];
+  /** For each side, the command lines of its cluster, followed by those of its second cluster with TLS. */
+  readonly commands: readonly (readonly Command[])[];
 }
 
 export interface RunContext {
@@ -68,37 +72,32 @@ export interface RunContext {
   readonly view: LiveView;
   /** Records the CPU use of other processes. `ownPids` are those of the clusters that are open, which must be idle. */
   readonly sampleMachine: (ownPids: readonly number[]) => Promise<void>;
-  /** The time for extra pairs of undecided rows. If undefined, there are none. */
-  readonly extraTime?: ExtraTime | undefined;
   /** If set, a cell or task that fails is left out from then on, and the others continue. */
   readonly onFailure?: (row: string, error: Error) => void;
 }
 
 /** A cell or a task, with the place for its results. */
-interface Step extends Omit<Scenario, 'measurePair'> {
+interface Step {
   readonly row: string;
   readonly isCold: boolean;
   readonly usesTls: boolean;
+  listFigures(): readonly Figure[];
   /** Measures one pair. `onSide` provides the cluster of each side in turn. */
   measurePair(onSide: <Result>(measure: (target: Target) => Promise<Result>) => Promise<Result[]>): Promise<void>;
 }
 
 export async function runProgram(program: Program, context: RunContext): Promise<ProgramResults> {
-  const { sides, options, view, sampleMachine, extraTime, onFailure } = context;
+  const { sides, options, view, sampleMachine, onFailure } = context;
   const cells = program.cells.map(({ row, clients }) => ({ row, clients, pairs: [] as Outcome[][] }));
   const readings = (program.tasks ?? []).map(() => [] as (readonly Reading[])[][]);
   const clusters: ClusterInfo[] = [];
+  const tlsCommands: (readonly Command[] | undefined)[] = [];
   const warmUps: Outcome[][] = sides.map(() => []);
   const measureCell = async (cell: Cell, target: Target): Promise<Outcome> => {
     const outcome = await measure(cell, target, progress => view.measuring(progress)).finally(() => view.end());
     const hasWritten = estimateRequestBytes(cell.plan) > 0;
     if (sides.length > 1 && !cell.plan.isCold) await waitUntilIdle(target, outcome.seconds, hasWritten);
     return outcome;
-  };
-  const isCellWanted = (at: number): boolean => {
-    const previous = cells[at - 1];
-    if (program.needsNextCell === undefined || previous === undefined) return true;
-    return previous.pairs.length > 0 && program.needsNextCell(previous);
   };
   const listCellFigures = (cell: MeasuredCell): Figure[] =>
     cell.pairs.length === 0 ? [] : (program.toFigures?.(cell) ?? [toThroughput(cell)]);
@@ -108,7 +107,6 @@ export async function runProgram(program: Program, context: RunContext): Promise
         row: cell.row,
         isCold: cell.plan.isCold,
         usesTls: cell.usesTls === true,
-        isWanted: () => isCellWanted(at),
         listFigures: () => listCellFigures(cells[at]!),
         measurePair: async onSide => void cells[at]?.pairs.push(await onSide(target => measureCell(cell, target))),
       }),
@@ -118,52 +116,43 @@ export async function runProgram(program: Program, context: RunContext): Promise
         row,
         isCold,
         usesTls: false,
-        isWanted: () => true,
         listFigures: () => toFigures(readings[at]!),
         measurePair: async onSide => void readings[at]?.push(await onSide(run)),
       }),
     ),
   ];
   const failed = new Set<Step>();
-  const begin = (pair: number, target: Target, row: string): void => {
-    const position = pair < program.pairs ? `${pair + 1}/${program.pairs}` : `extra ${pair + 1 - program.pairs}`;
-    view.begin([program.pairs > 1 ? position : '', target.name, row]);
+  const begin = (pair: number, target: Target, row: string): void =>
+    view.begin([program.pairs > 1 ? `${pair + 1}/${program.pairs}` : '', target.name, row]);
+  const measurePair = async (step: Step, pair: number, provide: ProvideTarget): Promise<void> => {
+    let signal: AbortSignal | undefined;
+    const onSide = async <Result>(run: (target: Target) => Promise<Result>): Promise<Result[]> => {
+      const results: Result[] = [];
+      for (const side of orderSides(sides.length, pair + steps.indexOf(step))) {
+        results[side] = await provide(step, side, target => {
+          ({ signal } = target);
+          begin(pair, target, step.row);
+          return run(target).finally(() => view.end());
+        });
+      }
+      return results;
+    };
+    await step.measurePair(onSide).catch((error: Error) => {
+      if (onFailure === undefined || signal?.aborted === true) throw error;
+      failed.add(step);
+      onFailure(step.row, error);
+    });
   };
-  const toScenario = (step: Step, provide: ProvideTarget): Scenario => ({
-    isWanted: () => !failed.has(step) && step.isWanted(),
-    listFigures: step.listFigures,
-    async measurePair(pair) {
-      const fromMs = performance.now();
-      let signal: AbortSignal | undefined;
-      const onSide = async <Result>(run: (target: Target) => Promise<Result>): Promise<Result[]> => {
-        const results: Result[] = [];
-        for (const side of orderSides(sides.length, pair + steps.indexOf(step))) {
-          results[side] = await provide(step, side, target => {
-            ({ signal } = target);
-            begin(pair, target, step.row);
-            return run(target).finally(() => view.end());
-          });
-        }
-        return results;
-      };
-      await step.measurePair(onSide).catch((error: Error) => {
-        if (onFailure === undefined || signal?.aborted === true) throw error;
-        failed.add(step);
-        onFailure(step.row, error);
-      });
-      return (performance.now() - fromMs) / 1_000;
-    },
-  });
-  const measureSteps = (pairs: readonly number[], isCold: boolean, provide: ProvideTarget, pids: readonly number[]) => {
-    const scenarios = steps.filter(step => step.isCold === isCold).map(step => toScenario(step, provide));
-    // With one side, the run does not wait until the cluster is idle.
-    const afterRound = async (): Promise<void> => (sides.length > 1 ? sampleMachine(pids) : undefined);
-    return measurePairs(scenarios, { pairs, extraTime, afterRound });
+  const measureRounds = async (chosen: Step[], pairs: number[], provide: ProvideTarget, pids: number[]) => {
+    for (const pair of pairs) {
+      for (const step of chosen) if (!failed.has(step)) await measurePair(step, pair, provide);
+      // With one side, the run does not wait until the cluster is idle.
+      if (sides.length > 1) await sampleMachine(pids);
+    }
   };
   /** The targets are those of the sides, followed by those with TLS if a cell needs them. */
-  const measureWarm = async (pairs: readonly number[], targets: readonly Target[]): Promise<void> => {
+  const measureWarm = async (chosen: Step[], pairs: number[], targets: readonly Target[]): Promise<void> => {
     for (const target of targets) target.space.require(program.requiredBytes ?? 0);
-    for (const side of sides.keys()) warmUps[side] = [];
     for (const [at, target] of targets.entries()) {
       if (program.prepare !== undefined) begin(pairs[0]!, target, 'setup');
       await program.prepare?.(target);
@@ -174,8 +163,11 @@ export async function runProgram(program: Program, context: RunContext): Promise
     }
     const provide: ProvideTarget = (step, side, use) => use(targets[side + (step.usesTls ? sides.length : 0)]!);
     const pids = targets.flatMap(target => target.pids);
-    await measureSteps(pairs, false, provide, pids);
-    for (const side of sides.keys()) clusters[side] = await targets[side]!.describe();
+    await measureRounds(chosen, pairs, provide, pids);
+    for (const side of sides.keys()) {
+      clusters[side] = await targets[side]!.describe();
+      tlsCommands[side] = targets[sides.length + side]?.started.commands;
+    }
   };
   const provideNew: ProvideTarget = (_, side, use) =>
     withTargets(
@@ -189,14 +181,24 @@ export async function runProgram(program: Program, context: RunContext): Promise
     );
   const tlsSides = steps.some(({ usesTls }) => usesTls) ? sides : [];
   const all = Array.from({ length: program.pairs }, (_, pair) => pair);
-  for (const pairs of program.restarts ? all.map(pair => [pair]) : [all]) {
-    if (steps.some(({ isCold }) => !isCold)) {
-      await withTargets(sides, targets => measureWarm(pairs, targets), options, tlsSides);
+  const measureSteps = async (chosen: Step[]): Promise<void> => {
+    for (const pairs of program.restarts ? all.map(pair => [pair]) : [all]) {
+      const warm = chosen.filter(step => !step.isCold && !failed.has(step));
+      const cold = chosen.filter(step => step.isCold && !failed.has(step));
+      if (warm.length > 0) await withTargets(sides, targets => measureWarm(warm, pairs, targets), options, tlsSides);
+      if (cold.length > 0) await measureRounds(cold, pairs, provideNew, []);
     }
-    await measureSteps(pairs, true, provideNew, []);
+  };
+  if (program.needsNextCell === undefined) await measureSteps(steps);
+  else {
+    for (const [at, cell] of cells.entries()) {
+      await measureSteps([steps[at]!]);
+      if (cell.pairs.length === 0 || !program.needsNextCell(cell)) break;
+    }
   }
+  const commands = clusters.map((cluster, side) => [...cluster.commands, ...(tlsCommands[side] ?? [])]);
   const figures = steps.flatMap(step => step.listFigures());
-  return { clusters, warmUps, cells: cells.filter(({ pairs }) => pairs.length > 0), figures };
+  return { clusters, warmUps, cells: cells.filter(({ pairs }) => pairs.length > 0), figures, commands };
 }
 
 type ProvideTarget = <Result>(step: Step, side: number, use: (target: Target) => Promise<Result>) => Promise<Result>;

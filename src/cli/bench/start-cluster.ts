@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
-import type { TlsOptions } from '../../client/connect.js';
+import { connect, type TlsOptions } from '../../client/connect.js';
 import { bundledPath } from '../../host/bundled.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import type { Command } from '../../host/data/watchdog.js';
@@ -17,13 +17,21 @@ import type { RunOptions, Subprocess } from '../../host/workspace/subprocess.js'
 import { Workspace } from '../../host/workspace/workspace.js';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
 import { platform } from '../../runtime/platform.js';
+import { realClock } from '../../runtime/real-clock.js';
+import { retry, withTimeout } from '../../runtime/retry.js';
 import { reportWait } from '../terminal/waiting.js';
 
 export interface StartedCluster {
   readonly name: string;
   readonly endpoints: readonly string[];
+  /** The URLs that serve /metrics, if the endpoints do not. */
+  readonly httpEndpoints: readonly string[] | undefined;
   readonly tls: TlsOptions | undefined;
   readonly pids: readonly number[];
+  /** The command line of each process. */
+  readonly commands: readonly Command[];
+  /** The value of `performance.now()` when the cluster was ready. */
+  readonly readyMs: number;
   /** Has the cluster's processes and its temporary directory. `close` closes it. */
   readonly workspace: Workspace;
   readonly caFile: string | undefined;
@@ -38,11 +46,14 @@ interface Setup {
   readonly workspace: Workspace;
   readonly scheme: 'http' | 'https';
   readonly tlsFlags: readonly string[];
+  readonly tls: TlsOptions | undefined;
 }
 
 interface Ready {
   readonly endpoints: readonly string[];
+  readonly httpEndpoints?: readonly string[];
   readonly pids: readonly number[];
+  readonly commands: readonly Command[];
   /** Set only for `in-process`. */
   readonly cluster?: Cluster;
 }
@@ -53,6 +64,11 @@ const MEMBERS = 3;
 /** A few seconds of large values exceed etcd's default quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 2 ** 30;
 const QUOTA_FLAGS = ['--quota-backend-bytes', String(QUOTA_BYTES)];
+/** By default etcd logs slow requests, hundreds per second under load, which the load generator's thread would read. */
+const ETCD_LOG_FLAGS = ['--logger', 'zap', '--log-level', 'error'];
+/** On a TLS port that also serves HTTP, etcd passes gRPC through Go's HTTP server, which is several times slower. */
+const HTTP_URLS_FLAG = '--listen-client-http-urls';
+const START = { timeoutMs: 120_000, pollMs: 50 } as const;
 
 const KVORUM_SIDES = new Map([
   ['embedded', startKvorum],
@@ -69,14 +85,21 @@ export async function startOwnCluster(side: string, hasTls: boolean): Promise<St
     // Both sides get the same kind of certificate.
     const files = hasTls && start !== startInProcess ? await autoTls(workspace.directory, [], 1) : undefined;
     const tlsFlags = files ? ['--cert-file', files.server.certFile, '--key-file', files.server.keyFile] : [];
-    const setup: Setup = { workspace, scheme: files ? 'https' : 'http', tlsFlags };
-    const starting = start?.(setup) ?? startEtcd([side], process.env, setup);
-    const { endpoints, pids, cluster } = await reportWait(`the cluster of ${name} to start`, starting);
+    const tls = files && { ca: files.client.ca };
+    const setup: Setup = { workspace, scheme: files ? 'https' : 'http', tlsFlags, tls };
+    const starting = start?.(setup) ?? startEtcd(side, setup);
+    const { endpoints, httpEndpoints, pids, commands, cluster } = await reportWait(
+      `the cluster of ${name} to start`,
+      starting,
+    );
     return {
       name,
       endpoints,
-      tls: files && { ca: files.client.ca },
+      httpEndpoints,
+      tls,
       pids,
+      commands,
+      readyMs: performance.now(),
       workspace,
       caFile: files?.caFile,
       etcdBinary: start === undefined ? side : undefined,
@@ -107,10 +130,11 @@ async function startKvorum({ workspace, scheme, tlsFlags }: Setup): Promise<Read
   const locationFlags = ['--data-dir', join(workspace.directory, 'data'), '--listen-client-urls', urls, ...tlsFlags];
   const { execArgv, env } = inheritedOptions();
   const flags = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
-  const server = runMeasured(workspace, [process.execPath, ...flags], { env });
+  const command: Command = [process.execPath, ...flags];
+  const server = runMeasured(workspace, command, { env });
   const line = await server.waitForLine(/ready to serve client requests/);
   const { members } = JSON.parse(line) as { members: { endpoint: string }[] };
-  return { endpoints: members.map(({ endpoint }) => endpoint), pids: [server.pid as number] };
+  return { endpoints: members.map(({ endpoint }) => endpoint), pids: [server.pid as number], commands: [command] };
 }
 
 async function startInProcess({ workspace }: Setup): Promise<Ready> {
@@ -122,40 +146,85 @@ async function startInProcess({ workspace }: Setup): Promise<Ready> {
     quotaBackendBytes: QUOTA_BYTES,
     logLevel: 'silent',
   });
-  return { endpoints: cluster.endpoints, pids: [process.pid], cluster };
+  return { endpoints: cluster.endpoints, pids: [process.pid], commands: [], cluster };
 }
 
 function startProcesses(setup: Setup): Promise<Ready> {
   const { execArgv, env } = inheritedOptions();
-  return startEtcd([process.execPath, ...execArgv, ETCD_COMMAND_PATH], env, setup);
+  return startMembers([process.execPath, ...execArgv, ETCD_COMMAND_PATH], env, setup, false);
 }
 
-/** Starts a process for each member. etcd's flags follow `command`. */
-async function startEtcd(command: Command, env: NodeJS.ProcessEnv, setup: Setup): Promise<Ready> {
-  const { workspace, scheme, tlsFlags } = setup;
-  const ports = await freePorts(2 * MEMBERS);
+async function startEtcd(binary: string, setup: Setup): Promise<Ready> {
+  // Older patch releases of 3.4 and 3.5 lack the flag.
+  const hasHttpPorts = (await readOutput(binary, '--help')).includes(HTTP_URLS_FLAG);
+  return startMembers([binary], process.env, setup, hasHttpPorts);
+}
+
+/** Starts a process for each member. etcd's flags follow `program`. */
+async function startMembers(
+  program: Command,
+  env: NodeJS.ProcessEnv,
+  setup: Setup,
+  hasHttpPorts: boolean,
+): Promise<Ready> {
+  const { workspace, scheme, tlsFlags, tls } = setup;
+  const ports = await freePorts(3 * MEMBERS);
   const members = Array.from({ length: MEMBERS }, (_, at) => ({
     name: `m${at + 1}`,
-    clientUrl: `${scheme}://127.0.0.1:${ports[2 * at]}`,
-    peerUrl: `http://127.0.0.1:${ports[2 * at + 1]}`,
+    clientUrl: `${scheme}://127.0.0.1:${ports[3 * at]}`,
+    httpUrl: `${scheme}://127.0.0.1:${ports[3 * at + 1]}`,
+    peerUrl: `http://127.0.0.1:${ports[3 * at + 2]}`,
   }));
   const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
-  const servers = members.map(({ name, clientUrl, peerUrl }) => {
+  const commands = members.map(({ name, clientUrl, httpUrl, peerUrl }): Command => {
     const client = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl, ...tlsFlags];
+    const http = hasHttpPorts ? [HTTP_URLS_FLAG, httpUrl] : [];
     const peer = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-    const locationFlags = ['--name', name, '--data-dir', join(workspace.directory, name), ...client, ...peer];
-    const flags = [...locationFlags, '--initial-cluster', cluster, '--logger', 'zap', ...QUOTA_FLAGS];
-    // A graceful stop would first transfer leadership, and the data is not needed.
-    return runMeasured(workspace, [...command, ...flags], { env, stopSignal: 'SIGKILL' });
+    const locationFlags = ['--name', name, '--data-dir', join(workspace.directory, name), ...client, ...http, ...peer];
+    return [...program, ...locationFlags, '--initial-cluster', cluster, ...ETCD_LOG_FLAGS, ...QUOTA_FLAGS];
   });
-  // A member logs this line once its cluster has a leader.
-  await Promise.all(servers.map(server => server.waitForLine(/serving client traffic (in)?securely/)));
-  return { endpoints: members.map(({ clientUrl }) => clientUrl), pids: servers.map(({ pid }) => pid as number) };
+  // A graceful stop would first transfer leadership, and the data is not needed.
+  const servers = commands.map(command => runMeasured(workspace, command, { env, stopSignal: 'SIGKILL' }));
+  const endpoints = members.map(({ clientUrl }) => clientUrl);
+  await waitUntilServing(servers, endpoints, tls);
+  return {
+    endpoints,
+    ...(hasHttpPorts && { httpEndpoints: members.map(({ httpUrl }) => httpUrl) }),
+    pids: servers.map(({ pid }) => pid as number),
+    commands,
+  };
+}
+
+/** Resolves when every endpoint has served a linearizable read. Rejects with its last line if a server exits first. */
+async function waitUntilServing(servers: Subprocess[], endpoints: string[], tls: TlsOptions | undefined) {
+  const clients = endpoints.map(endpoint => connect({ endpoints: [endpoint], ...(tls && { tls }) }));
+  const exits = servers.map(async ({ exited }) => {
+    const { lastLines, description } = await exited;
+    throw new Error(lastLines.at(-1) ?? `it ${description}`);
+  });
+  const readAll = () => Promise.all(clients.map(client => client.get('ready')));
+  try {
+    await withTimeout(
+      realClock,
+      signal => Promise.race([retry(realClock, readAll, { delayMs: START.pollMs, signal }), ...exits]),
+      START.timeoutMs,
+      () => new Error(`its members served no read within ${START.timeoutMs / 1_000} s`),
+    );
+  } finally {
+    for (const client of clients) client.close();
+  }
+}
+
+/** Returns what a program prints for a flag, or nothing if it fails. */
+function readOutput(program: string, flag: string): Promise<string> {
+  return promisify(execFile)(program, [flag]).then(
+    ({ stdout, stderr }) => stdout + stderr,
+    () => '',
+  );
 }
 
 async function readEtcdVersion(program: string): Promise<string> {
-  const printed = await promisify(execFile)(program, ['--version']).catch(() => ({ stdout: '' }));
-  const version = /^etcd Version: (\S+)/.exec(printed.stdout)?.[1];
+  const version = /^etcd Version: (\S+)/.exec(await readOutput(program, '--version'))?.[1];
   if (version !== undefined) return version;
   throw invalidOption(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary`);
 }

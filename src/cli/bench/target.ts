@@ -9,6 +9,7 @@ import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient, MemberStatus } from '../../client/client.js';
 import { Login } from '../../client/remote/login.js';
+import type { Command } from '../../host/data/watchdog.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
 import { GrpcCode } from '../../wire/errors.js';
@@ -47,6 +48,8 @@ export interface ClusterInfo {
   readonly members: number | undefined;
   readonly fsync: Fsync | undefined;
   readonly history: readonly MemberHistory[];
+  /** The command line of each process that was started for the run. */
+  readonly commands: readonly Command[];
 }
 
 interface Probe extends MonitoredMember {
@@ -162,6 +165,7 @@ export class Target {
       members: this.#members,
       fsync: assessFsync(await this.#readMetrics()),
       history: this.history,
+      commands: 'server' in this.#side ? [] : this.#side.commands,
     };
   }
 
@@ -217,7 +221,8 @@ export class Target {
   }
 
   #readMetrics(): Promise<Metrics> {
-    return readMetrics(this.endpoints.map(endpoint => createRoute(endpoint, this.#server.tls)));
+    const httpEndpoints = 'server' in this.#side ? undefined : this.#side.httpEndpoints;
+    return readMetrics((httpEndpoints ?? this.endpoints).map(endpoint => createRoute(endpoint, this.#server.tls)));
   }
 
   async #compact(): Promise<void> {

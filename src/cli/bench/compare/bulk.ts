@@ -5,14 +5,13 @@
  * the snapshot. A restore runs each side's own command, including the start of its process.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { plural } from '../../../base/prose.js';
 import type { Command } from '../../../host/data/watchdog.js';
 import { Driver, type PhaseResult } from '../../../load/driver.js';
 import { fixedRangeTemplate, requestTemplate } from '../../../load/request-templates.js';
 import { createKeyGenerator, openUnaryLoad, runUnaryLoad } from '../../../load/unary-load.js';
 import { inheritedOptions } from '../../../runtime/exec-argv.js';
-import { findProgramIn, listPathFolders } from '../../../runtime/programs.js';
 import { Method } from '../../../wire/methods.js';
 import { connectTo } from '../../connect/server.js';
 import type { Reading } from '../figures.js';
@@ -21,9 +20,10 @@ import { countErrors } from '../method.js';
 import { count } from '../numbers.js';
 import type { Program, Task } from '../runner.js';
 import { waitUntilIdle } from '../settle.js';
-import { MAIN_PATH, runMeasured } from '../start-cluster.js';
+import { MAIN_PATH } from '../start-cluster.js';
 import type { Target } from '../target.js';
 import { fill } from '../workloads.js';
+import { requireTool, runTool } from './tools.js';
 
 /** The concurrent puts are an open loop, so that a stall counts for every put that it delays. */
 const OTHER_PUTS = { prefix: 'other/', keys: 100, rate: 500, outstanding: 1_000 } as const;
@@ -92,39 +92,23 @@ async function callFirstMember(target: Target, method: Method): Promise<void> {
 
 async function saveAndRestore(target: Target, etcdBinary: string): Promise<Reading[]> {
   const { caFile, etcdBinary: ownBinary, workspace } = target.started;
-  const etcdctl = findTool(etcdBinary, 'etcdctl');
+  const etcdctl = requireTool(etcdBinary, 'etcdctl');
   const directory = await mkdtemp(join(workspace.directory, 'snapshot-'));
   try {
     const file = join(directory, 'snapshot.db');
     const access = ['--endpoints', target.endpoints[0] as string, ...(caFile ? ['--cacert', caFile] : [])];
-    const save = () => runTool(target, [etcdctl, ...access, 'snapshot', 'save', file]);
+    const save = () => runTool(target, [etcdctl, ...access, 'snapshot', 'save', file], { timeoutMs: TIMEOUT_MS });
     const saved = await measureWithPuts('snapshot save', target, save);
     const restore = ['snapshot', 'restore', file, '--data-dir', join(directory, 'restored')];
     const command: Command =
       ownBinary === undefined
         ? [process.execPath, ...inheritedOptions().execArgv, MAIN_PATH, ...restore, '--members', '1']
-        : [findTool(ownBinary, 'etcdutl', 'etcdctl'), ...restore];
-    const value = await measureMs(() => runTool(target, command));
+        : [requireTool(ownBinary, 'etcdutl', 'etcdctl'), ...restore];
+    const value = await measureMs(() => runTool(target, command, { timeoutMs: TIMEOUT_MS }));
     return [...saved, { row: 'snapshot restore into one member', unit: 'ms', value }];
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-}
-
-/** Returns the first of `names` that is next to the etcd binary, or else on the PATH. */
-function findTool(etcdBinary: string, ...names: string[]): string {
-  const own = basename(etcdBinary) === etcdBinary ? [] : [dirname(etcdBinary)];
-  for (const folder of [...own, ...listPathFolders(process.env)]) {
-    const path = names.map(name => findProgramIn(name, [folder])).find(found => found !== undefined);
-    if (path !== undefined) return path;
-  }
-  throw new Error(`cannot find ${names.join(' or ')}; put it next to ${etcdBinary} or on the PATH`);
-}
-
-async function runTool({ started }: Target, command: Command): Promise<void> {
-  const options = { env: inheritedOptions().env, timeoutMs: TIMEOUT_MS };
-  const { code, description, lastLines } = await runMeasured(started.workspace, command, options).exited;
-  if (code !== 0) throw new Error(`${basename(command[0])} failed: ${lastLines.at(-1) ?? `it ${description}`}`);
 }
 
 function firstMember({ access }: Target): Target['access'] {

@@ -1,5 +1,5 @@
 /**
- * The scenario groups of `kvorum bench compare`. With their default durations, all together take up to about 20 minutes
+ * The scenario groups of `kvorum bench compare`. With their default durations, all together take about an hour
  * on two cores. --seconds, --warmup, --pairs and --key-space-size scale every group.
  */
 import { invalidOption } from '../../../base/start-error.js';
@@ -12,9 +12,10 @@ import { count } from '../numbers.js';
 import type { MeasuredCell, Program } from '../runner.js';
 import type { Target } from '../target.js';
 import { createBulkProgram } from './bulk.js';
+import { createGoClientProgram } from './go-client.js';
 import { createIdleProgram } from './idle.js';
 import { createMemoryTasks } from './memory.js';
-import { measureMixed } from './mixed.js';
+import { measureColdAndWarm } from './mixed.js';
 import { createTailProgram } from './tail.js';
 
 type GroupName = (typeof COMPARE_GROUPS)[number];
@@ -27,8 +28,6 @@ export interface Group extends Program {
   readonly target?: string;
   /** Returns the reason why the group cannot run on this machine, if there is one. */
   readonly findObstacle?: () => Promise<string | undefined>;
-  /** Whether undecided rows get extra pairs. */
-  readonly addsPairs: boolean;
 }
 
 type Scenario = readonly [
@@ -88,11 +87,14 @@ const SCENARIOS = {
 
 /** The groups that can load a cluster of the user. */
 const GROUPS_FOR_ANY_CLUSTER: readonly GroupName[] = ['calls', 'tail', 'watch', 'lease'];
+/** Long enough for many state commits and garbage collections on both sides. */
+const LOAD_SECONDS = 4;
+const GO_CLIENT = { seconds: 5, warmup: 10 } as const;
 const TAIL = { rate: 10_000, seconds: 8, warmup: 1 } as const;
 /** A fixed number of puts gives both sides the same work, however fast they are. */
 const COLD_PUTS = 1_000;
 /** The sizes of groups relative to --key-space-size, whose default is 100,000. */
-const KEY_SPACE_FRACTION = { bulk: 0.6, memory: 0.5 } as const;
+const KEY_SPACE_FRACTION = { bulk: 0.6, memory: 0.5, mixed: 0.2 } as const;
 const BULK_VALUE_BYTES = 2_048;
 
 /** Returns the groups with these names, in their fixed order. Throws StartError if the arguments are invalid. */
@@ -114,15 +116,19 @@ export function createGroups(values: Values, given: readonly string[]): Group[] 
   }
   // The group tls includes the rows of calls.
   const distinct = names.filter(name => name !== 'calls' || !isChosen('tls'));
-  const common = { cells: [], pairs: countPairs(values), addsPairs: values.pairs === undefined };
+  const common = { cells: [], pairs: countPairs(values), restarts: startsAllSides(values) };
   return distinct.map(name => ({ name, ...common, ...GROUPS[name](values) }));
 }
 
 const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group, 'conditions'>> = {
-  calls: values => createLoads(values, SCENARIOS.calls, 2),
+  calls: values => createLoads(values, SCENARIOS.calls),
   tls(values) {
-    const { cells, ...rest } = createLoads(values, SCENARIOS.calls, 1);
+    const { cells, ...rest } = createLoads(values, SCENARIOS.calls);
     return { ...rest, cells: cells.flatMap(cell => [cell, { ...cell, row: `${cell.row}, TLS`, usesTls: true }]) };
+  },
+  go(values) {
+    const plan = createTimedPlan({ ...values, warmup: values.warmup ?? GO_CLIENT.warmup }, GO_CLIENT.seconds);
+    return createGoClientProgram(plan, String(values.vs));
   },
   tail(values) {
     const defaults = { rate: values.rate ?? TAIL.rate, warmup: values.warmup ?? TAIL.warmup };
@@ -158,22 +164,25 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
     };
   },
   mixed(values) {
-    const { seconds, warmup } = createTimedPlan({ ...values, warmup: values.warmup ?? 0.5 }, 5);
+    const { seconds, warmup, keySpace } = createTimedPlan({ ...values, warmup: values.warmup ?? 0.5 }, 5);
+    const requests = Math.ceil(keySpace * KEY_SPACE_FRACTION.mixed);
     return {
       conditions: `${seconds} s after a warm-up of ${warmup} s, a new cluster for each measurement`,
-      tasks: [{ row: 'mixed requests', isCold: true, run: target => measureMixed(target, warmup, seconds) }],
+      tasks: [
+        { row: 'mixed requests', isCold: true, run: target => measureColdAndWarm(target, warmup, seconds, requests) },
+      ],
       findObstacle: requireLinux,
     };
   },
-  watch: values => createLoads(values, SCENARIOS.watch, 1),
-  lease: values => createLoads(values, SCENARIOS.lease, 1),
+  watch: values => createLoads(values, SCENARIOS.watch),
+  lease: values => createLoads(values, SCENARIOS.lease),
   memory(values) {
     const { keySpace, seconds } = createTimedPlan(values, 1);
     const tasks = createMemoryTasks(keySpace * KEY_SPACE_FRACTION.memory, seconds);
     return { conditions: 'a new cluster for each measurement', tasks, findObstacle: requireLinux };
   },
-  processes: values => ({ ...createLoads(values, SCENARIOS.processes, 1), target: 'processes' }),
-  sizes: values => createLoads(values, SCENARIOS.sizes, 1),
+  processes: values => ({ ...createLoads(values, SCENARIOS.processes), target: 'processes' }),
+  sizes: values => createLoads(values, SCENARIOS.sizes),
 };
 
 function createTimedPlan(values: Values, defaultSeconds: number, operation = 'put'): BenchPlan {
@@ -181,7 +190,7 @@ function createTimedPlan(values: Values, defaultSeconds: number, operation = 'pu
   return createPlan({ ...values, ...times }, [operation]);
 }
 
-function createLoads(values: Values, scenarios: readonly Scenario[], seconds: number) {
+function createLoads(values: Values, scenarios: readonly Scenario[]) {
   const toCell = ([row, operation, clients, flags, usesFollowers]: Scenario, cellSeconds: number): Cell => ({
     row,
     clients,
@@ -189,10 +198,10 @@ function createLoads(values: Values, scenarios: readonly Scenario[], seconds: nu
     usesFollowers: usesFollowers === true,
   });
   return {
-    conditions: `${createTimedPlan(values, seconds).seconds} s per measurement`,
-    cells: scenarios.map(scenario => toCell(scenario, seconds)),
-    // The warm-up of a cell is too short for a new cluster.
-    warmUps: [toCell(['warm-up', 'put', 100], 1.5)],
+    conditions: `${createTimedPlan(values, LOAD_SECONDS).seconds} s per measurement`,
+    cells: scenarios.map(scenario => toCell(scenario, LOAD_SECONDS)),
+    // The warm-up of a cell is too short for a new cluster. Small batches warm up the code of each turn too.
+    warmUps: [toCell(['warm-up', 'put', 10], LOAD_SECONDS)],
   };
 }
 

@@ -13,7 +13,6 @@ export function createIdleProgram(
   seconds: number,
 ): Pick<Program, 'prepare' | 'tasks'> & { readonly conditions: string } {
   const settleMs = Math.min(MAX_SETTLE_MS, Math.round(seconds * SETTLE_FACTOR * 1_000));
-  let settled: Promise<void> | undefined;
   const run = async (target: Target): Promise<Reading[]> => {
     const usage = await measureUsage(target, () => delay(seconds * 1_000));
     return [
@@ -23,8 +22,7 @@ export function createIdleProgram(
   };
   return {
     conditions: `${seconds} s per measurement, at least ${settleMs / 1_000} s after the start`,
-    // The clusters of both sides settle at the same time.
-    prepare: () => (settled ??= delay(settleMs)),
+    prepare: ({ started }) => delay(Math.max(0, started.readyMs + settleMs - performance.now())),
     tasks: [{ row: 'idle cluster', isCold: false, run }],
   };
 }

@@ -1,5 +1,6 @@
 /** Runs the groups of a comparison, each on clusters of its own. A failure costs only the results of its scenario. */
 import { StartError } from '../../../base/start-error.js';
+import type { Command } from '../../../host/data/watchdog.js';
 import { escapeLine } from '../../terminal/escape.js';
 import type { Figure } from '../figures.js';
 import type { Outcome } from '../measure.js';
@@ -10,6 +11,8 @@ import type { Group } from './groups.js';
 export interface GroupResult {
   readonly name: string;
   readonly sides: readonly string[];
+  /** For each side, the command lines of its processes in one of the clusters, and in one with TLS if there is any. */
+  readonly commands: readonly (readonly Command[])[];
   /** The duration or the size of its measurements, in words. */
   readonly conditions: string;
   /** The time that the whole group took. */
@@ -23,9 +26,6 @@ export interface GroupResult {
 export interface GroupResults extends Results {
   readonly groups: readonly GroupResult[];
 }
-
-/** The time for the extra pairs of a whole run. A part is reserved for each group, and passes to the next if unused. */
-const EXTRA_SECONDS = { run: 150, reservedPerGroup: 10 } as const;
 
 /** Calls `save` with the results so far after each group but the last. Rejects if there are failures and no results. */
 export async function runGroups(
@@ -41,7 +41,6 @@ export async function runGroups(
   };
   const errors: Error[] = [];
   const runFromMs = performance.now();
-  const extraTime = { seconds: EXTRA_SECONDS.run - groups.length * EXTRA_SECONDS.reservedPerGroup };
   for (const [at, group] of groups.entries()) {
     const fromMs = performance.now();
     context.view.log(`${formatClock(fromMs - runFromMs)}  group ${at + 1} of ${groups.length}: ${group.name}`);
@@ -55,13 +54,11 @@ export async function runGroups(
     };
     const skipped = await group.findObstacle?.();
     const sides = context.sides.with(0, group.target ?? context.sides[0]!);
-    extraTime.seconds += EXTRA_SECONDS.reservedPerGroup;
-    const groupContext = { ...context, sides, onFailure, extraTime: group.addsPairs ? extraTime : undefined };
     const results =
       skipped === undefined
-        ? await runProgram(group, groupContext).catch(error => onFailure('setup', error))
+        ? await runProgram(group, { ...context, sides, onFailure }).catch(error => onFailure('setup', error))
         : context.view.log(`  skipped: ${escapeLine(skipped)}`);
-    const { clusters = [], warmUps = [], cells = [], figures = [] } = results ?? {};
+    const { clusters = [], warmUps = [], cells = [], figures = [], commands = [] } = results ?? {};
     // A cold scenario that fails may have described only one side.
     const names = clusters.flatMap(({ name }) => name);
     if (all.clusters.length === 0 && names.length === sides.length) all.clusters.push(...clusters);
@@ -70,6 +67,7 @@ export async function runGroups(
     all.groups.push({
       name: group.name,
       sides: names,
+      commands,
       conditions: group.conditions,
       seconds: (performance.now() - fromMs) / 1_000,
       figures,

@@ -1,11 +1,13 @@
 /** The statements of a report, which the terminal and the HTML page present in their own ways. */
 
 import { plural } from '../../../base/prose.js';
+import { shellQuote } from '../../../host/data/files.js';
 import { mergeErrors } from '../../../load/recorder.js';
 import { hasLoadAverage } from '../../../runtime/platform.js';
 import { escapeLine } from '../../terminal/escape.js';
 import { describeBusyMachine } from '../busy.js';
 import type { GroupResult } from '../compare/run.js';
+import { MIN_PAIRS } from '../confidence.js';
 import { toThroughput } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, isGeneratorLimited } from '../method.js';
@@ -55,8 +57,8 @@ export interface Summary {
 const MAX_GAPS = 5;
 const COMPARISON_CAPTIONS = [
   'ratio: the quotient of the two medians',
-  'range: the ratios of the single pairs; from 7 pairs on, without the extremes',
-  'undecided: the range includes 1, or there is only one pair',
+  'range: the ratios of the single pairs; from 9 pairs on, without the extremes',
+  `undecided: the range includes 1, or there are fewer than ${MIN_PAIRS} pairs`,
 ];
 const OVERLOAD_CAPTION = 'not sustained: the side missed the offered rate, so latencies are not compared';
 
@@ -106,7 +108,11 @@ export function summarize(program: BenchProgram, report: Report): Summary {
 }
 
 /** Returns a sentence for each scenario of the group that was skipped or has failed. */
-export function listProblems({ name, skipped, failures }: GroupResult): string[] {
+export function listProblems({
+  name,
+  skipped,
+  failures,
+}: Pick<GroupResult, 'name' | 'skipped' | 'failures'>): string[] {
   return [
     ...(skipped === undefined ? [] : [`Skipped ${name}: ${escapeLine(skipped)}.`]),
     ...failures.map(({ row, message }) => `Failed in ${name}: ${row}: ${escapeLine(message)}.`),
@@ -157,7 +163,7 @@ function listConditions(program: BenchProgram, { clusters, machine, kvorum, node
   if (program.mode !== 'goal' && plan?.ratePerSecond !== undefined) {
     facts.push(['rate', `${count(plan.ratePerSecond)}/s offered; latency counts from when a request was due`]);
   }
-  for (const { name, members, isStartedForRun, hasTls, fsync, endpoints } of clusters) {
+  for (const { name, members, isStartedForRun, hasTls, fsync, endpoints, commands } of clusters) {
     const parts = [
       ...(members === undefined ? [] : [plural(members, 'member')]),
       ...(isStartedForRun ? ['started for the run'] : name === 'running' ? [`at ${endpoints[0]}`] : []),
@@ -169,6 +175,8 @@ function listConditions(program: BenchProgram, { clusters, machine, kvorum, node
           : 'fsync OFF',
     ];
     facts.push(['cluster', `${name}: ${parts.join(', ')}`]);
+    // The commands of the other members differ only in names and ports.
+    if (clusters.length > 1 && commands[0]) facts.push(['command', escapeLine(commands[0].map(shellQuote).join(' '))]);
   }
   const memory = `${count(machine.memoryBytes / 2 ** 30)} GiB`;
   facts.push(['machine', `${plural(machine.cpus, 'CPU')} (${machine.cpuModel}), ${memory}, ${machine.platform}`]);
