@@ -1,12 +1,11 @@
 /**
  * Writes the results of one `kvorum bench compare all` into docs/measurements.md and the README.
  *
- *     npm run docs:benchmarks -- MAIN.json [LIGHT.json]   stores the figures in docs/benchmarks.json, and writes the pages
- *     npm run docs:benchmarks                             writes the pages again from docs/benchmarks.json
- *
- * LIGHT.json is a run of some of the groups on another release of Node.js. Each of its rows follows that of the main run.
+ *     npm run docs:benchmarks -- REPORT.json   stores the figures in docs/benchmarks.json, and writes the pages
+ *     npm run docs:benchmarks                  writes the pages again from docs/benchmarks.json
  */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { basename, isAbsolute } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { plural } from '../../src/base/prose.js';
 import { wrapped } from '../../src/cli/args/help.js';
@@ -24,9 +23,9 @@ export interface Run extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'mach
   /** The mean duration of an fsync on each side. */
   readonly fsyncMs: readonly (number | null)[];
   readonly caveats: readonly string[];
-  readonly groups: readonly GroupResult[];
-  /** The run of the light loads on another release of Node.js. */
-  readonly light?: Run;
+  /** The command line of one process of each side. */
+  readonly commands: readonly string[];
+  readonly groups: readonly Omit<GroupResult, 'commands'>[];
 }
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
@@ -40,6 +39,7 @@ const HEADLINES = [
   /^puts, one client$/,
   /^puts, one client, first /,
   /^puts, 1,000 in flight$/,
+  /^puts, 1,000 in flight, Go client$/,
   /^p99 at /,
   /^CPU time per mixed request/,
   /^RSS of an idle cluster$/,
@@ -59,44 +59,14 @@ function readRun(path: string): Run {
     failed,
     fsyncMs,
     caveats: [...listCaveats(report), ...report.notes],
-    groups,
+    commands: clusters.map(({ commands }) => generalizeCommand(commands[0] ?? [])),
+    groups: groups.map(({ commands: _, ...group }) => group),
   };
 }
 
-/** Returns the main run with the light one. Throws if their rows cannot share a table. */
-export function combineRuns(main: Run, light: Run): Run {
-  const describe = ({ kvorum, sides, machine }: Run): string => `${kvorum}, ${sides[1]}, ${describeMachine(machine)}`;
-  if (describe(main) !== describe(light)) {
-    throw new Error(`the runs must have the same versions and machine, got ${describe(main)} and ${describe(light)}`);
-  }
-  if (nameNode(main) === nameNode(light)) {
-    throw new Error(`the runs must use different releases of Node.js, got ${nameNode(main)} twice`);
-  }
-  for (const { name, conditions } of light.groups) {
-    if (main.groups.find(group => group.name === name)?.conditions === conditions) continue;
-    throw new Error(`the main run must have the group ${name} with the same conditions (${conditions})`);
-  }
-  return { ...main, light };
-}
-
-/** Returns the groups of the main run, in which each row is followed by the same row of the light run. */
-export function listGroups({ groups, light }: Run): GroupResult[] {
-  return groups.map(group => {
-    const other = light?.groups.find(({ name }) => name === group.name);
-    if (light === undefined || other === undefined) return group;
-    const rows = [...new Set([...group.figures, ...other.figures].map(({ row }) => row))];
-    const figures = rows.flatMap(row => [
-      ...group.figures.filter(figure => figure.row === row),
-      ...other.figures.filter(figure => figure.row === row).map(figure => addNode(figure, light)),
-    ]);
-    const failures = [...group.failures, ...other.failures.map(failure => addNode(failure, light))];
-    const skipped = group.skipped ?? (other.skipped && `on ${nameNode(light)}, ${other.skipped}`);
-    return { ...group, figures, failures, skipped };
-  });
-}
-
-function addNode<Item extends { readonly row: string }>(item: Item, run: Run): Item {
-  return { ...item, row: `${item.row}, ${nameNode(run)}` };
+/** Removes the directories and ports, which differ between runs. */
+function generalizeCommand(words: readonly string[]): string {
+  return words.map(word => (isAbsolute(word) ? basename(word) : word.replace(/:\d+\b/g, ':PORT'))).join(' ');
 }
 
 function nameNode({ node }: Run): string {
@@ -113,32 +83,31 @@ export function updatePage(page: string, run: Run): string {
 
 /** Returns the lines of each paragraph, list or table. */
 function renderSection(name: string, run: Run): string[][] {
-  if (name === 'conditions') return [...renderWarning(run), ...renderLightWarning(run), renderConditions(run)];
+  if (name === 'conditions') return [...renderWarning(run), renderConditions(run)];
+  if (name === 'commands') return [['```text', ...run.commands.flatMap(renderCommand), '```']];
   if (name === 'etcd-ahead') return [renderEtcdAhead(run)];
   if (name === 'headlines') return [...renderWarning(run), ...renderHeadlines(run)];
-  const group = listGroups(run).find(each => each.name === name);
+  const group = run.groups.find(each => each.name === name);
   if (group === undefined) return [[`The run did not include the group \`${name}\`.`]];
   const problems = listProblems(group).map(text => wrapped(text, COLUMNS));
   if (group.figures.length === 0) return problems;
-  const counts = group.figures.map(({ pairs }) => pairs.length);
-  const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
-  const pairs = most === 1 ? 'one pair' : `medians of ${fewest < most ? `${fewest} to ` : ''}${most} pairs`;
+  const pairs = `medians of ${plural(group.figures[0]!.pairs.length, 'pair')}`;
   const caption = wrapped(`Group \`${name}\`: ${pairs}, ${group.conditions}.`, COLUMNS);
   // The first side of the group `processes` is kvorum too.
   return [formatMarkdownTable(createComparisonTable('scenario', run.sides, group.figures)), caption, ...problems];
 }
 
-function renderWarning({ machine }: Run, prefix = ''): string[][] {
+function renderWarning({ machine }: Run): string[][] {
   const warning = describeBusyMachine(machine.otherLoad);
-  return warning === undefined ? [] : [wrapped(`**${prefix}${warning}**`, COLUMNS)];
+  return warning === undefined ? [] : [wrapped(`**${warning}**`, COLUMNS)];
 }
 
-function renderLightWarning({ light }: Run): string[][] {
-  return light === undefined ? [] : renderWarning(light, `Rows for ${nameNode(light)}: `);
+function renderCommand(command: string): string[] {
+  return wrapped(command, COLUMNS - 2).map((line, at) => (at === 0 ? line : `  ${line}`));
 }
 
 function renderConditions(run: Run): string[] {
-  const { kvorum, node, machine, sides, fsyncMs, caveats, light } = run;
+  const { kvorum, node, machine, sides, fsyncMs, caveats } = run;
   const fsyncs = fsyncMs.flatMap((ms, side) => (ms === null ? [] : `${milliseconds(ms)} in ${sides[side]}`));
   return [
     `**Versions.** kvorum ${kvorum} on Node.js ${node.slice(1)}, and ${sides[1]}.`,
@@ -146,15 +115,7 @@ function renderConditions(run: Run): string[] {
     `**Disk.** The mean fsync under load took ${fsyncs.join(' and ')}.`,
     `**Run.** ${describeRun(run)}.`,
     ...caveats.map(text => `**Caveat.** ${text}`),
-    ...(light === undefined ? [] : describeLightRun(light)),
   ].flatMap(renderItem);
-}
-
-function describeLightRun(light: Run): string[] {
-  return [
-    `**Rows for ${nameNode(light)}.** A second run, on Node.js ${light.node.slice(1)}: ${describeRun(light)}.`,
-    ...light.caveats.map(text => `**Caveat for ${nameNode(light)}.** ${text}`),
-  ];
 }
 
 function describeRun({ at, groups, failed }: Run): string {
@@ -163,7 +124,7 @@ function describeRun({ at, groups, failed }: Run): string {
 }
 
 function renderEtcdAhead(run: Run): string[] {
-  const items = listGroups(run).flatMap(({ name, figures }) => {
+  const items = run.groups.flatMap(({ name, figures }) => {
     const rows = figures.filter(figure => compareSides(figure).ahead === 1).map(({ row }) => row);
     return rows.length === 0 ? [] : renderItem(`\`${name}\`: ${rows.join('; ')}.`);
   });
@@ -191,9 +152,9 @@ function renderItem(text: string): string[] {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const [main, light] = process.argv.slice(2).map(readRun);
-  if (main !== undefined) {
-    const run = light === undefined ? main : combineRuns(main, light);
+  const [report] = process.argv.slice(2);
+  if (report !== undefined) {
+    const run = readRun(report);
     // Six digits are more than any table shows.
     const shorten = (_: string, value: unknown): unknown =>
       typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(6)) : value;

@@ -1,5 +1,5 @@
 /**
- * The scenario groups of `kvorum bench compare`. With their default durations, all together take about an hour
+ * The scenario groups of `kvorum bench compare`. With their default durations, all together take about 75 minutes
  * on two cores. --seconds, --warmup, --pairs and --key-space-size scale every group.
  */
 import { invalidOption } from '../../../base/start-error.js';
