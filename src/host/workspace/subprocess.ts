@@ -1,6 +1,6 @@
 /** A program that a workspace runs: its output, its exit, and how it is stopped. */
 import type { ChildProcess } from 'node:child_process';
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { platform } from '../../runtime/platform.js';
@@ -131,12 +131,18 @@ export class Subprocess {
 
 function spawnWithOutput([program, ...args]: Command, { env, cwd, logFile }: RunOptions, detached: boolean) {
   const { spawn } = loadBuiltIn<typeof import('node:child_process')>('node:child_process');
-  const output = logFile === undefined ? 'pipe' : openSync(logFile, 'w', 0o600);
+  const output = logFile === undefined ? 'pipe' : openEmptyLog(logFile);
   try {
     return spawn(program, args, { env, cwd, stdio: ['pipe', output, output], detached, windowsHide: true });
   } finally {
     if (output !== 'pipe') closeSync(output);
   }
+}
+
+/** Without append mode, the program would write at its own offset, over the lines that a test has added. */
+function openEmptyLog(path: string): number {
+  writeFileSync(path, '', { mode: 0o600 });
+  return openSync(path, 'a');
 }
 
 function signalGroup(pid: number, signal: StopSignal): void {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { isAlive } from '../../../src/host/data/process-identity.js';
 import { Workspace } from '../../../src/host/workspace/workspace.js';
+import { keepAliveUntil } from '../../../src/runtime/hold-process.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
 import { eventually } from '../../support/wait.js';
@@ -32,6 +33,14 @@ test('waitForLine rejects with the last line if the program exits, or cannot be 
   const missing = workspace.run([join(workspace.directory, 'missing')]);
   await assert.rejects(missing.waitForLine(/ready/), /missing/);
   assert.notEqual((await missing.exited).code, 0);
+});
+
+test('a log file loses the lines of an earlier run, and keeps those that another writer appends', async () => {
+  await using workspace = new Workspace('test');
+  const logFile = workspace.write('log', 'earlier run\n');
+  const script = `console.log('first'); fs.appendFileSync(process.argv[1], 'other\\n'); console.log('last');`;
+  await keepAliveUntil(workspace.run(node(script, logFile), { logFile }).exited);
+  assert.equal(readFileSync(logFile, 'utf8'), 'first\nother\nlast\n');
 });
 
 test('a program is stopped at its timeout', async () => {
