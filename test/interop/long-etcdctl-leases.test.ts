@@ -8,6 +8,8 @@ import { compareScenarios, type ScenarioRunner } from '../support/etcdctl-scenar
 const scenarios = { leases, expiry, lock, lockOfLostLease, elect };
 const GRANTED = /lease ([0-9a-f]+) granted/;
 const LOCK_KEY = /mutex\/([0-9a-f]+)\n/;
+/** etcdctl writes the key and the empty value separately. A signal between the two would cut the output short. */
+const HELD_LOCK = /mutex\/([0-9a-f]+)\n\n/;
 
 test('etcdctl lease, lock, elect print the same with kvorum as with etcd', t => compareScenarios(t, scenarios));
 
@@ -69,7 +71,7 @@ async function expiry(runner: ScenarioRunner): Promise<void> {
 
 async function lock(runner: ScenarioRunner): Promise<void> {
   const first = runner.openOnFollower('lock', 'mutex');
-  runner.name((await first.shows(LOCK_KEY))[1]!, 'LOCK1');
+  runner.name((await first.shows(HELD_LOCK))[1]!, 'LOCK1');
   await runner.run('get', 'mutex', '--prefix', '-w', 'fields');
   const second = runner.open('lock', 'mutex', '--ttl=6');
   await runner.keysBelow('mutex', 2);
@@ -77,11 +79,11 @@ async function lock(runner: ScenarioRunner): Promise<void> {
   await runner.keysBelow('mutex', 3);
   assert.ok(second.silent && third.silent, 'waiters print nothing');
   await runner.end(first, 'SIGINT');
-  runner.name((await second.shows(LOCK_KEY))[1]!, 'LOCK2');
+  runner.name((await second.shows(HELD_LOCK))[1]!, 'LOCK2');
   assert.ok(third.silent);
   // This holder is killed, so the lock is released when its lease expires.
   await runner.end(second, 'SIGKILL');
-  runner.name((await third.shows(LOCK_KEY))[1]!, 'LOCK3');
+  runner.name((await third.shows(HELD_LOCK))[1]!, 'LOCK3');
   await runner.end(third, 'SIGTERM');
   await runner.keysBelow('mutex', 0);
   const printing = ['sh', '-c', 'echo "$ETCD_LOCK_KEY"; echo "revision $ETCD_LOCK_REV"; exit 3'];
@@ -96,18 +98,18 @@ async function lock(runner: ScenarioRunner): Promise<void> {
 /** A holder whose lease is revoked loses the lock and reports it. */
 async function lockOfLostLease(runner: ScenarioRunner): Promise<void> {
   const holder = runner.openOnFollower('lock', 'mutex', '--ttl=6');
-  const id = (await holder.shows(LOCK_KEY))[1]!;
+  const id = (await holder.shows(HELD_LOCK))[1]!;
   runner.name(id, 'LOST');
   const next = runner.open('lock', 'mutex');
   await runner.keysBelow('mutex', 2);
   await runner.run('lease', 'revoke', id);
-  runner.name((await next.shows(LOCK_KEY))[1]!, 'NEXT');
+  runner.name((await next.shows(HELD_LOCK))[1]!, 'NEXT');
   await runner.ended(holder);
   await runner.end(next);
 }
 
 async function elect(runner: ScenarioRunner): Promise<void> {
-  const leaderKey = /office\/([0-9a-f]+)\n/;
+  const leaderKey = /office\/([0-9a-f]+)\n\w+\n/;
   const listener = runner.openOnFollower('elect', '-l', 'office');
   const first = runner.openOnFollower('elect', 'office', 'alice');
   runner.name((await first.shows(leaderKey))[1]!, 'CAMPAIGN1');
