@@ -13,7 +13,7 @@ import type { Cluster } from '../../host/cluster/cluster.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { freePorts } from '../../host/endpoint/ports.js';
 import { autoTls } from '../../host/tls/auto.js';
-import type { RunOptions, Subprocess } from '../../host/workspace/subprocess.js';
+import { explainExit, type RunOptions, type Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
 import { platform } from '../../runtime/platform.js';
@@ -199,8 +199,7 @@ async function startMembers(
 async function waitUntilServing(servers: Subprocess[], endpoints: string[], tls: TlsOptions | undefined) {
   const clients = endpoints.map(endpoint => connect({ endpoints: [endpoint], ...(tls && { tls }) }));
   const exits = servers.map(async ({ exited }) => {
-    const { lastLines, description } = await exited;
-    throw new Error(lastLines.at(-1) ?? `it ${description}`);
+    throw new Error(explainExit(await exited));
   });
   const readAll = () => Promise.all(clients.map(client => client.get('ready')));
   try {

@@ -36,6 +36,11 @@ export interface Exit {
   readonly lastLines: readonly string[];
 }
 
+/** Returns the reason for an unexpected exit: the program's last line, or else how it ended. */
+export function explainExit({ lastLines, description }: Exit): string {
+  return lastLines.at(-1) ?? `it ${description}`;
+}
+
 /** Registers a process with the watchdog until the returned function is called. */
 export type Watch = (process: WatchedProcess) => () => void;
 
@@ -97,7 +102,7 @@ export class Subprocess {
         resolve(line);
       };
       this.#lineListeners.add(listener);
-      void this.exited.then(({ lastLines, description }) => reject(new Error(lastLines.at(-1) ?? `it ${description}`)));
+      void this.exited.then(exit => reject(new Error(explainExit(exit))));
     });
   }
 

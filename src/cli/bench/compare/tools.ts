@@ -1,7 +1,7 @@
 /** Finds and runs the client programs of a comparison, such as etcdctl. */
 import { basename, dirname } from 'node:path';
 import type { Command } from '../../../host/data/watchdog.js';
-import type { RunOptions } from '../../../host/workspace/subprocess.js';
+import { explainExit, type RunOptions } from '../../../host/workspace/subprocess.js';
 import { inheritedOptions } from '../../../runtime/exec-argv.js';
 import { findProgramIn, listPathFolders } from '../../../runtime/programs.js';
 import { runMeasured } from '../start-cluster.js';
@@ -25,6 +25,6 @@ export function requireTool(etcdBinary: string, ...names: string[]): string {
 /** Runs a program to its end. Rejects with its last line if it fails. */
 export async function runTool({ started }: Target, command: Command, options: RunOptions): Promise<void> {
   const tool = runMeasured(started.workspace, command, { ...options, env: inheritedOptions().env });
-  const { code, description, lastLines } = await tool.exited;
-  if (code !== 0) throw new Error(`${basename(command[0])} failed: ${lastLines.at(-1) ?? `it ${description}`}`);
+  const exit = await tool.exited;
+  if (exit.code !== 0) throw new Error(`${basename(command[0])} failed: ${explainExit(exit)}`);
 }
