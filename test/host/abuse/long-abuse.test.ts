@@ -2,7 +2,7 @@
  * Runs every quick attack against a three-member server while a well-behaved client uses it. The attack has its
  * expected outcome, every call of that client succeeds, and the server's resource usage returns to its baseline.
  *
- * bench/abuse.ts measures latency. Attacks that a timeout stops are in long-slow.test.ts.
+ * Attacks that a timeout stops are in long-slow.test.ts.
  */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
