@@ -13,7 +13,8 @@ export async function prepareKubernetes(texts: FlagTexts): Promise<ControlPlane 
   return new ControlPlane(options);
 }
 
-function readKubernetesFlags(texts: FlagTexts): KubernetesOptions | undefined {
+/** Returns the options that the flags stand for, or undefined without `--kubernetes`. Throws StartError. */
+export function readKubernetesFlags(texts: FlagTexts): KubernetesOptions | undefined {
   const values = toValues(KUBERNETES_FLAGS, texts);
   if (!values.kubernetes) {
     const flag = Object.keys(KUBERNETES_FLAGS).find(name => name !== 'kubernetes' && texts.has(name));
@@ -29,7 +30,8 @@ function readKubernetesFlags(texts: FlagTexts): KubernetesOptions | undefined {
     namespaceDeletion: values['namespace-deletion'],
     node: values['simulated-node'],
     serviceAccounts: values['service-accounts'],
-    watchCache: values['watch-cache'],
+    // The default depends on the API server's flags.
+    watchCache: texts.has('watch-cache') ? values['watch-cache'] : undefined,
     version: values['kubernetes-version'],
     port: values['kubernetes-port'] || undefined,
     apiServerFlags: Object.fromEntries(values['apiserver-flag'].map(parseApiServerFlag)),

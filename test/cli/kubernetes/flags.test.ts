@@ -7,7 +7,7 @@ import { readFlags } from '../../../src/cli/args/cluster-options.js';
 import { KUBERNETES_FLAGS } from '../../../src/cli/args/start-flags.js';
 import { readArguments, UsageError } from '../../../src/cli/etcd/command-line.js';
 import { removeKubeconfig } from '../../../src/cli/kubernetes/kubeconfig-file.js';
-import { prepareKubernetes } from '../../../src/cli/start/kubernetes-flags.js';
+import { prepareKubernetes, readKubernetesFlags } from '../../../src/cli/start/kubernetes-flags.js';
 import { runKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 
@@ -31,6 +31,11 @@ test('the flags of Kubernetes are rejected without --kubernetes, and with an inv
     );
   }
   assert.equal(await prepareKubernetes(readFlags([], { ETCD_KUBERNETES: 'true' })), undefined);
+});
+
+test('watchCache stays unset without --watch-cache, so that watch-cache-sizes can enable the cache', () => {
+  const read = (...flags: string[]) => readKubernetesFlags(readFlags(['--kubernetes', ...flags], {}))?.watchCache;
+  assert.deepEqual([read(), read('--watch-cache'), read('--watch-cache=false')], [undefined, true, false]);
 });
 
 test('kvorum-etcd rejects the flags of Kubernetes', () => {
