@@ -234,6 +234,12 @@ test('every group of bench compare has 6 pairs or those of --pairs, each on new 
   assert.equal(createGroup('calls', '--running').restarts, false);
 });
 
+test('the conditions of the group go name a given flag that its client does not support', () => {
+  assert.doesNotMatch(createGroup('go').conditions, /--/);
+  assert.match(createGroup('go', '--rate', '100').conditions, /--rate/);
+  assert.match(createGroup('go', '--sequential-keys').conditions, /--sequential-keys/);
+});
+
 test('the group cold measures 1,000 puts, or the time of --seconds', () => {
   const describe = (...flags: string[]) =>
     createGroup('cold', ...flags).cells.map(({ row, plan }) => [row, plan.total]);

@@ -32,8 +32,11 @@ export function createGoClientProgram(plan: BenchPlan, etcdBinary: string) {
   };
   const times = `${plan.seconds} s after a warm-up of ${plan.warmup} s`;
   const obstacle = `it needs ${PROGRAM} next to the etcd binary or on the PATH; npm run peers builds it in a clone`;
+  // These flags are not rejected, because they apply to other groups of the same run.
+  const hasUnusedFlag = plan.ratePerSecond !== undefined || plan.keys === 'sequential';
+  const note = hasUnusedFlag ? '; --rate and --sequential-keys do not apply to this group' : '';
   return {
-    conditions: `${times}, ${count(clients)} clients that each connect to all members`,
+    conditions: `${times}, ${count(clients)} clients that each connect to all members${note}`,
     tasks: [task],
     findObstacle: async () => (findTool(etcdBinary, PROGRAM) === undefined ? obstacle : undefined),
   };
