@@ -1,8 +1,8 @@
-/** Checks the output of the build: what is bundled, what the client loads, and which types are published. */
+/** Checks the output of the build: what is bundled, and what each entry point loads. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { join, posix, sep } from 'node:path';
+import { join, sep } from 'node:path';
 import { test } from 'node:test';
 import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
@@ -117,65 +117,4 @@ test('kvorum and kvorum/client export the same values, through import and requir
   await using cluster = await library.startCluster({ members: 1, logLevel: 'silent' });
   await assert.rejects(cluster.client().put('', 'x'), client.EtcdError);
   await assert.rejects(library.startCluster({ members: 0 }), client.KvorumError);
-});
-
-/** The bundled declarations without comments, by their paths. */
-const declarations = new Map(
-  listFiles('dist/types', /\.d\.ts$/).map(path => [path, read(path).replace(/\/\*.*?\*\//gs, '')]),
-);
-
-/** Parses a list such as `A, type B as C`. */
-function parseSpecifiers(list = ''): { name: string; alias: string; isType: boolean }[] {
-  const specifiers = [...list.matchAll(/(type )?([\w$]+)(?: as ([\w$]+))?/g)];
-  return specifiers.map(([, type, name = '', alias = name]) => ({ name, alias, isType: type !== undefined }));
-}
-
-function listExports(path: string) {
-  return parseSpecifiers(/^export \{(.*)\};/m.exec(declarations.get(path) as string)?.[1]);
-}
-
-/** Follows the imports of `name` in a file to its declaration, and returns `path#name`. */
-function findDeclaration(path: string, name: string): string {
-  for (const [, list, from = ''] of (declarations.get(path) as string).matchAll(
-    /^import \{(.*)\} from "(\..*)\.js"/gm,
-  )) {
-    const imported = parseSpecifiers(list).find(({ alias }) => alias === name)?.name;
-    const chunk = posix.join(path, '..', `${from}.d.ts`);
-    const exported = listExports(chunk).find(({ alias }) => alias === imported);
-    if (exported !== undefined) return findDeclaration(chunk, exported.name);
-  }
-  return `${path}#${name}`;
-}
-
-/** Returns `path#name` for each declaration that begins with one of the keywords. */
-function listDeclared(...keywords: string[]): string[] {
-  const pattern = new RegExp(`(?<=^(?:declare )?(?:abstract )?(?:${keywords.join('|')}) )[\\w$]+`, 'gm');
-  return [...declarations].flatMap(([path, code]) => (code.match(pattern) ?? []).map(name => `${path}#${name}`));
-}
-
-test('every type that a published declaration mentions can be imported from an entry', () => {
-  const entries = read('package.json').match(/dist\/types\/[\w/-]+\.d\.ts/g) ?? [];
-  const importable = new Set(entries.flatMap(path => listExports(path).map(({ name }) => findDeclaration(path, name))));
-  const types = listDeclared('interface', 'type', 'class');
-  assert.ok(types.length > 80, 'too few declarations were parsed');
-  assert.deepEqual(
-    types.filter(name => !importable.has(name)),
-    [],
-    'export these from an entry, or mark the member that refers to them @internal',
-  );
-});
-
-test('the declarations export as values exactly what exists at run time', () => {
-  const require = createRequire(import.meta.url);
-  const declared = listDeclared('class', 'const', 'function');
-  const listValues = (path: string): string[] =>
-    listExports(path)
-      .filter(({ name, isType }) => !isType && declared.includes(findDeclaration(path, name)))
-      .map(({ alias }) => alias);
-  for (const entry of ['client', 'simulator', 'kubernetes', 'testing']) {
-    const values = listValues(`dist/types/${entry}/index.d.ts`);
-    assert.deepEqual(values.sort(), Object.keys(require(`kvorum/${entry}`)).sort(), entry);
-  }
-  const values = ['dist/types/index.d.ts', 'dist/types/client/index.d.ts'].flatMap(listValues);
-  assert.deepEqual(values.sort(), Object.keys(require('kvorum')).sort());
 });

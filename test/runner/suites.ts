@@ -18,8 +18,8 @@ const MORE_ONE_THREAD_FILES = [
 ];
 
 /** Returns the names of all test files. It lists the sources, because dist may contain the output of deleted tests. */
-export function listTestFiles(): string[] {
-  return readdirSync(join(packageRoot, 'test'), { recursive: true, encoding: 'utf8' })
+export function listTestFiles(root = packageRoot): string[] {
+  return readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
     .filter(path => path.endsWith('.test.ts'))
     .map(path => path.replaceAll(sep, '/').replace(/\.test\.ts$/, ''))
     .sort();

@@ -1,0 +1,32 @@
+/**
+ * Checks that programs for an earlier release work with the current package:
+ *
+ *     npm run test:compatibility -- RELEASE [PATH...]
+ *
+ *   RELEASE   the tag or commit of 0.2.0 or a later release
+ *   PATH      runs only the release's tests whose paths below test/ begin with this text
+ */
+import { Report } from '../runner/report.js';
+import { runJobs } from '../runner/schedule.js';
+import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directory.js';
+import { packageRoot } from '../support/package-root.js';
+import { listPublicJobs } from './public-tests.js';
+import { createReleaseTree } from './release-tree.js';
+import { findNewTypeErrors } from './type-errors.js';
+
+const [release = '', ...paths] = process.argv.slice(2);
+if ((await runCommand('git', ['rev-parse', '--verify', `${release}^{commit}`], { cwd: packageRoot })).code !== 0) {
+  console.error(`unknown release "${release}"; pass a tag or a commit that this clone has`);
+  process.exit(2);
+}
+
+const root = temporaryDirectory();
+await createReleaseTree(release, root);
+const typeErrors = await findNewTypeErrors(root);
+const jobs = listPublicJobs(root).filter(({ name }) => paths.length === 0 || paths.some(path => name.startsWith(path)));
+const report = new Report();
+await runJobs(jobs, report);
+const havePassed = report.finish();
+console.log([`\nNew type errors in the tests of ${release}: ${typeErrors.length}`, ...typeErrors].join('\n'));
+process.exitCode = havePassed && typeErrors.length === 0 ? 0 : 1;
