@@ -38,8 +38,9 @@ function installDependencies(root: string, unpacked: string): void {
   const readManifest = (folder: string): Record<string, object> =>
     JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   const { devDependencies, overrides } = readManifest(root);
-  // Without scripts, an `npm pack` in a test cannot build the release's sources.
-  const manifest = { ...readManifest(unpacked), devDependencies, overrides, scripts: {} };
+  const current = readManifest(unpacked);
+  // `prepare` would replace the current package with a build of the release's sources.
+  const manifest = { ...current, devDependencies, overrides, scripts: { ...current.scripts, prepare: undefined } };
   writeFileSync(join(root, 'package.json'), JSON.stringify(manifest));
   runNpm(['install', '--include=dev', '--prefer-offline'], root);
   mkdirSync(cachePath(''), { recursive: true });
