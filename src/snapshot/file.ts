@@ -145,29 +145,6 @@ export class SnapshotFileWriter {
 }
 
 /**
- * Writes a snapshot file with its digest and returns its length. `fill` adds the buckets and entries. On failure, no
- * partial file remains, and an existing file at `path` is unchanged.
- */
-export function writeSnapshotFile(
-  path: string,
-  fill: (writer: DatabaseWriter) => void,
-  options?: WriterOptions,
-): number {
-  const file = new AtomicFile(path);
-  try {
-    const snapshot = new SnapshotFileWriter(file.descriptor, options);
-    fill(snapshot.writer);
-    const length = snapshot.finish();
-    snapshot.appendDigest();
-    file.commit();
-    return length + DIGEST_BYTES;
-  } catch (error) {
-    file.abandon();
-    throw error;
-  }
-}
-
-/**
  * A file that is renamed to its final path only when it is complete and fsynced. Its temporary name is random, so
  * that it cannot overwrite a file of the user or of a concurrent save.
  */

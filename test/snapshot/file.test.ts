@@ -10,7 +10,7 @@ import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import type { DatabaseWriter } from '../../src/snapshot/bbolt/writer.js';
 import { encodeRecordKey, SnapshotError } from '../../src/snapshot/buckets.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
-import { SnapshotFile, writeSnapshotFile } from '../../src/snapshot/file.js';
+import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { encodeKeyValue } from '../../src/wire/kv.js';
 import { runKvorum } from '../support/command.js';
@@ -18,6 +18,7 @@ import { removeDirectory, temporaryDirectory } from '../support/directory.js';
 import { assertMode } from '../support/platform.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { buildDatabase, encodeDatabase, MemorySource } from './bbolt/support.js';
+import { writeSnapshotFile } from './write-file.js';
 
 let directory = '';
 beforeEach(() => {
@@ -64,7 +65,7 @@ async function runSnapshot(...args: string[]) {
   return { status: code, stdout: out.replaceAll(directory, 'DIR'), stderr: error.replaceAll(directory, 'DIR') };
 }
 
-test('writeSnapshotFile writes the database followed by its digest', () => {
+test('SnapshotFileWriter writes the database followed by its digest', () => {
   const path = join(directory, 'made.db');
   const length = writeSnapshotFile(path, fillWith(changes));
   const bytes = readFileSync(path);
@@ -77,7 +78,7 @@ test('writeSnapshotFile writes the database followed by its digest', () => {
   assert.deepEqual(readdirSync(directory), ['made.db']);
 });
 
-test('a failed writeSnapshotFile leaves no partial file and keeps an existing one', () => {
+test('an abandoned AtomicFile leaves no partial file and keeps an existing one', () => {
   const path = join(directory, 'made.db');
   writeSnapshotFile(path, fillWith(changes));
   const before = readFileSync(path);

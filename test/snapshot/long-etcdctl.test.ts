@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Database } from '../../src/snapshot/bbolt/database.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
-import { SnapshotFile, writeSnapshotFile } from '../../src/snapshot/file.js';
+import { SnapshotFile } from '../../src/snapshot/file.js';
 import { formatStatus, STATUS_FORMATS, snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { readOutput, runKvorum } from '../support/command.js';
 import { ETCD_RELEASES } from '../support/etcd.js';
@@ -14,6 +14,7 @@ import { toAsciiTable } from '../support/etcdctl.js';
 import { KvSubject } from '../support/kv-subject.js';
 import { exportStore, importStore } from './conversion.js';
 import { createSnapshotFixture, restoreAndRead, type SnapshotFixture } from './etcd-fixture.js';
+import { writeSnapshotFile } from './write-file.js';
 
 for (const release of ETCD_RELEASES) {
   test(`snapshot files are compatible with etcd ${release}`, async t => {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect, type KeyValue, StartError, startCluster } from 'kvorum';
 import { restoreSnapshot } from '../../../src/host/data/restore.js';
-import { writeSnapshotFile } from '../../../src/snapshot/file.js';
+import { writeSnapshotFile } from '../../snapshot/write-file.js';
 import { startTestCluster, waitUntilSettled, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { FAST_ELECTIONS } from '../../support/timeouts.js';
