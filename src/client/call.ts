@@ -16,7 +16,7 @@ import type { RequestOptions } from './retry/attempts.js';
 import { classify, type Failure } from './retry/failure.js';
 
 /** Encodes the request of a call and decodes its response. */
-export interface CallCodec<Result> {
+interface CallCodec<Result> {
   readonly encode: () => Uint8Array;
   readonly decode: (response: Uint8Array) => Result;
   /** The rules for the call's options. Defaults to `CALL_OPTIONS`. */

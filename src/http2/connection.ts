@@ -42,7 +42,7 @@ import { StreamTable } from './stream-table.js';
 export const Phase = { Preface: 0, Settings: 1, Open: 2, Draining: 3, Finished: 4 } as const;
 export type Phase = (typeof Phase)[keyof typeof Phase];
 
-export interface ConnectionOptions extends SendOptions {
+interface ConnectionOptions extends SendOptions {
   /** Monotonic milliseconds. */
   readonly clock: () => number;
   readonly pool: SegmentPool;

@@ -47,7 +47,7 @@ export interface SendOptions {
 }
 
 /** Called when the last frame of a stream has been written. */
-export type LocalEndListener = (stream: Stream) => void;
+type LocalEndListener = (stream: Stream) => void;
 
 const EMPTY = new Uint8Array(0);
 

@@ -29,7 +29,7 @@ import type { SharedUnsent } from './send-side.js';
 import type { Stream, StreamReceiver } from './stream.js';
 import { ThrottledSocket } from './throttled-socket.js';
 
-export interface Http2ListenerOptions {
+interface Http2ListenerOptions {
   readonly limits: Http2Limits;
   /** Called for every request, with its socket. */
   readonly accept: (stream: Stream, head: RequestHead, socket: Socket) => StreamReceiver;

@@ -31,7 +31,7 @@ import { type ResetCause, Stream, type StreamOwner, type StreamReceiver, StreamS
 import type { TokenBucket } from './token-bucket.js';
 
 /** The table's dependencies on its connection. */
-export interface StreamTableOptions {
+interface StreamTableOptions {
   readonly limits: Http2Limits;
   readonly rateLimits: ConnectionRateLimits;
   readonly blocks: HeaderBlocks;

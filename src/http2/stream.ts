@@ -163,7 +163,7 @@ export class Stream {
   }
 }
 
-export interface InitialWindows {
+interface InitialWindows {
   receive: number;
   send: number;
 }

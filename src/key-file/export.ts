@@ -7,7 +7,7 @@ import { createRetryPolicy } from './batches.js';
 import { KEY_FILE_BYTES_MAX, KEY_FILE_KEYS_MAX, KEY_FILE_LIMITS, type KeyEntry } from './format/entries.js';
 import { formatKeyFile, type KeyFileFormat } from './format/write.js';
 
-export interface ExportOptions {
+interface ExportOptions {
   /** Exports only the keys with this prefix. The file has the whole keys. */
   readonly prefix?: Bytes | undefined;
   /** @default 'yaml' */
@@ -17,7 +17,7 @@ export interface ExportOptions {
   readonly onProgress?: ((done: number) => void) | undefined;
 }
 
-export interface ExportResult {
+interface ExportResult {
   /** The key file, in UTF-8. */
   readonly contents: Uint8Array;
   /** The number of keys in the file. */

@@ -32,7 +32,7 @@ export interface ImportPlan {
   readonly leased: readonly Uint8Array[];
 }
 
-export interface PlanOptions extends StepOptions {
+interface PlanOptions extends StepOptions {
   /** Also deletes the unleased keys with this prefix that the file lacks. The empty prefix matches every key. */
   readonly replacePrefix?: Bytes | undefined;
 }

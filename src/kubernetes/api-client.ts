@@ -15,7 +15,7 @@ export interface ApiAccess {
   readonly token: string;
 }
 
-export interface RequestOptions {
+interface RequestOptions {
   /** Sent as JSON, unless it is a Buffer. For PATCH, the default content type is that of a merge patch. */
   readonly body?: unknown;
   /** In lower case. */
@@ -32,7 +32,7 @@ export interface ApiResponse<Body> {
   readonly text: string;
 }
 
-export interface ApiWatchEvent<Item> {
+interface ApiWatchEvent<Item> {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED' | 'BOOKMARK' | 'ERROR';
   readonly object: Item;
 }

@@ -20,7 +20,7 @@ import { hasKeys, REGISTRY, readRestorableObjects } from './registry.js';
 import type { KubernetesOptions } from './types.js';
 import { waitFor } from './wait.js';
 
-export interface BootstrapParts {
+interface BootstrapParts {
   readonly binary: string;
   readonly options: KubernetesOptions;
   readonly cluster: Cluster;

@@ -29,7 +29,7 @@ export interface Probe {
   readonly hasEffect: (api: ApiClient) => Promise<boolean>;
 }
 
-export interface ProbeSelection {
+interface ProbeSelection {
   /** The keys that have been written or deleted. */
   readonly keys: readonly string[];
   readonly baseline: Pick<Baseline, 'get'>;

@@ -5,7 +5,7 @@ import { orAborted } from '../client/scope.js';
 import { realClock } from '../runtime/real-clock.js';
 import { poll } from '../runtime/retry.js';
 
-export interface WaitOptions {
+interface WaitOptions {
   /** The signal of the start, the checkpoint or the reset. */
   readonly signal: AbortSignal;
   /** The longest pause between two checks. The first pauses are shorter. */

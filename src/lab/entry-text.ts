@@ -7,7 +7,7 @@ import { decode } from '../wire/schema.js';
 
 const VALUE_LENGTH_MAX = 80;
 
-export interface EntryText {
+interface EntryText {
   readonly type: string;
   readonly text: string;
 }

@@ -16,7 +16,7 @@ import { StreamConnection } from './stream-connection.js';
 /** The lease ids that are varints of four bytes, which gives all requests the same length. */
 export const LEASE_IDS = { min: 2 ** 21, max: 2 ** 28 - 1 } as const;
 
-export interface KeepaliveShape {
+interface KeepaliveShape {
   /** The leases have consecutive ids within {@link LEASE_IDS}. There must be one for each request in flight. */
   readonly firstId: number;
   readonly leases: number;

@@ -22,7 +22,7 @@ export interface ConnectionContext {
   readonly failed: (status: number, message: string) => void;
 }
 
-export interface PoolOptions<Connection> {
+interface PoolOptions<Connection> {
   readonly access: ClusterAccess;
   readonly create: (context: ConnectionContext, slot: number) => Connection;
   /** Called when a connection that was ready has failed. */

@@ -9,7 +9,7 @@ import { frameMessage } from '../client/grpc/framing.js';
 import { writeUint32 } from '../http2/frames.js';
 import { encode } from '../wire/schema.js';
 
-export type OperationName = 'put' | 'range' | 'serializable-range';
+type OperationName = 'put' | 'range' | 'serializable-range';
 
 const KEY_DIGITS = 10;
 export const KEY_PREFIX = 'bench/';

@@ -12,7 +12,7 @@ export interface Sender extends PooledConnection {
 }
 
 /** Creates a connection, which must call `refill` after each socket read. */
-export type SenderFactory = (context: ConnectionContext, refill: (nowMs: number) => void) => Sender;
+type SenderFactory = (context: ConnectionContext, refill: (nowMs: number) => void) => Sender;
 
 export class Senders implements Load {
   readonly #driver: Driver;

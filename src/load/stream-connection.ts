@@ -20,7 +20,7 @@ const STREAM_WINDOW_BYTES = 2 ** 20;
 const GRPC_PREFIX_BYTES = 5;
 const MESSAGE_BYTES_MAX = 16_000;
 
-export interface StreamConnectionOptions extends ConnectionContext {
+interface StreamConnectionOptions extends ConnectionContext {
   /** `/package.Service/Method`. */
   readonly path: string;
   /** Called with a message bytes[start, end), valid during the call. Streams are numbered from 0 in opening order. */

@@ -22,7 +22,7 @@ export interface WatchShape extends RequestShape {
   readonly connections: number;
 }
 
-export interface WatchListener {
+interface WatchListener {
   /** Called for each event, with the number in its value. */
   event(number: number, nowMs: number): void;
   /** Called after the events of a socket read. */

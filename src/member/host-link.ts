@@ -13,7 +13,7 @@ import { Sender } from '../transport/sender.js';
 import { EtcdErrorCode, formatSizeExcess } from '../wire/errors.js';
 import { BYTES_PER_TURN, RECORDS_PER_TURN } from './turn-limits.js';
 
-export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
 /** Keeps one record of a fan-out far smaller than the ring. */
 const TARGETS_PER_RECORD = 4_096;

@@ -19,7 +19,7 @@ export interface PoolLimits {
   readonly timeoutMs: number;
 }
 
-export interface PooledCluster {
+interface PooledCluster {
   /** The options in JSON. */
   readonly key: string;
   readonly running: RunningCluster;

@@ -31,7 +31,7 @@ const PRELOADS = {
 } as const;
 const YARN_HOOK = /\.pnp(\.loader)?\.[cm]?js$/;
 
-export interface Inherited {
+interface Inherited {
   readonly execArgv: string[];
   readonly env: NodeJS.ProcessEnv;
 }

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 type Process = number | 'self';
 
 /** The fields of /proc/PID/stat that kvorum uses. */
-export interface ProcessStat {
+interface ProcessStat {
   /** One letter, such as `R` for running, `T` for suspended and `Z` for a zombie. */
   readonly state: string;
   readonly parentPid: number;

@@ -6,7 +6,7 @@ import crossSpawn from 'cross-spawn';
 import which from 'which';
 import { platform } from './platform.js';
 
-export interface CommandExit {
+interface CommandExit {
   /** The exit code, or 128 plus the number of the signal, as in shells. */
   readonly exitCode: number;
   readonly signal: NodeJS.Signals | undefined;

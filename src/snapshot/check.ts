@@ -7,7 +7,7 @@ import type { Leaf } from './bbolt/tree.js';
 import { checkRecord, decodeRecordKey, describeRecordKey } from './buckets.js';
 import { RecordOrder } from './record-order.js';
 
-export interface SnapshotCheck {
+interface SnapshotCheck {
   /** One line per problem. Empty if the file is valid. */
   readonly problems: readonly string[];
   readonly pages: number;

@@ -9,7 +9,7 @@ import type { ByteSource } from './bbolt/format.js';
 import { decodeRecordKey, MetaKey, SnapshotError, type StateTable } from './buckets.js';
 import { importFromEtcd, type StateSink } from './from-etcd.js';
 
-export interface SnapshotRange extends RangeResult {
+interface SnapshotRange extends RangeResult {
   /** The snapshot's current revision. */
   readonly revision: number;
 }

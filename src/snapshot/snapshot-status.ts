@@ -19,7 +19,7 @@ import { BboltError, type ByteSource } from './bbolt/format.js';
 import type { Leaf } from './bbolt/tree.js';
 import { decodeRecordKey, MetaKey, SnapshotError } from './buckets.js';
 
-export interface SnapshotStatus {
+interface SnapshotStatus {
   readonly hash: number;
   readonly revision: number;
   readonly totalKeys: number;

@@ -12,7 +12,7 @@ import { readBigUint64BE, utf8Encode, writeBigUint64BE } from '../base/bytes.js'
 import { compareIds } from '../wire/ids.js';
 
 /** The ids of a new cluster's members, in the order given, and of the cluster. */
-export interface BootstrapIds {
+interface BootstrapIds {
   readonly clusterId: bigint;
   readonly memberIds: readonly bigint[];
 }

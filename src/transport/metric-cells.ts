@@ -160,7 +160,7 @@ export const PEERS_MAX = 16;
 const CELLS_TOTAL = PEERS_OFFSET + PEERS_MAX * PEER_CELLS;
 
 /** The histogram for one request type and outcome. */
-export interface RequestValue {
+interface RequestValue {
   readonly request: string;
   readonly success: (typeof OUTCOMES)[number];
   readonly value: HistogramValue;

@@ -42,7 +42,7 @@ import {
  */
 export type MessageHandler = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number) => void;
 
-export interface ReceiverOptions {
+interface ReceiverOptions {
   readonly link: LinkBuffers;
   /** This thread's incarnation. Must be greater than that of any earlier Receiver on this link. */
   readonly incarnation: number;

@@ -32,7 +32,7 @@ import {
   ringBytes,
 } from './layout.js';
 
-export interface SenderOptions {
+interface SenderOptions {
   readonly link: LinkBuffers;
   /** This thread's incarnation. Must be greater than that of any earlier Sender on this link. */
   readonly incarnation: number;

@@ -13,7 +13,7 @@ import { utf8Decode, utf8Encode } from '../base/bytes.js';
 export const STORAGE_VERSION = '3.6.0';
 
 /** The last entry that a state includes, and the other metadata of its snapshot file. */
-export interface StateHead {
+interface StateHead {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly voters: readonly bigint[];

@@ -2,7 +2,7 @@
 import { utf8Encode } from '../base/bytes.js';
 
 /** `raftpb.ConfState` with 64-bit ids. */
-export interface ConfStateIds {
+interface ConfStateIds {
   readonly voters: readonly bigint[];
   readonly learners: readonly bigint[];
   readonly votersOutgoing?: readonly bigint[];

@@ -28,7 +28,7 @@ const HTML = `<!doctype html><meta charset="utf-8"><link rel="stylesheet" href="
 <div id="root"></div><script src="main.js"></script>`;
 
 /** The page's files by name. */
-export type Bundle = ReadonlyMap<string, string>;
+type Bundle = ReadonlyMap<string, string>;
 
 /** Installs the packages if necessary, checks the page's types against them, and bundles it. */
 export async function bundlePage(): Promise<Bundle> {

@@ -14,14 +14,14 @@ import { describeValues, parseValue } from './values.js';
 /** The unparsed values of the flags that are set, by name. */
 export type FlagTexts = Map<string, string>;
 
-export interface ParseOptions {
+interface ParseOptions {
   readonly dialect?: Dialect;
   readonly environment?: NodeJS.ProcessEnv;
   /** Whether the arguments after `--` are a command to run, and not words. */
   readonly runsCommand?: boolean;
 }
 
-export interface Arguments<Table extends FlagTable> {
+interface Arguments<Table extends FlagTable> {
   readonly values: FlagValues<Table>;
   readonly texts: FlagTexts;
   /** The arguments that are not flags. */

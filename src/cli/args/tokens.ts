@@ -20,7 +20,7 @@ export interface Dialect {
   invalidValue(source: string, flag: Flag, text: string): Error;
 }
 
-export type Token =
+type Token =
   | { readonly type: 'flag'; readonly name: string; readonly flag: Flag; readonly text: string }
   | { readonly type: 'word' | 'dashes'; readonly text: string; readonly at: number };
 

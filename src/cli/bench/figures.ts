@@ -26,7 +26,7 @@ export interface Figure {
   readonly overloaded?: readonly number[];
 }
 
-export interface Comparison {
+interface Comparison {
   /** Each side's median, rounded as it is printed. */
   readonly values: readonly number[];
   /** The first value divided by the second. NaN if they have no meaningful ratio. */

@@ -59,7 +59,7 @@ export interface Results {
   readonly cells: readonly MeasuredCell[];
 }
 
-export interface ProgramResults extends Results {
+interface ProgramResults extends Results {
   /** The figures of the cells, followed by those of the tasks. */
   readonly figures: readonly Figure[];
   /** For each side, the command lines of its cluster, followed by those of its second cluster with TLS. */

@@ -22,7 +22,7 @@ import type { BenchPlan } from './flags.js';
 import { estimatePutBytes } from './space.js';
 import type { Target } from './target.js';
 
-export interface Workload {
+interface Workload {
   readonly driver: Driver;
   readonly load: Load;
   /** The errors of the puts that filled the key space. */

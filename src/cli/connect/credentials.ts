@@ -25,7 +25,7 @@ export interface Credentials {
 const Key = { interrupt: '\u0003', end: '\u0004', clear: '\u0015', erase: '\u007f' } as const;
 
 /** Prompts for a password. Undefined if prompting is not possible. */
-export type Prompt = ((question: string) => Promise<string>) | undefined;
+type Prompt = ((question: string) => Promise<string>) | undefined;
 
 /**
  * Returns the credentials, or undefined if no user is given. Rejects with StartError if the password is missing and

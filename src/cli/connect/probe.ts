@@ -18,7 +18,7 @@ export interface Probe {
   readonly failure?: EtcdError;
 }
 
-export interface ProbeOptions {
+interface ProbeOptions {
   readonly server: Server;
   readonly timeoutMs: number;
   /** Whether to list the members and to test the quorum. */

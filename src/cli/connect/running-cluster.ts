@@ -64,7 +64,7 @@ export interface Target {
   readonly cluster: RunningCluster | undefined;
 }
 
-export interface TargetOptions {
+interface TargetOptions {
   /** The endpoints for a folder without a cluster. By default, the ports of `kvorum start`. */
   readonly defaultEndpoints?: string;
   /** Fails in a folder without a cluster, instead of using the default endpoints. */

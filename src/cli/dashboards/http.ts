@@ -3,7 +3,7 @@ import type { TlsOptions } from '../../client/connect.js';
 import type { ListenAddress } from '../../host/config/listen-address.js';
 import { httpGet } from '../connect/http-get.js';
 
-export interface GetOptions {
+interface GetOptions {
   readonly signal: AbortSignal;
   readonly tls?: TlsOptions | undefined;
   /** `USER:PASSWORD`. */

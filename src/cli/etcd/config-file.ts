@@ -42,7 +42,7 @@ const RENAMED_KEYS = new Map([
 /** Flags whose text is separated by commas. */
 const LISTS_IN_TEXT = ['initial-cluster', 'feature-gates', 'auth-token'];
 
-export interface ConfigFile {
+interface ConfigFile {
   readonly values: FlagTexts;
   readonly warnings: readonly string[];
 }

@@ -19,7 +19,7 @@ export interface RunningKubernetes
   readonly environment: NodeJS.ProcessEnv;
 }
 
-export interface StartSettings {
+interface StartSettings {
   /** Whether the kubeconfig is in the data directory, and not in a temporary one. */
   readonly savesKubeconfig?: boolean;
   /** The endpoints for the API server, if it does not use the members' own. */

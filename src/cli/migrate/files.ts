@@ -16,14 +16,14 @@ import { type CertificateFiles, etcdFlags, type Plan, type PlannedMember } from 
 export const SNAPSHOT_NAME = 'snapshot.db';
 
 /** The source of the snapshot, and the settings that are not part of the plan. */
-export interface Origin {
+interface Origin {
   readonly source: SourceAccess;
   readonly revision: number;
   /** The container image of the static pods. */
   readonly image: string;
 }
 
-export type PlannedFile = Omit<OutputFile, 'isOwn'>;
+type PlannedFile = Omit<OutputFile, 'isOwn'>;
 
 /** The name of the installed unit, manifest and pod. `etcd` belongs to kubeadm, or to the distribution's package. */
 const INSTALLED_NAME = 'etcd-migrated';

@@ -38,7 +38,7 @@ export interface Plan {
   readonly peerTls: CertificateFiles | undefined;
 }
 
-export interface PlanSettings {
+interface PlanSettings {
   /** `m1=10.0.0.1,m2=10.0.0.2` */
   readonly hosts: string;
   readonly token: string;

@@ -14,7 +14,7 @@ import type { SourceAccess } from './commands.js';
 import { generateFiles, SNAPSHOT_NAME } from './files.js';
 import type { Plan } from './plan.js';
 
-export interface OutputDirectory {
+interface OutputDirectory {
   readonly folder: string;
   readonly plan: Plan;
   /** The running cluster. */

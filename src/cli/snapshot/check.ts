@@ -6,7 +6,7 @@ import { SnapshotError } from '../../snapshot/buckets.js';
 import { checkSnapshot } from '../../snapshot/check.js';
 import { SnapshotFile } from '../../snapshot/file.js';
 
-export interface CheckedFile {
+interface CheckedFile {
   /** One line per problem; empty if the file is intact. */
   readonly problems: readonly string[];
   readonly pages: number;

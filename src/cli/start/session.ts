@@ -6,7 +6,7 @@ import { type BannerFacts, formatBanner } from './banner.js';
 import { printChanges } from './events.js';
 import { explainNoLab, readUsers, serveLab } from './serve-lab.js';
 
-export interface SessionSettings extends Pick<BannerFacts, 'isEphemeral' | 'warnings'> {
+interface SessionSettings extends Pick<BannerFacts, 'isEphemeral' | 'warnings'> {
   readonly kubernetes: RunningKubernetes | undefined;
   /** Undefined without --lab and --no-lab. */
   readonly wantsLab: boolean | undefined;

@@ -46,7 +46,7 @@ export interface CallHeaders {
   readonly hints?: RequestHints | undefined;
 }
 
-export interface ConnectionSettings {
+interface ConnectionSettings {
   readonly clock: Clock;
   readonly authority: string;
   readonly isInternal?: boolean | undefined;

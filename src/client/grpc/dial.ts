@@ -12,7 +12,7 @@ const NEXT_ADDRESS_DELAY_MS = 250;
 const FIRST_REPEAT_DELAY_MS = 1_000;
 
 /** A session, and the address at which it was established. */
-export interface DialResult extends Dialed {
+interface DialResult extends Dialed {
   readonly target: Target;
 }
 

@@ -12,7 +12,7 @@ const PROXY_VARIABLES = ['grpc_proxy', 'HTTPS_PROXY', 'https_proxy', 'http_proxy
 const HTTP_PORT = 80;
 const HTTPS_PORT = 443;
 
-export interface HttpProxy extends HostAndPort {
+interface HttpProxy extends HostAndPort {
   /** Whether the connection to the proxy itself uses TLS. */
   readonly isSecure: boolean;
   /** `user:password` */

@@ -28,7 +28,7 @@ import { type Renewal, RenewalStream } from './renewal-stream.js';
 import { SuspendAwareClock } from './suspend-aware-clock.js';
 
 /** A lease to keep alive. */
-export interface LeaseHandle {
+interface LeaseHandle {
   readonly id: bigint;
   /** Called whenever the server confirms a renewal. */
   renewed?(): void;

@@ -12,7 +12,7 @@ export interface Renewal {
   readonly requestedAtMs: number | undefined;
 }
 
-export interface RenewalListener {
+interface RenewalListener {
   response(renewal: Renewal): void;
   end(error: EtcdError | undefined): void;
 }

@@ -39,7 +39,7 @@ export interface MirrorChange {
 }
 
 /** The part of EtcdClient that a mirror needs. */
-export interface MirrorClient {
+interface MirrorClient {
   getAll(range: Range, options: RangeOptions): Promise<RangeResult>;
   streamWithRetries(range: Range, policy: RetryPolicy, revision: number): AsyncIterable<KeyValue>;
   watch(range: Range, options: WatchOptions): Watch;

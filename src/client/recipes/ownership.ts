@@ -66,7 +66,7 @@ export interface Acquisition {
 }
 
 /** The difference between locks and elections. */
-export interface QueueRequest {
+interface QueueRequest {
   /** The name of the queue in the store. */
   readonly name: Uint8Array;
   readonly enter: Enter;

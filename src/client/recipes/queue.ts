@@ -55,7 +55,7 @@ export interface QueueEntry extends QueueKey {
 }
 
 /** The result of a read of at most one key. */
-export interface FoundKey {
+interface FoundKey {
   readonly header: WireHeader;
   readonly kv: WireKeyValue | undefined;
 }

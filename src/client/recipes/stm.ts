@@ -56,7 +56,7 @@ export interface StmTransaction {
 }
 
 /** The parts of a client that transactions use. */
-export interface StmClient {
+interface StmClient {
   readonly channel: Channel;
   readonly namespace: Namespace;
   getAll(range: Range, options: RangeOptions): Promise<RangeResult>;

@@ -25,7 +25,7 @@ export interface FailedAttempt extends Failure {
   readonly hasResponded: boolean;
 }
 
-export interface Decision {
+interface Decision {
   /** `retry` and `log-in` start the next attempt at once, and `back-off` after a delay. */
   readonly action: 'retry' | 'back-off' | 'log-in' | 'give-up';
   /** Whether later attempts and calls go to another server. */

@@ -21,7 +21,7 @@ import { retryTransient } from '../retry/steps.js';
 import type { WatchEvent } from './messages.js';
 
 /** Receives the result of a check. */
-export interface ContinuityListener {
+interface ContinuityListener {
   pass(): void;
   fail(error: EtcdError): void;
 }

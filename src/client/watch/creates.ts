@@ -8,7 +8,7 @@
 import { encodeWatchCancel, type WatchResponse } from './messages.js';
 
 /** A create request that has no response yet. */
-export interface CreateRequest {
+interface CreateRequest {
   encode(watchId: number): Uint8Array;
   onResponse(response: WatchResponse): void;
   /** Returns true if the watcher is no longer wanted. */

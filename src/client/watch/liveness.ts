@@ -13,7 +13,7 @@ import { readInternally } from '../kv/internal-read.js';
 import { retryTransient } from '../retry/steps.js';
 
 /** The watch stream, as its monitor sees it. */
-export interface MonitoredStream {
+interface MonitoredStream {
   readonly stream: ClientStream;
   /** A key that the client may read. */
   readonly key: Uint8Array;

@@ -14,13 +14,13 @@ import type { ResponseHeader } from '../kv/results.js';
 import { backoffMs } from '../scope.js';
 
 /** A watch that can request progress notifications. */
-export interface ProgressSubscriber {
+interface ProgressSubscriber {
   progress(header: ResponseHeader): void;
   move(): void;
 }
 
 /** The stream, as its progress requests see it. */
-export interface ProgressStream<Subscriber> {
+interface ProgressStream<Subscriber> {
   /** Asks the server for a response header, which it sends in any state. */
   probe(onHeader: (header: ResponseHeader) => void): void;
   /** Sends a progress request. */

@@ -1,7 +1,7 @@
 /** Splits a member's log into segments of entries with the same status. */
 import type { IndexAndTerm, MemberState } from '../../lab/responses.js';
 
-export interface Segment {
+interface Segment {
   readonly from: number;
   /** Exclusive end index. */
   readonly to: number;

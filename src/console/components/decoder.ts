@@ -6,7 +6,7 @@ import { formatYaml } from '../../kubernetes/values/yaml.js';
 
 const decoder = signal<typeof import('../../kubernetes/values/decoder.js') | undefined>(undefined);
 
-export interface ShownObject {
+interface ShownObject {
   /** The kind, or what prevents the decoding. */
   readonly title: string;
   readonly text: string;

@@ -5,7 +5,7 @@
  */
 import { signal } from '@preact/signals';
 
-export interface Route {
+interface Route {
   readonly view: string;
   readonly query: Readonly<Record<string, string>>;
 }

@@ -10,7 +10,7 @@ export interface TimeRange {
 
 export type ScaleKind = 'linear' | 'bytes' | 'logarithmic';
 
-export interface Scale {
+interface Scale {
   /** The values with a grid line, from the bottom to the top. */
   readonly ticks: readonly number[];
   toY(value: number): number;

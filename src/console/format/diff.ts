@@ -1,7 +1,7 @@
 /** A line-based diff of two texts. */
 import { diffArrays } from 'diff';
 
-export type Line = readonly [sign: '=' | '-' | '+', text: string];
+type Line = readonly [sign: '=' | '-' | '+', text: string];
 
 /** Maximum number of added and removed lines to search for. The time grows with the square of this number. */
 const EDITS_MAX = 2000;

@@ -8,7 +8,7 @@ import { formatList, plural } from '../../base/prose.js';
 import { assessHealth, findFollowers, type Health } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 
-export interface Summary extends Pick<Health, 'level' | 'title'> {
+interface Summary extends Pick<Health, 'level' | 'title'> {
   readonly details: readonly string[];
 }
 

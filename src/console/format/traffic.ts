@@ -10,7 +10,7 @@ const RECENT_SAMPLES = 10;
 /** The methods that can write keys. */
 const WRITE_METHODS = ['Put', 'DeleteRange', 'Txn'];
 
-export interface WriteSummary {
+interface WriteSummary {
   readonly title: string;
   /** Empty only if the cluster could write, but no client has tried. */
   readonly details: readonly string[];

@@ -3,7 +3,7 @@ import { type Signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { request } from './api.js';
 
-export interface Polled<Result> {
+interface Polled<Result> {
   /** Null until the first response. */
   readonly data: Result | null;
   readonly error: Error | null;

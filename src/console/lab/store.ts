@@ -36,7 +36,7 @@ export interface Mark {
   readonly text: string;
 }
 
-export interface Vote {
+interface Vote {
   readonly id: string;
   readonly from: string;
   readonly to: string;

@@ -16,7 +16,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { invalidTokenOption, type JwtOptions, SIGN_METHODS, type SignMethod } from './token-options.js';
 
 /** The content of a valid token. */
-export interface VerifiedToken {
+interface VerifiedToken {
   readonly userName: string;
   /** The revision of the auth store when the token was signed. */
   readonly revision: number;

@@ -32,7 +32,7 @@ import type {
 } from './test-cluster.js';
 import { type HostedMember, Topology, type TopologyContext } from './topology.js';
 
-export type ControlsContext<Member> = TopologyContext<Member> &
+type ControlsContext<Member> = TopologyContext<Member> &
   LabRequestsContext<Member> &
   ClusterClockContext<Member> & {
     readonly interceptor: Interceptor;

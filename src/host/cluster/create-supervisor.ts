@@ -22,7 +22,7 @@ import type { Replacer } from './replacer.js';
 import { MemberSupervisor, type SupervisorCallbacks } from './supervisor.js';
 
 /** The parts of the cluster that a member needs. */
-export interface MemberContext {
+interface MemberContext {
   readonly directory: DataDirectory;
   readonly resolved: ResolvedOptions;
   readonly bootstrap: BootstrapResult;

@@ -19,7 +19,7 @@ import type { MemberRef, MemberSupervisor } from './supervisor.js';
 import type { HealAllOptions, TestProxy } from './test-cluster.js';
 
 /** A program that keeps its state in the cluster, and that a restored checkpoint would leave with stale caches. */
-export interface Dependent {
+interface Dependent {
   readonly name: string;
   /** Returns the error with which the restore of a checkpoint fails. */
   createRestoreError(): Error;

@@ -82,7 +82,7 @@ const ADD_MEMBER_RULES = nullableRules<AddMemberOptions>({
 });
 
 /** The parts of the cluster that membership changes need. */
-export interface MembershipContext {
+interface MembershipContext {
   readonly directory: DataDirectory;
   readonly resolved: ResolvedOptions;
   readonly auth: HostAuth;

@@ -29,7 +29,7 @@ import type { MemberSupervisor } from './supervisor.js';
 const POLL_MS = 2_000;
 
 /** The parts of the cluster that a replacement needs. */
-export interface ReplacerContext {
+interface ReplacerContext {
   readonly membership: MembershipManager;
   readonly requests: LabRequests<MemberSupervisor>;
   readonly damage: DamageReport;

@@ -72,7 +72,7 @@ interface ImportedDatabase extends SnapshotSummary {
 }
 
 /** The content of `cluster.json`: a description, a newer format, or the reason why it is neither. */
-export type DescriptionFile =
+type DescriptionFile =
   | { readonly description: ClusterDescription }
   | { readonly newerFormat: number }
   | { readonly problem: string; readonly isMissing: boolean };

@@ -21,7 +21,7 @@ import { temporaryPath } from './temporary.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
 
 /** A snapshot that was saved. */
-export interface OfflineSnapshot {
+interface OfflineSnapshot {
   readonly revision: number;
   readonly warnings: readonly string[];
   /** Why the file lacks entries that a log has; undefined if it lacks none. */

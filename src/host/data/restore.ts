@@ -44,8 +44,6 @@ export interface RestoreOptions {
   readonly onProgress?: (progress: RestoreProgress) => void;
 }
 
-export type { RestoredSnapshot };
-
 /** The identity of a new cluster. With `standsFor`, only that member's store is created. */
 export type NewCluster = Pick<ClusterDescription, 'clusterId' | 'token' | 'members' | 'standsFor'>;
 

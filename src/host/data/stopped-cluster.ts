@@ -15,7 +15,7 @@ import { copyMemberFiles } from './member-copy.js';
 import { clearStaging, installStaging } from './member-directory.js';
 
 /** A member and the path of its files. */
-export interface LocatedMember {
+interface LocatedMember {
   readonly name: string;
   /** In hexadecimal. */
   readonly id: string;

@@ -28,7 +28,7 @@ export interface WatchedProcess {
 }
 
 /** The steps of a cleanup, in their order. All paths are absolute. */
-export interface Cleanup {
+interface Cleanup {
   readonly processes?: readonly WatchedProcess[];
   readonly command?: Command | undefined;
   readonly directory?: string | undefined;

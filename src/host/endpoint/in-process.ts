@@ -23,7 +23,7 @@ import { type CallContext, callMember, createEtcdError, type RequestPort } from 
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
 /** The settings of an in-process client. */
-export interface InProcessSettings {
+interface InProcessSettings {
   /** The identity on whose behalf the client calls. */
   readonly context: CallContext;
   readonly auth: HostAuth;

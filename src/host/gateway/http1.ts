@@ -24,7 +24,7 @@ import { type BodyListener, DRAIN_BYTES, type Exchange, type HeaderPair } from '
 import { IdleConnections } from './idle-connections.js';
 
 /** Handles the requests of a server. */
-export interface Http1Handler {
+interface Http1Handler {
   accept(exchange: Exchange): void;
   /** Returns whether this Upgrade is accepted. If so, the handler owns the connection from now on. */
   upgrade(request: IncomingMessage, socket: Socket, head: Buffer): boolean;

@@ -12,7 +12,7 @@ export class JsonError extends Error {
 }
 
 /** The kind of the next value: its first character, '0' for any number, '' at the end of the text. */
-export type JsonKind = '{' | '[' | '"' | '0' | 't' | 'f' | 'n' | '';
+type JsonKind = '{' | '[' | '"' | '0' | 't' | 'f' | 'n' | '';
 
 /** As in the protobuf reader, deeper nesting is rejected. */
 const NESTING_MAX = 1_000;

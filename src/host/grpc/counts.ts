@@ -24,7 +24,7 @@ export const HANDLING_SECONDS: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.
 export const fineHandlingSeconds: readonly number[] = Array.from({ length: 21 }, (_, at) => 1e-5 * 2 ** at);
 
 /** The number of calls in each bucket, the last one for calls above all bounds, and the sum of the durations. */
-export interface Durations {
+interface Durations {
   readonly counts: Float64Array;
   sum: number;
 }

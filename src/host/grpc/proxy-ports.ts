@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { remoteAddressOf } from '../../runtime/remote-address.js';
 import type { CallProxy, Peer, PeerAddress } from './call.js';
 
-export interface ProxyPort {
+interface ProxyPort {
   readonly proxy: CallProxy;
   /** Returns the client whose connection the proxy relays from its own port `relayPort`. */
   findClient(relayPort: number): PeerAddress | undefined;

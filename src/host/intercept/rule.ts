@@ -17,7 +17,7 @@ import type { RequestSummary } from './request.js';
 import type { HeldRequest, RequestInfo, ResolvedRuleOptions, Rule } from './types.js';
 
 /** The request on which a rule fires. */
-export interface Target {
+interface Target {
   /** Whether a delay keeps the process alive, because an in-process caller waits for the request. */
   readonly isAwaited: boolean;
   describe(): RequestInfo;

@@ -25,7 +25,7 @@ import { ReadinessGate } from './readiness-gate.js';
 import { ServingStatus } from './serving-status.js';
 import type { MemberThread, MemberThreads } from './thread.js';
 
-export type MemberState = 'down' | 'starting' | 'up' | 'stopping';
+type MemberState = 'down' | 'starting' | 'up' | 'stopping';
 
 /** The settings with which the handle starts a member's thread, except the rings that it creates. */
 export interface BootConfig
@@ -49,7 +49,7 @@ export interface BootConfig
 }
 
 /** The rings between the host and a member. */
-export type HostLinks = Pick<MemberBoot, 'fromHost' | 'toHost'>;
+type HostLinks = Pick<MemberBoot, 'fromHost' | 'toHost'>;
 
 /** The events that a handle reports to its owner. */
 export interface HandleCallbacks {

@@ -5,7 +5,7 @@
 export type CheckType = 'livez' | 'readyz';
 
 /** The results of one check. */
-export interface CheckCounts {
+interface CheckCounts {
   readonly type: CheckType;
   readonly name: string;
   healthy: boolean;

@@ -23,7 +23,7 @@ export interface SeriesSink {
  * Receives the histograms of a family. `counts` has one element more than `bounds`, and each only counts its own
  * bucket.
  */
-export interface HistogramSink {
+interface HistogramSink {
   histogram(labels: Labels, bounds: readonly number[], counts: ArrayLike<number>, sum: number): void;
 }
 

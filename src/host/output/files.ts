@@ -33,7 +33,7 @@ export interface OutputFile {
   readonly isOwn: Recognizer;
 }
 
-export interface OutputOptions {
+interface OutputOptions {
   /** The end of the error message for a path that is rejected. */
   readonly remedy: string;
   /** True if the user has asked to replace other files, too. A symbolic link is then replaced, not its target. */

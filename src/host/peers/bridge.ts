@@ -32,7 +32,7 @@ const HELD_BYTES_MAX = 64 * 1024;
 const RaftAux = { member: 1, canWait: 2, senderOnStandby: 4 } as const;
 
 /** The events that a bridge reports to its owner. */
-export interface BridgeEvents {
+interface BridgeEvents {
   readonly connected: () => void;
   readonly detached: () => void;
 }

@@ -20,7 +20,7 @@ const CAMPAIGN_DELAY_MS = { first: 10, perPeer: 150 } as const;
 
 const SAME_SNAPSHOT = 'stop all members and restore each from the same snapshot';
 
-export interface NetworkContext {
+interface NetworkContext {
   readonly local: LocalMember;
   readonly port: PeerPort;
   readonly table: PeerTable;

@@ -38,7 +38,7 @@ export interface ClientCredentials {
   readonly files: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-export interface AutoTls {
+interface AutoTls {
   readonly server: { readonly certFile: string; readonly keyFile: string };
   readonly caFile: string;
   readonly client: ClientCredentials;

@@ -30,7 +30,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** The first byte that a TLS client sends. No HTTP request begins with it. */
 const HANDSHAKE_RECORD_TYPE = 0x16;
 
-export interface FrontOptions {
+interface FrontOptions {
   /** The peer port speaks only HTTP/1.1. The default is `client`. */
   readonly endpoint?: 'client' | 'peer';
   readonly timeoutMs?: number | undefined;

@@ -42,7 +42,7 @@ export function explainExit({ lastLines, description }: Exit): string {
 }
 
 /** Registers a process with the watchdog until the returned function is called. */
-export type Watch = (process: WatchedProcess) => () => void;
+type Watch = (process: WatchedProcess) => () => void;
 
 /** Becomes the program after a line of input. The watchdog has its id by then, so no kill can leave it running. */
 const START_SCRIPT = 'read -r _ && exec "$@"';

@@ -16,7 +16,7 @@ import { STATIC_TABLE_LENGTH, staticFieldIndex, staticNameIndex } from './static
 export const HEADER_TABLE_BYTES_DEFAULT = 4096;
 
 /** One field of a set. `indexed` fields are added to the peer's dynamic table. */
-export interface OutgoingField {
+interface OutgoingField {
   readonly field: HeaderField;
   readonly indexed: boolean;
 }

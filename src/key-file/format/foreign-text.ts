@@ -2,7 +2,7 @@
 import { INVISIBLE, nameInvisible } from './invisible.js';
 
 /** The part of a message that says what was found, and the remedy if that alone suggests one. */
-export interface Description {
+interface Description {
   readonly found: string;
   readonly remedy?: string;
 }

@@ -8,7 +8,7 @@ import { checkKeyText } from './invisible.js';
 import { createLineFinder } from './text.js';
 
 /** A member of the top-level object. */
-export interface JsonMember {
+interface JsonMember {
   readonly name: string;
   /** The value as it is written, without white space between its tokens. */
   readonly json: string;

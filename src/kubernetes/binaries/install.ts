@@ -27,7 +27,7 @@ export interface InstallOptions extends Omit<DownloadOptions, 'bytesMax'> {
   readonly onRelease?: (release: Release) => void;
 }
 
-export interface Installation {
+interface Installation {
   readonly directory: string;
   /** False if the release was already installed. */
   readonly isNew: boolean;

@@ -14,7 +14,7 @@ import type { KubernetesOptions } from '../types.js';
 import { waitFor } from '../wait.js';
 import { readRevision } from './store-mirror.js';
 
-export interface ControllerPrograms {
+interface ControllerPrograms {
   readonly manager: string;
   readonly scheduler: string;
 }

@@ -1,7 +1,7 @@
 /** Builds the Event objects that `kubectl describe pod` shows. */
 import type { Pod } from './objects.js';
 
-export interface EventDetails {
+interface EventDetails {
   readonly source: { readonly component: string; readonly host?: string };
   readonly type?: 'Normal' | 'Warning';
   readonly reason: string;

@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../runtime/clock.js';
 
 export type Task = () => Promise<void>;
 
-export interface WorkQueueOptions {
+interface WorkQueueOptions {
   readonly clock: Clock;
   /** Returns what to do for an object in its current state. */
   readonly plan: (uid: string) => readonly Task[];

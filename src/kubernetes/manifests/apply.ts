@@ -17,7 +17,7 @@ import { explainOverflow, invalidManifest, type Manifest } from './manifest.js';
 const EXTENSION_GROUPS = ['admissionregistration.k8s.io', 'apiregistration.k8s.io'];
 
 /** Manifests in the order of their creation. */
-export interface ManifestStages {
+interface ManifestStages {
   /** CRDs precede the controllers, because the real garbage collector looks for new kinds only every 30 seconds. */
   readonly definitions: readonly Manifest[];
   /** Namespaces, and then the other objects in the order of their files. */

@@ -59,14 +59,14 @@ export interface ApplierStorage extends MvccStorage, AlarmStorage, LeaseStorage,
 }
 
 /** The part of the member table that the applier uses: requests that update it without a configuration change. */
-export interface ApplierMembers {
+interface ApplierMembers {
   readonly clusterVersion: string | undefined;
   applyAttributes(body: Uint8Array): void;
   applyClusterVersion(body: Uint8Array): void;
   applyDowngrade(body: Uint8Array): void;
 }
 
-export interface ApplierOptions {
+interface ApplierOptions {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   /** --quota-backend-bytes. 0 means the default, a negative number no quota. */
@@ -81,7 +81,7 @@ export interface ApplierOptions {
 }
 
 /** A key space that is already in memory, after a checkpoint restore or a state transfer. */
-export interface LoadedKeySpace {
+interface LoadedKeySpace {
   readonly mvcc: Mvcc;
   readonly attachments: Attachments;
   /** The content of the lease table; undefined to read it from the store. */

@@ -21,7 +21,7 @@ export type HashedTable = (typeof BEFORE_RECORDS | typeof AFTER_RECORDS)[number]
 type Pairs = readonly (readonly [key: Uint8Array, value: Uint8Array])[];
 
 /** The part of the state store that the hash reads. */
-export interface HashedStorage extends Pick<MvccStorage, 'scanRecords'> {
+interface HashedStorage extends Pick<MvccStorage, 'scanRecords'> {
   list(table: HashedTable): Pairs;
 }
 

@@ -47,7 +47,7 @@ export interface Layer {
 const CORRUPT: Reply = { error: EtcdErrorCode.Corrupt };
 const NO_SPACE: Reply = { error: EtcdErrorCode.NoSpace };
 
-export interface StoreParts {
+interface StoreParts {
   readonly mvcc: Mvcc;
   readonly background: Background;
   readonly leases: LeaseLookup;

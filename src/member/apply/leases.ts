@@ -16,7 +16,7 @@ import type { ApplyContext, Reply } from './reply.js';
 
 export type LeaseGrantRequest = Message<'etcdserverpb.LeaseGrantRequest'>;
 export type LeaseRevokeRequest = Message<'etcdserverpb.LeaseRevokeRequest'>;
-export type LeaseCheckpointRequest = Message<'etcdserverpb.LeaseCheckpointRequest'>;
+type LeaseCheckpointRequest = Message<'etcdserverpb.LeaseCheckpointRequest'>;
 
 export class LeaseStore {
   readonly #mvcc: Mvcc;

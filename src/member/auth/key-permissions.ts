@@ -16,7 +16,7 @@ import type { RequestOp, TxnRequest } from '../../wire/txn.js';
 import type { AuthStore } from './auth-store.js';
 
 /** Looks up the keys of leases. */
-export interface LeaseKeys {
+interface LeaseKeys {
   /** Returns the keys attached to a lease, in no particular order. Empty for an unknown lease. */
   keysOf(leaseId: bigint): readonly Uint8Array[];
 }

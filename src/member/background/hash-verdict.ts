@@ -15,7 +15,7 @@ export interface HashResult {
   readonly currentRevision: number;
 }
 
-export interface HashComparison {
+interface HashComparison {
   readonly self: MemberId;
   readonly own: HashResult;
   /** The hash of every other member at `own.revision`; undefined if that member did not provide it. */

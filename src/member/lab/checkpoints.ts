@@ -30,7 +30,7 @@ const RESTORED_TABLES = ['cluster', 'lease', 'alarm', 'auth', 'authUsers', 'auth
 type CheckpointTable = (typeof RESTORED_TABLES)[number] | 'members';
 
 /** The part of the state store that checkpoints use. */
-export interface CheckpointStorage {
+interface CheckpointStorage {
   get(table: 'lab', key: Uint8Array): Uint8Array | undefined;
   put(table: CheckpointTable | 'lab', key: Uint8Array, value: Uint8Array): void;
   delete(table: CheckpointTable | 'lab', key: Uint8Array): void;
@@ -42,7 +42,7 @@ export interface KeySpaceRevisions {
   readonly compactRevision: number;
 }
 
-export interface Checkpoint extends KeySpaceRevisions {
+interface Checkpoint extends KeySpaceRevisions {
   readonly session: bigint;
   readonly number: number;
   isProvisional: boolean;
@@ -50,13 +50,13 @@ export interface Checkpoint extends KeySpaceRevisions {
   logins?: readonly Login[];
 }
 
-export interface RestoredCheckpoint extends Checkpoint {
+interface RestoredCheckpoint extends Checkpoint {
   /** The remaining time of the leases in milliseconds. */
   readonly timesLeft: ReadonlyMap<bigint, number>;
 }
 
 /** The outcome of a request. */
-export interface Outcome {
+interface Outcome {
   readonly checkpoint?: Checkpoint;
   /** Set after a restore of the small tables. The caller must roll back the key space. */
   readonly restored?: RestoredCheckpoint;

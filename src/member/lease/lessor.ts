@@ -29,7 +29,7 @@ export interface LeaseStorage {
   list(table: 'lease'): [key: Uint8Array, value: Uint8Array][];
 }
 
-export interface LessorOptions {
+interface LessorOptions {
   readonly storage: LeaseStorage;
   readonly minimumTtlSeconds: number;
   /** Whether checkpoints are stored. etcd does so from cluster version 3.6 on. */
@@ -39,7 +39,7 @@ export interface LessorOptions {
 }
 
 /** The result of a LeaseTimeToLive request. */
-export interface TimeToLive {
+interface TimeToLive {
   /** Seconds, truncated toward zero; -1 from one second after the expiry. */
   readonly remainingSeconds: number;
   readonly grantedSeconds: number;
@@ -47,7 +47,7 @@ export interface TimeToLive {
   readonly slots: readonly number[];
 }
 
-export interface DueCheckpoint {
+interface DueCheckpoint {
   readonly id: bigint;
   readonly remainingTtlSeconds: number;
 }

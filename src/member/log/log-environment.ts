@@ -53,7 +53,7 @@ export interface LogMeta {
 }
 
 /** The changes of one commit besides the meta value. */
-export interface LogChanges {
+interface LogChanges {
   /** The indexes of existing entries to remove first. */
   readonly remove: readonly number[];
   /** The entries to append, ascending, starting right after those that are left. */

@@ -15,7 +15,7 @@ import { TermRuns } from './term-runs.js';
 import { WaitingRecords } from './waiting-records.js';
 
 /** A batch of entries to be moved to LMDB. */
-export interface LogBatch {
+interface LogBatch {
   readonly entries: readonly Entry[];
   /** The index up to which LMDB will have the log. */
   readonly lastIndex: number;

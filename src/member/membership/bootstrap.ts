@@ -12,7 +12,7 @@ import { encode } from '../../wire/schema.js';
 import { ConfChangeType, type ConfState, type Entry, EntryType, type HardState, NO_MEMBER } from '../raft/types.js';
 import { encodeMemberRecord } from './member-record.js';
 
-export interface BootstrapMember {
+interface BootstrapMember {
   readonly id: bigint;
   readonly name: string;
   readonly peerUrls: readonly string[];

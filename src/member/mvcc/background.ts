@@ -23,7 +23,7 @@ interface ScheduledCompaction {
 }
 
 /** A hash computation in progress. */
-export interface SlicedHash<Result> {
+interface SlicedHash<Result> {
   /** Hashes up to `recordsMax` records. Returns the result after the last slice. */
   step(recordsMax: number): Result | undefined;
 }

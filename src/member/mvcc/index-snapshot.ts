@@ -42,7 +42,7 @@ export interface LeasedKeys {
 }
 
 /** The revisions that an index snapshot represents. */
-export interface IndexSnapshotRevisions {
+interface IndexSnapshotRevisions {
   /** The snapshot includes all changes up to this revision. */
   readonly revision: number;
   /** The snapshot omits the records that compactions up to this revision have removed. */

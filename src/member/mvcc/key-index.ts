@@ -27,7 +27,7 @@ export interface Selection {
 }
 
 /** A change in the history of a range. */
-export interface Change {
+interface Change {
   readonly main: number;
   readonly sub: number;
   readonly tombstone: boolean;

@@ -29,7 +29,7 @@ import {
 } from './storage.js';
 
 /** Receives changes to the key space as they are made. Not called for records that are read at startup. */
-export interface ChangeListener {
+interface ChangeListener {
   /**
    * Called for each change of the current write, in order. `record` is the stored record; that of a tombstone only has
    * the key. It is a view and only valid during the call.

@@ -9,7 +9,7 @@ import type { MvccStorage, RecordVisitor, Revision } from './storage.js';
 const SLICE_BYTES_MAX = 1 << 20;
 
 /** `value` is valid during the call only; the store must not be changed meanwhile. */
-export type WalkVisitor = (...record: Parameters<RecordVisitor>) => void;
+type WalkVisitor = (...record: Parameters<RecordVisitor>) => void;
 
 export class RecordWalk {
   readonly #storage: Pick<MvccStorage, 'scanRecords'>;

@@ -31,19 +31,19 @@ export interface LeaseLookup {
   has(id: bigint): boolean;
 }
 
-export interface PutOutcome {
+interface PutOutcome {
   readonly revision: number;
   /** A copy of the previous record, if it was requested and exists. */
   readonly prevKv: Uint8Array | undefined;
 }
 
-export interface DeleteOutcome {
+interface DeleteOutcome {
   readonly revision: number;
   readonly deleted: number;
   readonly prevKvs: readonly Uint8Array[];
 }
 
-export interface TxnOutcome {
+interface TxnOutcome {
   readonly revision: number;
   /** Undefined if no client waits for the response, or if it is too large. */
   readonly result: TxnResult | undefined;

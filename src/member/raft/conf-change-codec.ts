@@ -24,7 +24,7 @@ import {
 } from './types.js';
 
 /** raftpb.ConfChange. `context` of length 0 is not written. */
-export interface ConfChangeV1 {
+interface ConfChangeV1 {
   readonly id: bigint;
   readonly type: ConfChangeType;
   readonly nodeId: MemberId;
@@ -32,7 +32,7 @@ export interface ConfChangeV1 {
 }
 
 /** A decoded conf change entry of either version: the change for Raft, and the id and context for the member. */
-export interface DecodedConfChange {
+interface DecodedConfChange {
   readonly id: bigint;
   readonly change: ConfChange;
   readonly context: Uint8Array;

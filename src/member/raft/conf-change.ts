@@ -20,7 +20,7 @@ import {
   NO_MEMBER,
 } from './types.js';
 
-export type ConfChangeResult =
+type ConfChangeResult =
   | { readonly ok: true; readonly config: ConfState }
   | { readonly ok: false; readonly reason: string };
 

@@ -28,7 +28,7 @@ import {
 } from './types.js';
 
 /** A read that is postponed until the leader has committed an entry of its own term. */
-export interface PendingRead {
+interface PendingRead {
   readonly from: MemberId;
   readonly context: number;
 }

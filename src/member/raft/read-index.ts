@@ -11,7 +11,7 @@
 import { assert } from '../../base/assert.js';
 import type { MemberId } from './types.js';
 
-export interface PendingRead {
+interface PendingRead {
   readonly position: number;
   /** The requesting member and its context, for the response. */
   readonly from: MemberId;

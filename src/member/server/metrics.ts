@@ -27,7 +27,7 @@ import type { Scheduler } from './scheduler.js';
 const SLOW_APPLY_MS = 100;
 
 /** The parts of the member from which the gauges are read. */
-export interface MetricSources {
+interface MetricSources {
   readonly open: OpenMember;
   readonly proposals: Proposals;
   readonly reads: Reads;

@@ -11,7 +11,7 @@ import type { IndexSnapshotRef } from './index-snapshot-file.js';
 import { getUint64, setUint64, viewOf } from './numbers.js';
 import { APPLIED_KEY, CHECKSUM_BYTES, seal, unseal } from './tables.js';
 
-export interface Applied {
+interface Applied {
   /** The last entry whose effects are in the state. */
   readonly index: number;
   readonly term: number;

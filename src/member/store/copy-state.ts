@@ -6,7 +6,7 @@ import { lmdbDisk, lmdbDiskUnsynced } from './lmdb-disk.js';
 import { encodeStamp, type Stamp } from './stamp.js';
 import { STAMP_KEY } from './tables.js';
 
-export interface CopyStateOptions {
+interface CopyStateOptions {
   /** The state's directory. Nothing may be written to it meanwhile. */
   readonly from: string;
   /** The directory to create. */

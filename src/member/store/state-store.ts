@@ -93,7 +93,7 @@ export interface CommitLimits {
 export type CommitObserver = (deleteMs: number, putMs: number, commitMs: number) => void;
 
 /** Called after every commit with the keys of the tree that existed before and were changed or removed. */
-export type CommitListener = (keys: readonly Uint8Array[]) => void;
+type CommitListener = (keys: readonly Uint8Array[]) => void;
 
 interface SmallChange {
   readonly treeKey: Uint8Array;

@@ -31,7 +31,7 @@ export interface CheckVisitor {
   leaf(leaf: Leaf): void;
 }
 
-export interface CheckResult {
+interface CheckResult {
   /** Undefined if the file is not a bbolt database. */
   readonly meta: Meta | undefined;
   /** One line per problem, at most 100. Empty if the database is valid. */

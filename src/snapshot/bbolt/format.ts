@@ -49,7 +49,7 @@ export interface ByteSource {
   read(offset: number, length: number): Uint8Array;
 }
 
-export interface PageHeader {
+interface PageHeader {
   readonly id: number;
   readonly flags: number;
   readonly count: number;

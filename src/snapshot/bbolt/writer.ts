@@ -26,7 +26,7 @@ const CHUNK_BYTES = 256 << 10;
 const FREELIST_PAGE = 2;
 const TXID = 1n;
 
-export interface FinishedDatabase {
+interface FinishedDatabase {
   /** Both meta pages. They belong at the start of the file, before everything that was written. */
   readonly head: Uint8Array;
   /** The length of the entire database. */

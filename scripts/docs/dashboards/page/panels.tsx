@@ -17,7 +17,7 @@ import { BigValue, TimeSeries, type UPlotConfigBuilder, useTheme2 } from '@grafa
 import type { Panel } from '../../../../test/support/dashboards.js';
 import type { Series, View } from '../view.js';
 
-export interface PanelProps {
+interface PanelProps {
   readonly view: View;
   readonly panel: Panel;
   readonly series: readonly Series[];

@@ -23,7 +23,7 @@ export interface GroupResult {
   readonly failures: readonly { readonly row: string; readonly message: string }[];
 }
 
-export interface GroupResults extends Results {
+interface GroupResults extends Results {
   readonly groups: readonly GroupResult[];
 }
 

@@ -2,7 +2,7 @@
 import { cpuMicros, readResidentBytes } from '../../../load/processes.js';
 import type { Target } from '../target.js';
 
-export interface Usage<Result> {
+interface Usage<Result> {
   readonly result: Result;
   readonly cpuMs: number;
   readonly seconds: number;

@@ -9,7 +9,7 @@ import { countErrors, describeGoal, findMedian, findShortfalls, type Goal, type 
 import type { BenchProgram } from '../programs.js';
 import type { MeasuredCell, Results } from '../runner.js';
 
-export interface Machine {
+interface Machine {
   readonly cpus: number;
   readonly cpuModel: string;
   readonly memoryBytes: number;

@@ -30,7 +30,7 @@ export interface MirrorOptions extends Origin {
   readonly log: Log;
 }
 
-export interface MirrorResult {
+interface MirrorResult {
   /** The source's revision at which both clusters were compared and found equal. */
   readonly revision: number;
   /** The source's revision after the comparison. It is higher if the source is still being written to. */

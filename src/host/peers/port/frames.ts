@@ -89,7 +89,7 @@ export class FrameEncoder {
 }
 
 /** Handles a frame. `payload` is valid only during the call. */
-export type FrameHandler = (kind: number, aux: number, id: number, payload: Uint8Array) => void;
+type FrameHandler = (kind: number, aux: number, id: number, payload: Uint8Array) => void;
 
 /** Splits a byte stream into frames. It copies only a frame that spans several chunks. */
 export class FrameDecoder {
