@@ -34,6 +34,8 @@ test("the Go operator example passes the guide's commands, go vet, and with the 
   await installPackage(bin, 'module');
   symlinkSync(join(bin, 'node_modules/kvorum/dist/lib/src/cli/main.js'), join(bin, 'kvorum'));
   Object.assign(project.env, KUBERNETES_ENVIRONMENT, { PATH: [bin, process.env.PATH].join(delimiter) });
+  // `go vet` runs below. `go test` would analyze every dependency again, because its subset of checks is cached separately.
+  project.env.GOFLAGS = `${(await project.run('go env GOFLAGS')).trim()} -vet=off`;
   // The guide's commands are for a project that has only the suite.
   rmSync(join(cwd, 'parallel'), { recursive: true });
   for (const command of listBlocks('sh')) {
