@@ -109,6 +109,8 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
 test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checkstyle', async t => {
   if (requirePeer(t, 'mvn') === undefined) return;
   const project = await FixtureProject.create(t, 'java');
+  // In such short runs, the JVM's optimizing compiler takes more CPU time than it saves.
+  project.env.JAVA_TOOL_OPTIONS = `-XX:TieredStopAtLevel=1 ${process.env.JAVA_TOOL_OPTIONS ?? ''}`;
   const elsewhere = temporaryDirectory(t);
   await installPackage(elsewhere, 'module');
   project.env.KVORUM_BIN = join(elsewhere, 'node_modules/kvorum/dist/lib/src/cli/main.js');
