@@ -35,7 +35,9 @@ function buildAddon(cwd: string): void {
   const cFiles = [...['mdb.c', 'midl.c', 'chacha8.c'].map(name => join(core, name)), join(lz4, 'lz4.c')];
   const cppFiles = readFileSync(join(LMDB, 'binding.gyp'), 'utf8').match(/src\/[\w-]+\.cpp/g) ?? [];
   run(['gcc', ...flags, '-c', ...cFiles], { cwd });
-  run(['g++', '-std=gnu++17', ...flags, '-c', ...cppFiles.map(name => join(LMDB, name))], { cwd });
+  // One translation unit, because the headers that the files share take most of the time.
+  const sources = cppFiles.flatMap(name => ['-include', join(LMDB, name)]);
+  run(['g++', '-std=gnu++17', ...flags, ...sources, '-c', '-x', 'c++', '-o', 'addon.o', '/dev/null'], { cwd });
   const objects = readdirSync(cwd);
   mkdirSync(join(cwd, 'build', 'Release'), { recursive: true });
   run(['g++', '-shared', '-o', join('build', 'Release', 'lmdb.node'), ...objects], { cwd });
