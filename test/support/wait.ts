@@ -1,6 +1,6 @@
 /** Waits with a deadline. They use the real clock, so they also work in a test that fakes timers. */
 import { inspect } from 'node:util';
-import { sleep } from '../../src/runtime/clock.js';
+import { sleep, TIMER_MS_MAX, type Timer } from '../../src/runtime/clock.js';
 import { realClock } from '../../src/runtime/real-clock.js';
 import { HANG_TIMEOUT_MS } from './timeouts.js';
 
@@ -76,13 +76,16 @@ export async function withDeadline<Value>(
   awaited: string | (() => string),
   { timeoutMs = HANG_TIMEOUT_MS }: WaitOptions = {},
 ): Promise<Value> {
-  const finished = new AbortController();
-  const deadline = sleep(realClock, timeoutMs, { signal: finished.signal }).then(() => TIMED_OUT);
+  // Not `sleep` with a signal: each abort creates an error with a stack trace, and some tests wait for every message.
+  let timer: Timer | undefined;
+  const deadline = new Promise(resolve => {
+    timer = realClock.setTimeout(() => resolve(TIMED_OUT), Math.min(timeoutMs, TIMER_MS_MAX));
+  });
   try {
     const result = await Promise.race([promise, deadline]);
     if (result !== TIMED_OUT) return result as Value;
   } finally {
-    finished.abort();
+    timer?.close();
   }
   // Thrown here and not in the timer, so that the stack trace has the caller.
   throw new Error(`timed out after ${timeoutMs} ms waiting for ${typeof awaited === 'string' ? awaited : awaited()}`);
