@@ -260,7 +260,8 @@ export function rstStreamFrame(streamId: number, code: number): Uint8Array {
 
 /** Encodes fields as HPACK literals without indexing. */
 export function block(fields: Fields): number[] {
-  return fields.flatMap(([name, value]) => [0, ...literal(name), ...literal(value)]);
+  // flatMap would copy the bytes one by one.
+  return ([] as number[]).concat(...fields.map(([name, value]) => [0].concat(literal(name), literal(value))));
 }
 
 export function literal(value: string): number[] {
@@ -277,7 +278,7 @@ export function uint32(value: number): number[] {
 }
 
 export function octets(value: string): Uint8Array {
-  return Uint8Array.from(value, character => character.charCodeAt(0));
+  return new Uint8Array(Buffer.from(value, 'latin1'));
 }
 
 export function text(bytes: ArrayLike<number>): string {

@@ -53,16 +53,15 @@ async function runCase(t: TestContext, { before = [], send, expect, limits, late
 /** Starts a server that rejects every call on its headers and lets the request stay open afterward. */
 async function listen(t: TestContext, isSecure: boolean, limits: Partial<Http2Limits> = {}): Promise<string> {
   const { cert, key } = (await certificates()).of.server;
-  const handshakes = createServer({ cert, key, ALPNProtocols: ['h2'] }, socket => {
-    listener.attach(socket, 'h2', undefined);
-  });
+  const attach = (socket: Socket): void => void listener.attach(socket, 'h2', undefined);
+  const handshakes = isSecure && createServer({ cert, key, ALPNProtocols: ['h2'] }, attach);
   const listener = createGrpcListener({
     service: call => {
       call.end(UNIMPLEMENTED, '');
       return NOOP_LISTENER;
     },
     limits: { earlyEndTimeoutMs: 60_000, ...limits },
-    ...(isSecure ? { encrypt: (socket: Socket) => void handshakes.emit('connection', socket) } : {}),
+    ...(handshakes ? { encrypt: (socket: Socket) => void handshakes.emit('connection', socket) } : {}),
   });
   const { port } = await listener.listen('127.0.0.1', 0);
   t.after(() => listener.close(0));

@@ -19,7 +19,8 @@ export function generateBytes(prng: Prng): Buffer {
   );
   // Around the length at which YAML needs an explicit key.
   const repeats = prng.nextBelow(30) === 0 ? 100 + prng.nextBelow(1_000) : 1;
-  return Buffer.concat(Array.from({ length: repeats }, () => parts).flat());
+  const unit = Buffer.concat(parts);
+  return Buffer.alloc(repeats * unit.length, unit);
 }
 
 /** Returns up to `count` entries with distinct keys, in key order. */

@@ -29,6 +29,7 @@ m:
 
 for (const [syntax, file] of Object.entries(FILES)) {
   test(`an invisible character at any position of ${syntax} changes no key and no structure silently`, async () => {
+    const expected = await parse(file);
     for (const character of CHARACTERS) {
       for (let at = 0; at <= file.length; at++) {
         // The character is inserted, or takes the place of white space.
@@ -39,7 +40,7 @@ for (const [syntax, file] of Object.entries(FILES)) {
           const { keys, warnings } = await tryParse(changed);
           if (keys === undefined || warnings.length > 0) continue;
           const restored = Object.entries(keys).map(([key, value]) => [key, value.replaceAll(character, '')]);
-          assert.deepEqual(Object.fromEntries(restored), await parse(file), JSON.stringify(changed));
+          assert.deepEqual(Object.fromEntries(restored), expected, JSON.stringify(changed));
         }
       }
     }
