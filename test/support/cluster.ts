@@ -25,8 +25,8 @@ export function withTestDefaults<Options extends ClusterOptions>(options: Option
 }
 
 /**
- * Shares one cluster between the tests of a file or suite, with a reset before each. A reset takes a tenth of the CPU
- * time of a start, so tests that need no options of their own use this function.
+ * Shares one cluster between the tests of a file or suite, with a reset before each. That saves CPU time from about
+ * five tests on. The saving is small, because a new cluster reuses the threads of a closed one.
  */
 export function useTestCluster(options: UseClusterOptions = {}): FixtureGetters {
   return useCluster(withTestDefaults(options));
