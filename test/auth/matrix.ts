@@ -16,7 +16,7 @@ import type { Outcome } from '../support/differential.js';
 import type { Message } from '../support/messages.js';
 import type { Request, ServerGroup } from './server-group.js';
 
-export const PERMISSION = { read: 0, write: 1, readWrite: 2 } as const;
+const PERMISSION = { read: 0, write: 1, readWrite: 2 } as const;
 const RANGE_TO_END = bytes('\0');
 
 /** The permissions of each role: type, key and range end (none for a single key). */
@@ -136,7 +136,7 @@ const KEYS: readonly (readonly [string, bigint?])[] = [
 ];
 
 /** The leader keys of the elections that root has won, by election name and server. */
-export type LeaderKeys = ReadonlyMap<string, readonly Message[]>;
+type LeaderKeys = ReadonlyMap<string, readonly Message[]>;
 
 /** Resets the keys, leases and elections, whatever the previous actor has changed. */
 export async function resetData(servers: ServerGroup): Promise<LeaderKeys> {
@@ -365,6 +365,6 @@ function grant([permType, key, end]: readonly [number, string, string?]): Messag
   return { permType, key: bytes(key), ...(end === undefined ? {} : { range_end: bytes(end) }) };
 }
 
-export function bytes(text: string): Buffer {
+function bytes(text: string): Buffer {
   return Buffer.from(text, 'latin1');
 }

@@ -1,7 +1,7 @@
 /** Generates command lines and transactions for etcdctl, with the words and flag values that parsers get wrong. */
 import { Prng } from '../../src/base/prng.js';
 
-export interface GeneratedCommand {
+interface GeneratedCommand {
   readonly args: readonly string[];
   readonly input: Buffer;
 }

@@ -2,7 +2,7 @@
 import { type Channel, type ClientStream, type EtcdClient, EtcdError, GrpcCode, type StreamListener } from 'kvorum';
 import { withChannel } from './servers.js';
 
-export interface DisconnectableClient {
+interface DisconnectableClient {
   readonly client: EtcdClient;
   /** Ends every stream with Unavailable. New streams wait for `reconnect`. */
   disconnect(): void;

@@ -6,7 +6,7 @@ import { startRelay } from '../support/relay.js';
 import { eventually } from '../support/wait.js';
 import { connectTestClient, nextEvent, waitForWriteError } from './servers.js';
 
-export interface ServerWithLearner {
+interface ServerWithLearner {
   readonly voter: string;
   readonly learner: string;
 }

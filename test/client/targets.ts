@@ -49,7 +49,7 @@ let targets: Readonly<Record<string, TargetSettings>> = {
   'kvorum, in process': { server: 'kvorum', isInProcess: true },
 };
 
-export type Case = (target: Target) => Promise<void>;
+type Case = (target: Target) => Promise<void>;
 
 /** Runs the cases sequentially against every target. Each target has its own server, so the targets run concurrently. */
 export function againstEveryTarget(cases: Readonly<Record<string, Case>>): void {

@@ -15,14 +15,14 @@ export interface KeyValuePair {
   readonly version: number;
 }
 
-export interface RangeOptions {
+interface RangeOptions {
   readonly rangeEnd?: string;
   readonly revision?: number;
   readonly limit?: number;
   readonly minModRevision?: number;
 }
 
-export interface RangeResponse {
+interface RangeResponse {
   readonly revision: number;
   readonly pairs: readonly KeyValuePair[];
   readonly more: boolean;

@@ -61,7 +61,7 @@ const WARNINGS_SHOWN = 10;
 const WARNING_CHARACTERS = 400;
 
 /** A ledger violation or a failed restart; `cause` says which. `root` contains the files kept for debugging. */
-export class CycleFailed extends Error {
+class CycleFailed extends Error {
   override readonly name = 'CycleFailed';
   readonly root: string;
 

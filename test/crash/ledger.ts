@@ -30,7 +30,7 @@ export interface Version {
 }
 
 /** A linearizable read of one key. */
-export interface Read {
+interface Read {
   readonly key: string;
   readonly floor: number;
   readonly revision: number;

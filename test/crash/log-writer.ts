@@ -23,7 +23,7 @@ export interface Operation {
   readonly compactTo: number;
 }
 
-export const stamp: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: FORMAT_VERSION };
+const stamp: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: FORMAT_VERSION };
 const confState: ConfState = { voters: [0xa1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 /** Small, so that the files are reused many times in a second. */
 const WAL_FILE_BYTES = 64 << 10;

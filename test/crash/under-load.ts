@@ -15,7 +15,7 @@ import { Ledger } from './ledger.js';
 import { DEFAULT_LOAD, LedgerClient } from './ledger-client.js';
 import { verify } from './verify.js';
 
-export interface LoadContext {
+interface LoadContext {
   readonly cluster: Cluster;
   readonly load: LedgerClient;
   readonly prng: Prng;

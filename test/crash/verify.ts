@@ -29,7 +29,7 @@ export class LedgerViolation extends Error {
   override readonly name = 'LedgerViolation';
 }
 
-export interface VerifyResult {
+interface VerifyResult {
   readonly revision: number;
   /** Unknown writes that turned out to be in the store. */
   readonly resolved: number;

@@ -36,7 +36,7 @@ export const RUNNERS: Readonly<Record<string, { program: string; flags: readonly
 const GIVEN = ['cluster', 'client', 'endpoints'];
 const IMPORTED = ['startCluster', 'connect'];
 
-export interface Outcome {
+interface Outcome {
   readonly code: number | null;
   readonly output: string;
 }

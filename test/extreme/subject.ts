@@ -13,7 +13,7 @@ import { describeMessage, encodeMessage, type Message } from '../support/message
 import { eventually } from '../support/wait.js';
 
 export const QUOTA_BYTES = 48 << 20;
-export const ALL_KEYS = { key: '\0', range_end: '\0' };
+const ALL_KEYS = { key: '\0', range_end: '\0' };
 
 /** A healthy cluster never responds with these codes. */
 const OUTAGES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded, GrpcCode.Canceled];

@@ -39,7 +39,7 @@ export const GET_FIELDS: Fields = POST.map(([name, value]) => [name, name === ':
 export const COMPLETE_REQUEST = headersFrame(1, true);
 export const OPEN_REQUEST = headersFrame(1, false);
 export const POST_BLOCK = block(POST);
-export const HALF = POST_BLOCK.length >> 1;
+const HALF = POST_BLOCK.length >> 1;
 export const PARTIAL_HEADERS = frame(FrameType.Headers, Flag.EndStream, 1, POST_BLOCK.slice(0, HALF));
 export const continuation = (flags: number, streamId = 1, payload: number[] = POST_BLOCK.slice(HALF)): Uint8Array =>
   frame(FrameType.Continuation, flags, streamId, payload);
@@ -82,7 +82,7 @@ export function run({ name, send, expect, before, limits, later }: Case): void {
   });
 }
 
-export function expectResponse(peer: Peer): void {
+function expectResponse(peer: Peer): void {
   const frames = peer.frames().filter(({ type, streamId }) => streamId === 1 && type !== FrameType.WindowUpdate);
   assert.deepEqual(
     frames.map(({ type }) => type),

@@ -277,7 +277,7 @@ export function uint32(value: number): number[] {
   return [(value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255];
 }
 
-export function octets(value: string): Uint8Array {
+function octets(value: string): Uint8Array {
   return new Uint8Array(Buffer.from(value, 'latin1'));
 }
 

@@ -21,7 +21,7 @@ import type { EtcdBinaries } from '../support/etcd.js';
 import { startKvorumServer, startServer } from '../support/server.js';
 import { ETCDCTL_TIMEOUT_FLAGS, SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
-export interface RoundTrip {
+interface RoundTrip {
   readonly binaries: EtcdBinaries;
   readonly directory: string;
   readonly keys: number;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { parseKeyFile } from '../../src/key-file/format/parse.js';
 
 /** The result of reading a file that is named `f`. */
-export interface Outcome {
+interface Outcome {
   /** The keys with their values as text, unless the file was rejected. */
   readonly keys?: Record<string, string>;
   readonly warnings: readonly string[];

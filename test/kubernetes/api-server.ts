@@ -20,7 +20,7 @@ import type { Guard, Ledger, Operation, WriteRecord } from './ledger.js';
 import { type KeyRange, type KeyValue, prefixRange } from './records.js';
 import type { Listing } from './reflector.js';
 
-export interface ApiServerOptions {
+interface ApiServerOptions {
   readonly name: string;
   /** The preferred endpoint comes first. */
   readonly connections: readonly EtcdConnection[];
@@ -33,7 +33,7 @@ export interface ApiServerOptions {
 
 export const KINDS = ['configmaps', 'deployments', 'endpoints', 'events', 'leases', 'pods'] as const;
 export const REGISTRY = '/registry/';
-export const LIST_PAGE_MAX = 500;
+const LIST_PAGE_MAX = 500;
 
 /** Returns the number of object names for a kind. The first kind has more than one page. */
 const nameCount = (kind: string) => (kind === 'configmaps' ? 1_300 : 60);

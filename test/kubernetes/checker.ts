@@ -22,7 +22,7 @@ export interface Recording {
   readonly lagging: readonly string[];
 }
 
-export interface Report {
+interface Report {
   readonly violations: readonly Violation[];
   /** How much was checked. A run with low counts proves little. */
   readonly counts: Readonly<Record<string, number>>;

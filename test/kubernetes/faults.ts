@@ -24,7 +24,7 @@ const DOWN_MS = { min: 50, max: 2_500 } as const;
 /** After three election timeouts without a leader, streams that require one are closed. */
 const ISOLATED_MS = { min: 200, max: 6_000 } as const;
 
-export interface FaultCounts {
+interface FaultCounts {
   kills: number;
   isolations: number;
 }

@@ -102,7 +102,7 @@ export class History {
 }
 
 /** Groups events by revision. */
-export function byRevision(events: readonly WatchEvent[]): WatchEvent[][] {
+function byRevision(events: readonly WatchEvent[]): WatchEvent[][] {
   const groups: WatchEvent[][] = [];
   for (const event of events) {
     const last = groups.at(-1);

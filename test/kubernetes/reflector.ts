@@ -27,7 +27,7 @@ interface Cycle {
   readonly events: WatchEvent[];
 }
 
-export interface ReflectorOptions {
+interface ReflectorOptions {
   readonly name: string;
   readonly range: KeyRange;
   readonly client: WatchClient;

@@ -34,7 +34,7 @@ export interface WatchListener {
   compacted(compactRevision: number): void;
 }
 
-export interface WatchClientOptions {
+interface WatchClientOptions {
   readonly name: string;
   /** The preferred endpoint comes first. */
   readonly connections: readonly EtcdConnection[];

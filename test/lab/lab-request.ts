@@ -2,7 +2,7 @@
 import { request } from 'node:http';
 import { withDeadline } from '../support/wait.js';
 
-export interface LabResponse {
+interface LabResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   /** The parsed JSON body, or undefined for another content type. */

@@ -6,7 +6,7 @@ import type { StreamEvent, TraceEvents } from '../../src/lab/responses.js';
 import type { LabServer } from '../../src/lab/server.js';
 import { withDeadline } from '../support/wait.js';
 
-export interface TraceReader {
+interface TraceReader {
   /** Returns the next event, or undefined at the end of the stream. */
   next(): Promise<StreamEvent<TraceEvents> | undefined>;
   /** Returns the next record. Fails on any other event. */

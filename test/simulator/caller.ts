@@ -15,7 +15,7 @@ const KV_METHODS = {
   Txn: Method.KvTxn,
 } as const;
 
-export interface CallOptions {
+interface CallOptions {
   /** Receives a copy of the response and the epoch of the member that sent it. */
   readonly onResponse?: (reply: Uint8Array, epoch: number) => void;
   /** Receives kvorum's error code, or 0 after a timeout. The call may still have taken effect. */

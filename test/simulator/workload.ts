@@ -25,7 +25,7 @@ import { Snapshots } from './snapshots.js';
 import { withVirtualGlobals } from './virtual-globals.js';
 import { Watchers } from './watchers.js';
 
-export interface Outcome {
+interface Outcome {
   /** Hash of all events. Equal plans have equal hashes. */
   readonly hash: string;
   readonly simulatedMs: number;

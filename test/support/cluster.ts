@@ -7,7 +7,7 @@ import { type FixtureGetters, type UseClusterOptions, useCluster } from 'kvorum/
 import { NO_ELECTIONS } from './timeouts.js';
 import { eventually } from './wait.js';
 
-export interface TestClusterChecks {
+interface TestClusterChecks {
   /**
    * Asserts that all running members have the same HashKV before the cluster is closed. The test must leave the cluster
    * open and without a partition.

@@ -5,14 +5,14 @@ import type { Health } from '../../src/lab/health.js';
 import { type OpenPage, openBrowser, openPage } from './browser.js';
 import { eventually } from './wait.js';
 
-export interface Headline {
+interface Headline {
   readonly level: Health['level'];
   readonly title: string;
   /** The sentences below the title. */
   readonly details: string;
 }
 
-export interface OpenConsole extends OpenPage {
+interface OpenConsole extends OpenPage {
   /** Returns the headline of the Cluster view, or the one that replaces every view while the server is away. */
   readHeadline(): Promise<Headline>;
   /** Waits for a headline of this level whose title and details, joined by a space, match `text`. */

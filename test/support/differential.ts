@@ -44,7 +44,7 @@ export interface Outcome {
   readonly response: Message | undefined;
 }
 
-export interface Divergence {
+interface Divergence {
   readonly seed: number;
   readonly operation: Operation;
   readonly left: Outcome;
@@ -55,7 +55,7 @@ export interface Divergence {
   readonly history: readonly Operation[];
 }
 
-export interface RunResult {
+interface RunResult {
   readonly operations: number;
   /** Count of each error message, with numbers masked. */
   readonly refusals: ReadonlyMap<string, number>;

@@ -8,7 +8,7 @@ import { platform } from '../../src/runtime/platform.js';
 /** The name of Node's compile cache in the temporary directory. */
 export const COMPILE_CACHE = 'node-compile-cache';
 
-export interface DirectoryOptions {
+interface DirectoryOptions {
   /** The start of the directory's name. */
   readonly prefix?: string;
   /** @default the system's temporary directory */

@@ -15,7 +15,7 @@ import { eventually } from './wait.js';
 
 type ExtraOptions = Partial<Pick<SubjectOptions, 'members' | 'flags' | 'kvorumFlags'>>;
 
-export type Scenario = (runner: ScenarioRunner) => Promise<void>;
+type Scenario = (runner: ScenarioRunner) => Promise<void>;
 
 /** Runs the commands of one scenario on one cluster and records their output. */
 export class ScenarioRunner {

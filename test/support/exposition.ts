@@ -1,6 +1,6 @@
 /** A parser for the Prometheus text format of /metrics. */
 
-export interface Family {
+interface Family {
   readonly type: string;
   /** Values by series, written as in the response: `name{label="value",…}`. */
   readonly series: ReadonlyMap<string, number>;

@@ -14,7 +14,7 @@ import {
   type IncomingHttpHeaders,
 } from 'node:http2';
 
-export interface GrpcResult {
+interface GrpcResult {
   /** gRPC status code, 0 = OK. */
   readonly grpcStatus: number;
   /** The status message, percent-decoded as the gRPC protocol requires. */
@@ -26,7 +26,7 @@ export interface GrpcResult {
   readonly trailers: IncomingHttpHeaders;
 }
 
-export interface CallOptions {
+interface CallOptions {
   /** Additional request metadata, with lowercase names. */
   readonly metadata?: Readonly<Record<string, string>>;
   /** Sent as grpc-timeout and also enforced locally, as clients do: the call then fails with DeadlineExceeded (4). */

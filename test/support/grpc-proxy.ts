@@ -4,7 +4,7 @@ import { temporaryDirectory } from './directory.js';
 import type { EtcdBinaries } from './etcd.js';
 import { startServer } from './server.js';
 
-export interface GrpcProxy extends AsyncDisposable {
+interface GrpcProxy extends AsyncDisposable {
   readonly endpoint: string;
 }
 

@@ -46,7 +46,7 @@ export function run<Store extends SubjectStore>(subject: KvSubject<Store>, op: M
   return read(reply, response);
 }
 
-export function read(reply: Reply, response: string): Message | string {
+function read(reply: Reply, response: string): Message | string {
   if ('error' in reply) return etcdErrorName(reply.error);
   assert.ok('ok' in reply, 'the reply must not be deferred');
   return decodeMessage(response, reply.ok);

@@ -9,7 +9,7 @@ import { packageRoot } from './package-root.js';
 import { requirePeer } from './peers.js';
 import { startServer } from './server.js';
 
-export interface NginxOptions {
+interface NginxOptions {
   /** The server's address: `http://host:port`, or `https://host:port`, to which nginx presents a client certificate. */
   readonly upstream: string;
   /** Terminates TLS, and requires a client certificate. */
@@ -18,7 +18,7 @@ export interface NginxOptions {
   readonly directives?: readonly string[];
 }
 
-export interface Nginx extends AsyncDisposable {
+interface Nginx extends AsyncDisposable {
   readonly endpoint: string;
 }
 

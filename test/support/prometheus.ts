@@ -5,13 +5,13 @@ import { freePorts } from '../../src/host/endpoint/ports.js';
 import { type RunningCommand, runCommand } from './command.js';
 import { startServer } from './server.js';
 
-export interface Sample {
+interface Sample {
   readonly metric: Readonly<Record<string, string>>;
   readonly value: number;
 }
 
 /** One series of a panel: its labels, and [seconds, value] pairs in time order. */
-export interface Line {
+interface Line {
   readonly metric: Readonly<Record<string, string>>;
   readonly points: readonly (readonly [number, number])[];
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
 
-export interface Relay {
+interface Relay {
   readonly endpoint: string;
   /** The number of connections that were passed on. */
   readonly connections: number;

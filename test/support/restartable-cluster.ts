@@ -17,7 +17,7 @@ export interface RestartableCluster {
 }
 
 /** Auth settings, passed to kvorum as options and to etcd as flags. */
-export interface AuthSettings {
+interface AuthSettings {
   readonly bcryptCost?: number;
   readonly authToken?: string;
 }

@@ -14,7 +14,7 @@ export interface ReadyLine {
   readonly [field: string]: unknown;
 }
 
-export interface KvorumServer {
+interface KvorumServer {
   readonly command: RunningCommand;
   readonly ready: ReadyLine;
   /** The members' client URLs. */

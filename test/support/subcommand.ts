@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import type { Printer } from '../../src/cli/terminal/printer.js';
 
-export interface SubcommandResult {
+interface SubcommandResult {
   readonly code: number;
   /** Standard output as bytes. `out` is the same as text. */
   readonly bytes: Buffer;

@@ -2,7 +2,7 @@
 import type { Disk, EnvironmentOptions } from '../../src/member/store/disk.js';
 
 /** `what` is `files` for a file write. Otherwise it names the environment whose commit has begun. */
-export type BeforeWrite = (what: 'files' | EnvironmentOptions['what']) => void;
+type BeforeWrite = (what: 'files' | EnvironmentOptions['what']) => void;
 
 export function watchedDisk(disk: Disk, beforeWrite: BeforeWrite): Disk {
   return {

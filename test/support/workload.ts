@@ -4,7 +4,7 @@
  */
 import { connect, type EtcdClient, EtcdError } from 'kvorum';
 
-export interface Workload {
+interface Workload {
   /** Stops the workload and resolves with the errors that occurred. */
   stop(): Promise<readonly EtcdError[]>;
 }

@@ -5,7 +5,7 @@ import { inspect } from 'node:util';
 import { ClosedError, GrpcCode, type Lease, type TestCluster, type TestMember } from 'kvorum';
 import { eventuallyResolves, withDeadline } from '../support/wait.js';
 
-export type Contract = Readonly<Record<string, (cluster: TestCluster) => Promise<void>>>;
+type Contract = Readonly<Record<string, (cluster: TestCluster) => Promise<void>>>;
 
 /** So long that no renewal is due during a test. */
 const TTL = { ttlSeconds: 3_600 } as const;

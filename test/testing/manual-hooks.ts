@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import { type ClusterFixtures, type Hook, type UseClusterOptions, useCluster } from '../../src/testing/index.js';
 import { withTestDefaults } from '../support/cluster.js';
 
-export interface ManualFixture {
+interface ManualFixture {
   readonly etcd: ClusterFixtures;
   readonly hooks: Readonly<Record<'before' | 'beforeEach' | 'afterEach' | 'after', Hook>>;
   /** Ends the current test, if there is one, and begins the next. */

@@ -25,7 +25,7 @@ export interface Context {
   background(work: Promise<unknown>): void;
 }
 
-export type Operation = (context: Context) => unknown;
+type Operation = (context: Context) => unknown;
 
 const HOUR_SECONDS = 3_600;
 

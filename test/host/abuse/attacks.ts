@@ -28,7 +28,7 @@ import { encodeMessage } from '../../support/messages.js';
 import { Attacker, grpcFields, prefixed } from './attacker.js';
 import { goodKey, largeKey } from './fixture.js';
 
-export interface Attack {
+interface Attack {
   readonly name: string;
   /** The expected outcome. */
   readonly ends: string;

@@ -54,7 +54,7 @@ async function untilKeys(client: EtcdClient, prefix: string, count: number): Pro
 
 const unknown = (message: string) => ({ code: GrpcCode.Unknown, message });
 
-export interface Target {
+interface Target {
   readonly server: 'kvorum' | 'etcd';
   /** A client with a connection to the server. */
   readonly client: EtcdClient;

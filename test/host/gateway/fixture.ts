@@ -28,7 +28,7 @@ export const BLOB_BYTES = 100_000;
 const floodValue = new Uint8Array(30_000).fill(7);
 
 /** Far more than the listener and the kernel buffer for one client. Reaching it means there is no backpressure. */
-export const FLOOD_MESSAGES_MAX = 10_000;
+const FLOOD_MESSAGES_MAX = 10_000;
 
 export class GatewayFixture {
   readonly calls: Call[] = [];
@@ -163,7 +163,7 @@ export class GatewayFixture {
   }
 }
 
-export function text(bytes: Uint8Array): string {
+function text(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
 

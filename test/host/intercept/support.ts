@@ -82,7 +82,7 @@ export function localCaller(cluster: Cluster): Caller {
   };
 }
 
-export type WatchResponse = Message<'etcdserverpb.WatchResponse'>;
+type WatchResponse = Message<'etcdserverpb.WatchResponse'>;
 
 /** A Watch stream that shows every response. */
 export class RawWatch {

@@ -21,7 +21,7 @@ export function pause(ms: number): Promise<void> {
   return new Promise(resolve => setTimeout(resolve, ms));
 }
 
-export interface LeaseTime {
+interface LeaseTime {
   readonly ttlSeconds: number;
   readonly grantedSeconds: number;
   readonly keys: readonly string[];
@@ -161,7 +161,7 @@ export class KeepAlives {
   }
 }
 
-export class Deletions {
+class Deletions {
   readonly #stream: GrpcStream;
 
   constructor(stream: GrpcStream) {

@@ -12,7 +12,7 @@ import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 type Fields = Record<string, unknown>;
 
 /** A gRPC error, with a message such as `9 etcdserver: not leader`. */
-export class RpcError extends Error {}
+class RpcError extends Error {}
 
 /** Connects to one member. The client is closed when the test ends. */
 export async function clientFor(context: TestContext, member: ClusterMember): Promise<GrpcClient> {

@@ -29,7 +29,7 @@ export const create = (api: Api, path: string, body: object) =>
   api.request<Record<string, unknown>>('POST', path, { body });
 
 /** Unlike a POST, server-side apply creates the first objects of a new definition without a delay. */
-export const apply = (api: Api, path: string, body: object) =>
+const apply = (api: Api, path: string, body: object) =>
   api.request<Record<string, unknown>>('PATCH', `${path}?fieldManager=test`, {
     body,
     headers: { 'content-type': 'application/apply-patch+yaml' },
@@ -41,7 +41,7 @@ export function defineVersions(field: string): object[] {
 }
 
 /** Creates a definition with one integer field, and waits until it is served. */
-export async function define(api: Api, kind: string, field: string): Promise<void> {
+async function define(api: Api, kind: string, field: string): Promise<void> {
   const plural = `${kind.toLowerCase()}s`;
   const spec = { group: 'example.test', scope: 'Namespaced', names: { plural, kind }, versions: defineVersions(field) };
   await create(api, DEFINITIONS, { metadata: { name: `${plural}.example.test` }, spec });

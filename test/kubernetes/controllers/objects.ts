@@ -18,7 +18,7 @@ export interface Status {
 /** An object with the path at which it was created. */
 export type Created = StoredObject<{ readonly nodeName?: string }, Status> & { readonly path: string };
 
-export interface ListedEvent {
+interface ListedEvent {
   readonly type: string;
   readonly reason: string;
   readonly message: string;

@@ -13,10 +13,10 @@ import { decode, encode, type Message, type MessageInput } from '../../../src/wi
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
 export type WatchResponse = Message<'etcdserverpb.WatchResponse'>;
-export type CreateRequest = MessageInput<'etcdserverpb.WatchCreateRequest'>;
-export type Observer = (streamId: number, response: WatchResponse) => void;
+type CreateRequest = MessageInput<'etcdserverpb.WatchCreateRequest'>;
+type Observer = (streamId: number, response: WatchResponse) => void;
 
-export interface FixtureOptions {
+interface FixtureOptions {
   /** Authorizes watches. By default every watch is allowed. */
   readonly permissions?: WatchPermissions;
   readonly progressNotifyIntervalMs?: number;

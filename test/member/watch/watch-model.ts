@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import type { WatchResponse } from './support.js';
 import { text } from './support.js';
 
-export interface ModelChange {
+interface ModelChange {
   readonly main: number;
   readonly key: string;
   /** Undefined for a deletion. */
@@ -16,7 +16,7 @@ export interface ModelChange {
   readonly previous: ModelChange | undefined;
 }
 
-export interface ModelWatcher {
+interface ModelWatcher {
   readonly streamId: number;
   readonly id: bigint;
   readonly from: string;

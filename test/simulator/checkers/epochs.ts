@@ -16,7 +16,7 @@ import { checkBySearch } from './search.js';
 import { checkSnapshots } from './snapshots.js';
 
 /** The history of all epochs of a run. */
-export interface RunHistory extends Omit<History, 'leases'> {
+interface RunHistory extends Omit<History, 'leases'> {
   /** The leases with the deadlines that applied in each epoch. */
   readonly leases: readonly (readonly LeaseRecord[])[];
   /** Element `n` is the revision at which epoch `n + 1` started. */

@@ -12,7 +12,7 @@ const KEY_COUNT = 6;
 export type Verify = (history: History) => void;
 
 /** The last revision that a writer has seen acknowledged. */
-export interface Acknowledged {
+interface Acknowledged {
   revision: number;
 }
 

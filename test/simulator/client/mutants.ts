@@ -2,7 +2,7 @@
 import type { Mutant } from '../mutants.js';
 import type { Check } from './world.js';
 
-export interface ClientMutant extends Pick<Mutant, 'file' | 'from' | 'to' | 'seed'> {
+interface ClientMutant extends Pick<Mutant, 'file' | 'from' | 'to' | 'seed'> {
   /** The checks that are expected to find the mutant. */
   readonly by: readonly Check[];
 }

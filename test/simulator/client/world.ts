@@ -22,7 +22,7 @@ import { CREDENTIALS, checkingToken } from './tokens.js';
 /** The promises that a run checks. A failure names one of them. */
 export type Check = 'leases' | 'locks' | 'keys' | 'watches' | 'stm' | 'mirror' | 'ranges' | 'calls' | 'progress';
 
-export class CheckFailure extends Error {
+class CheckFailure extends Error {
   readonly check: Check;
 
   constructor(check: Check, message: string) {

@@ -11,14 +11,9 @@ export type Content = readonly (readonly [
 ])[];
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
-export function bytesOf(text: string | Uint8Array): Uint8Array {
+function bytesOf(text: string | Uint8Array): Uint8Array {
   return typeof text === 'string' ? encoder.encode(text) : text;
-}
-
-export function textOf(bytes: Uint8Array): string {
-  return decoder.decode(bytes);
 }
 
 /** An in-memory source that counts the bytes read, so that a test can bound the work. */

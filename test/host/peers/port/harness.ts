@@ -10,9 +10,9 @@ import type { Greeting, MemberTable, PeerLink, PeerTlsOptions } from '../../../.
 import { realClock } from '../../../../src/runtime/real-clock.js';
 import { eventually } from '../../../support/wait.js';
 
-export const CLUSTER_ID = 'c1';
+const CLUSTER_ID = 'c1';
 
-export interface TestPortOptions {
+interface TestPortOptions {
   readonly url?: string;
   readonly tls?: PeerTlsOptions;
   readonly clusterId?: string;

@@ -25,11 +25,11 @@ import {
   type SnapshotMetadata,
 } from '../../../../src/member/raft/types.js';
 
-export function describeMember(id: MemberId): string {
+function describeMember(id: MemberId): string {
   return id === NO_MEMBER ? 'none' : id.toString(16);
 }
 
-export function describeRole(role: Role): string {
+function describeRole(role: Role): string {
   return nameOf(Role, role);
 }
 
@@ -47,11 +47,11 @@ export function describeEntry(entry: Entry): string {
   return position + describeData(entry);
 }
 
-export function describeSnapshot(snapshot: SnapshotMetadata): string {
+function describeSnapshot(snapshot: SnapshotMetadata): string {
   return `snapshot=${snapshot.index}/${snapshot.term} ${describeConfState(snapshot.confState)}`;
 }
 
-export function describeHardState(hardState: HardState): string {
+function describeHardState(hardState: HardState): string {
   return `term=${hardState.term} vote=${describeMember(hardState.vote)} commit=${hardState.commit}`;
 }
 
@@ -64,7 +64,7 @@ export function describeConfState(config: ConfState): string {
   return parts.join(' ');
 }
 
-export function describeConfChange(change: ConfChange): string {
+function describeConfChange(change: ConfChange): string {
   if (isLeave(change)) return 'leave joint';
   const changes = change.changes.map(({ type, nodeId }) => `${nameOf(ConfChangeType, type)} ${describeMember(nodeId)}`);
   const transition =

@@ -29,7 +29,7 @@ const SAFETY_STEPS = 500;
 const MEMBERS_MAX = 6n;
 const FAULT_FREE_ROUNDS_MAX = 20;
 
-export interface SimulationResult {
+interface SimulationResult {
   readonly trace: number;
   readonly applied: number;
   readonly readsConfirmed: number;

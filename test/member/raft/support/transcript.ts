@@ -38,7 +38,7 @@ export function testTranscripts(directory: string, newInterpreter: () => Interpr
 }
 
 /** Runs the commands in `text` and returns the transcript with their actual output. */
-export function replay(text: string, interpret: Interpreter): string {
+function replay(text: string, interpret: Interpreter): string {
   const lines = text.split('\n');
   const out: string[] = [];
   const commands: string[] = [];
