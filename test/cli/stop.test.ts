@@ -1,6 +1,6 @@
 /** `kvorum stop`, `kvorum console`, and the .gitignore of a data directory. */
 import assert from 'node:assert/strict';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -9,7 +9,7 @@ import { stopCommand } from '../../src/cli/stop/command.js';
 import { DataDirectory } from '../../src/host/data/directory.js';
 import { identifyDirectory, RECORD_FILE } from '../../src/host/data/running-record.js';
 import { runKvorum, startCommand, startKvorum } from '../support/command.js';
-import { temporaryDirectory } from '../support/directory.js';
+import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
 import { READY_MESSAGE, startKvorumServer, startServer } from '../support/server.js';
 import { runSubcommand } from '../support/subcommand.js';
@@ -70,7 +70,7 @@ test('stop names an ephemeral cluster of the folder, and ends it only with --eph
 
   assert.equal((await runKvorum(['stop', '--ephemeral'], options)).stdout, 'stopped 1 ephemeral cluster\n');
   await command.waitForExit();
-  assert.deepEqual(readdirSync(temporary), []);
+  assert.deepEqual(listTemporaryFiles(temporary), []);
 });
 
 test(
