@@ -1,17 +1,12 @@
 /** Checks the output of the build: what is bundled, and what each entry point loads. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { join, sep } from 'node:path';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
-
-const read = (...path: string[]): string => readFileSync(join(packageRoot, ...path), 'utf8');
-const listFiles = (folder: string, pattern: RegExp): string[] =>
-  readdirSync(join(packageRoot, folder), { recursive: true, encoding: 'utf8' })
-    .filter(name => pattern.test(name))
-    .map(name => `${folder}/${name.replaceAll(sep, '/')}`);
+import { listFiles, read } from './files.js';
 
 const manifest: Record<'dependencies' | 'peerDependencies', Record<string, string>> = JSON.parse(read('package.json'));
 const bundles = listFiles('dist/lib', /^(src|workers)\b.*\.m?js$/);

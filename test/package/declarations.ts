@@ -1,9 +1,6 @@
 /** Reads the published declarations of the last build. */
-import { readdirSync, readFileSync } from 'node:fs';
-import { join, posix, sep } from 'node:path';
-import { packageRoot } from '../support/package-root.js';
-
-const read = (path: string): string => readFileSync(join(packageRoot, path), 'utf8');
+import { posix } from 'node:path';
+import { listFiles, read } from './files.js';
 
 /** The entry points of the package, each with the path of its declarations. */
 export const entries = Object.entries(JSON.parse(read('package.json')).exports).flatMap(([subpath, conditions]) => {
@@ -13,9 +10,7 @@ export const entries = Object.entries(JSON.parse(read('package.json')).exports).
 
 /** The bundled declarations by their paths. Of the comments, only `@deprecated` remains. */
 export const declarations = new Map(
-  readdirSync(join(packageRoot, 'dist/types'), { recursive: true, encoding: 'utf8' })
-    .filter(name => name.endsWith('.d.ts'))
-    .map(name => `dist/types/${name.replaceAll(sep, '/')}`)
+  listFiles('dist/types', /\.d\.ts$/)
     .sort()
     .map(path => [path, removeComments(read(path))]),
 );
