@@ -10,7 +10,7 @@
  */
 import { readdirSync } from 'node:fs';
 import { type Cluster, startCluster } from 'kvorum';
-import { median } from './samples.js';
+import { median, timed } from './samples.js';
 
 const tests = Number(process.argv[2] ?? 1_000);
 const keys = Number(process.argv[3] ?? 1_000);
@@ -42,12 +42,6 @@ async function deleteAll(cluster: Cluster): Promise<void> {
 
 function sizes(): string {
   return `${Math.round(process.memoryUsage.rss() / 1e6)} MB, ${readdirSync('/proc/self/fd').length} descriptors`;
-}
-
-async function timed(work: () => Promise<void>): Promise<number> {
-  const beganMs = performance.now();
-  await work();
-  return performance.now() - beganMs;
 }
 
 async function measure(name: string, count: number, test: () => Promise<void>, clean: () => Promise<void>) {
