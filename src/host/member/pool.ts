@@ -55,13 +55,9 @@ export class Thread {
     worker.on('error', error => {
       failure = explainThreadError(error as Error);
     });
-    worker.once('exit', () => {
-      liveThreads -= 1;
-      const at = threads.indexOf(this);
-      if (at >= 0) threads.splice(at, 1);
-      for (const ended of this.#exitCallbacks.values()) ended(failure);
-      this.#exitCallbacks.clear();
-    });
+    // Node may emit the last messages and the exit in one callback. The callers must get their responses first, or a
+    // member that has started and then died would count as one that cannot start, and would not be restarted.
+    worker.once('exit', () => realClock.setImmediate(() => this.#onExit(failure)));
     this.#control = Comlink.wrap<ThreadControl>(nodeEndpoint(worker));
     // The thread does not keep the process alive; pending calls do (process.ts). This comes last because listening to
     // messages refs the thread again.
@@ -86,6 +82,14 @@ export class Thread {
   /** Makes a thread without members exit. It exits before it responds. */
   end(): void {
     void this.#control.end();
+  }
+
+  #onExit(failure: Error | undefined): void {
+    liveThreads -= 1;
+    const at = threads.indexOf(this);
+    if (at >= 0) threads.splice(at, 1);
+    for (const ended of this.#exitCallbacks.values()) ended(failure);
+    this.#exitCallbacks.clear();
   }
 
   async #onMemberExit(number: number, failure: Error | undefined): Promise<void> {
