@@ -24,7 +24,7 @@ import { allocateAligned, equalBytes } from '../base/bytes.js';
 import { syncDirectory } from '../runtime/file-sync.js';
 import { renamePath } from '../runtime/rename.js';
 import { BboltError, type ByteSource, PAGE_SIZE_DEFAULT } from './bbolt/format.js';
-import { DatabaseWriter, type WriterOptions } from './bbolt/writer.js';
+import { DatabaseWriter } from './bbolt/writer.js';
 import { SnapshotError } from './buckets.js';
 
 export const DIGEST_BYTES = 32;
@@ -119,15 +119,14 @@ export class SnapshotFile implements ByteSource {
 export class SnapshotFileWriter {
   readonly writer: DatabaseWriter;
   readonly #descriptor: number;
-  #position: number;
+  #position = 2 * PAGE_SIZE_DEFAULT;
 
-  constructor(descriptor: number, options?: WriterOptions) {
+  constructor(descriptor: number) {
     this.#descriptor = descriptor;
-    this.#position = 2 * (options?.pageSize ?? PAGE_SIZE_DEFAULT);
     this.writer = new DatabaseWriter(chunk => {
       writeFully(descriptor, chunk, this.#position);
       this.#position += chunk.length;
-    }, options);
+    });
   }
 
   /** Writes the meta pages at the start of the file. Returns the length of the database, which has no digest yet. */
