@@ -12,6 +12,7 @@
 import { parseArgs } from 'node:util';
 import { Report } from './runner/report.js';
 import { recordDurations, runJobs } from './runner/schedule.js';
+import { selectJobs } from './runner/select.js';
 import { listDefaultJobs, listIntegrationJobs } from './runner/suites.js';
 
 const { values, positionals } = parseArgs({
@@ -22,17 +23,9 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 
-const isWithin = (name: string, path: string): boolean => name === path || name.startsWith(`${path}/`);
 const suite = values.integration ? listIntegrationJobs(process.env.SEEDS) : listDefaultJobs();
-const paths = positionals.map(path => path.replaceAll('\\', '/').replace(/^test\/|\/$|\.test\.ts$/g, ''));
-for (const path of paths) {
-  if (suite.some(({ name }) => isWithin(name, path))) continue;
-  console.error(`the suite has no test file in ${path}; files named long* need --integration`);
-  process.exit(2);
-}
-
+const selected = selectJobs(suite, positionals, 'files named long* need --integration');
 const report = new Report();
-const selected = suite.filter(({ name }) => paths.length === 0 || paths.some(path => isWithin(name, path)));
 await runJobs(selected, report);
 if (values.record) recordDurations(report.results, [...listDefaultJobs(), ...listIntegrationJobs()]);
 process.exitCode = report.finish() ? 0 : 1;

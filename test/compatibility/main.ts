@@ -4,10 +4,11 @@
  *     npm run test:compatibility -- RELEASE [PATH...]
  *
  *   RELEASE   the tag or commit of 0.2.0 or a later release
- *   PATH      runs only the release's tests whose paths below test/ begin with this text
+ *   PATH      runs only the release's test files in this folder, or this file
  */
 import { Report } from '../runner/report.js';
 import { runJobs } from '../runner/schedule.js';
+import { selectJobs } from '../runner/select.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
@@ -24,7 +25,7 @@ if ((await runCommand('git', ['rev-parse', '--verify', `${release}^{commit}`], {
 const root = temporaryDirectory();
 await createReleaseTree(release, root);
 const typeErrors = await findNewTypeErrors(root);
-const jobs = listPublicJobs(root).filter(({ name }) => paths.length === 0 || paths.some(path => name.startsWith(path)));
+const jobs = selectJobs(listPublicJobs(root), paths, `name a test of ${release} that uses only the public API`);
 const report = new Report();
 await runJobs(jobs, report);
 const havePassed = report.finish();
