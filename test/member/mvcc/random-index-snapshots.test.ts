@@ -190,6 +190,8 @@ for (const seed of seeds(1, 4)) {
   test(`an index restored from a snapshot equals one rebuilt from records, seed ${seed}`, () => {
     const loop = new CrashLoop(seed, seed % 2 === 0 ? 60 : 1_800);
     for (let step = 0; step < 6_000; step += 1) loop.step();
+    // With some seeds, few crashes follow the first complete snapshot.
+    for (let step = 0; step < 60_000 && loop.restored < 3; step += 1) loop.step();
     assert.ok(loop.restored >= 3, `${loop.restored} runs started from an index snapshot`);
   });
 }
