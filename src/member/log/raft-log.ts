@@ -382,12 +382,14 @@ export class RaftLog implements LogStorage {
 
   /**
    * Starts the log again after a snapshot whose state is complete and synced in `state-<stateGeneration>`. `hardState`
-   * is that of the same Ready and stored in the same transaction. Durable and atomic. A StorageError is fatal.
+   * is that of the same Ready, and its term and vote are stored in the same transaction. The commit index becomes the
+   * snapshot's index; pass a higher one to append(), with its entries. Durable and atomic. A StorageError is fatal.
    */
   installSnapshot(metadata: SnapshotMetadata, stateGeneration: number, hardState?: HardState): void {
     this.#checkUsable();
     const { index, term, confState } = metadata;
-    assert(index >= this.firstIndex() - 1, 'snapshot is older than the log', { index, first: this.firstIndex() });
+    const { commit } = this.#hardState;
+    assert(index >= commit, 'snapshot is older than the commit index', { index, commit });
     assert(stateGeneration !== this.#stateGeneration, 'a snapshot has a new directory', { stateGeneration });
     this.writeDeferred();
     this.#guard(() => {
@@ -722,5 +724,5 @@ function recordedBytes(entries: readonly Proposal[]): number {
 /** Returns the hard state after a snapshot was installed. */
 function hardStateAfterSnapshot(state: HardState, { index, term }: SnapshotMetadata): HardState {
   const vote = term > state.term ? 0n : state.vote;
-  return { term: Math.max(term, state.term), vote, commit: Math.max(state.commit, index) };
+  return { term: Math.max(term, state.term), vote, commit: index };
 }

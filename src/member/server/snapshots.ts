@@ -108,7 +108,7 @@ export class Snapshots {
     });
     open.cells.set(Scalar.snapshotApplyInProgress, 1);
     open.log.installSnapshot(metadata, received.generation, hardState);
-    if (entries.length > 0) open.log.append(entries, undefined, true);
+    if (entries.length > 0) open.log.append(entries, hardState, true);
     this.#committed.replaceState(() => {
       streams.abortSnapshots();
       replaceState(open, received.state);

@@ -434,6 +434,16 @@ describe('raft log', () => {
     await log.close();
   });
 
+  test('the log opens after a crash between a snapshot and the committed entries that follow it', async context => {
+    const directory = temporaryDirectory(context);
+    let log = openLog(directory);
+    log.installSnapshot({ index: 10, term: 2, confState: confStateOf(1n) }, 2, hardState(3, 12));
+    await log.abandon();
+    log = openLog(directory);
+    assert.deepEqual(log.initialState().hardState, hardState(3, 10));
+    await log.close();
+  });
+
   test('a directory of another cluster, member or format is rejected with a specific error', async context => {
     const directory = temporaryDirectory(context);
     const log = openLog(directory);

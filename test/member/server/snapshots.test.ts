@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { MessageType } from '../../../src/member/raft/types.js';
+import { encodePut } from '../../../src/client/kv/requests.js';
+import { EntryType, MessageType } from '../../../src/member/raft/types.js';
 import type { Disk, Environment } from '../../../src/member/store/disk.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import {
@@ -14,6 +15,7 @@ import {
   smallKey,
   writeRecordKey,
 } from '../../../src/member/store/tables.js';
+import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
 import { encodeKeyValue } from '../../../src/wire/kv.js';
 import { encodeLeaseRecord, leaseKey } from '../../../src/wire/lease-record.js';
 import { temporaryDirectory } from '../../support/directory.js';
@@ -46,6 +48,12 @@ function leaseTuple(id: bigint, key = leaseKey(id)): Tuple {
   return [treeKey, encodeSmallValue(treeKey, key, encodeLeaseRecord({ id, ttlSeconds: 60, remainingSeconds: 0 }))];
 }
 
+function sendSnapshot(subject: MemberWithRemotePeers, tuples: readonly Tuple[]): void {
+  const { index, term } = SNAPSHOT;
+  const last = message(MessageType.Snap, term, { snapshot: SNAPSHOT });
+  subject.sendTransfer(2n, transferChunks([appliedTuple(index, term), ...tuples], index, term, last));
+}
+
 /** Opens a follower on a disk that records its environments, and counts the state's entries that scans read. */
 function openFollower(t: TestContext, isRemote = true) {
   const opened = { log: [] as Environment[], state: [] as Environment[] };
@@ -74,9 +82,7 @@ function openFollower(t: TestContext, isRemote = true) {
     listStates: () => readdirSync(directory).filter(name => name.startsWith('state-')),
     /** Transfers a snapshot with these tuples. Returns the member's rejections. */
     transfer(...tuples: Tuple[]): string[] {
-      const { index, term } = SNAPSHOT;
-      const last = message(MessageType.Snap, term, { snapshot: SNAPSHOT });
-      subject.sendTransfer(2n, transferChunks([appliedTuple(index, term), ...tuples], index, term, last));
+      sendSnapshot(subject, tuples);
       return subject.run();
     },
   };
@@ -90,6 +96,25 @@ for (const peer of ['local', 'remote']) {
     assert.equal(member.revisions(KEY, 100, 100).length, 3);
     assert.equal(opened.state.length, 2, 'the initial state and the received one');
     assert.equal(scannedEntries(), before);
+  });
+
+  test(`a follower stores a snapshot and a committed entry that a ${peer} leader sends in one turn`, async t => {
+    const directory = temporaryDirectory(t);
+    const open = () => new MemberWithRemotePeers(directory, lmdbDiskUnsynced, peer === 'remote');
+    let subject = open();
+    t.after(() => subject.member.abandon());
+    const { index, term } = SNAPSHOT;
+    const data = encodeInternalRequest(InternalField.Put, encodePut(KEY, 'value', undefined), 2, 1);
+    const entries = [{ type: EntryType.Normal, term, index: index + 1, data }];
+
+    sendSnapshot(subject, [recordTuple(2)]);
+    subject.step(message(MessageType.App, term, { index, logTerm: term, entries, commit: index + 1 }));
+    assert.equal(subject.member.revisions(KEY, 100, 100).length, 2);
+
+    await subject.member.abandon();
+    subject = open();
+    subject.run();
+    assert.equal(subject.member.revisions(KEY, 100, 100).length, 2, 'after a crash');
   });
 }
 

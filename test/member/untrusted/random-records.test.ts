@@ -16,7 +16,7 @@ import { seal, seedOf, writeRecordKey } from '../../../src/member/store/tables.j
 import { EnvelopeKind, FLAG_END } from '../../../src/transport/envelope.js';
 import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
 import { Method } from '../../../src/wire/methods.js';
-import { temporaryDirectory } from '../../support/directory.js';
+import { removeDirectory, temporaryDirectory } from '../../support/directory.js';
 import { seeds } from '../../support/seeds.js';
 import {
   appliedTuple,
@@ -125,8 +125,7 @@ class Generator {
     return [key, this.damage(value)];
   }
 
-  transfer(from: bigint, term: number, lastIndex: number): Uint8Array[] {
-    const index = lastIndex + 2;
+  transfer(from: bigint, term: number, index: number): Uint8Array[] {
     const tuples = [appliedTuple(index, term), ...Array.from({ length: this.below(3) }, () => this.tuple())];
     const confState = { ...VOTERS, voters: VOTERS.voters.slice(this.near(0)) };
     const snapshot = { index: this.near(index), term: this.near(term), confState };
@@ -144,10 +143,18 @@ class Generator {
 function act(subject: MemberWithRemotePeers, random: Generator): void {
   const from = random.below(10) === 0 ? 3n : 2n;
   const { lastIndex, lastTerm } = subject.member.report();
+  const sendMessage = (index: number, logTerm: number): void => {
+    const bytes = encodeMessage(random.message(from, subject.term, index, logTerm));
+    subject.send(from, EnvelopeKind.Raft, random.below(2), 0, random.damage(bytes));
+  };
   const action = random.below(50);
   if (action === 0) subject.elect();
-  else if (action === 1) subject.sendTransfer(from, random.transfer(from, subject.term, lastIndex));
-  else if (action === 2)
+  else if (action === 1) {
+    const index = lastIndex + 2;
+    subject.sendTransfer(from, random.transfer(from, subject.term, index));
+    // These messages reach Raft before the member has installed the snapshot.
+    while (random.below(3) > 0) sendMessage(index, subject.term);
+  } else if (action === 2)
     subject.send(from, random.pick([EnvelopeKind.SnapshotAck, EnvelopeKind.Alive]), 0, 1, random.body());
   else if (action < 6)
     subject.send(from, EnvelopeKind.PeerCall, random.pick(PEER_METHODS), 1, random.damage(random.body()));
@@ -165,17 +172,14 @@ function act(subject: MemberWithRemotePeers, random: Generator): void {
       FLAG_END,
     );
     subject.host.sender.flush();
-  } else {
-    const bytes = encodeMessage(random.message(from, subject.term, lastIndex, lastTerm));
-    subject.send(from, EnvelopeKind.Raft, random.below(2), 0, random.damage(bytes));
-  }
+  } else sendMessage(lastIndex, lastTerm);
 }
 
-test('a member survives any records of remote peers, and opens its files afterwards', async t => {
+test('a member survives any records of remote peers, and opens its files afterwards', async () => {
   let [rejections, appended] = [0, 0];
   for (const seed of seeds(2, 60)) {
     const random = new Generator(seed);
-    const directory = temporaryDirectory(t);
+    const directory = temporaryDirectory();
     try {
       const subject = new MemberWithRemotePeers(directory);
       for (let step = 0; step < STEPS; step++) {
@@ -187,6 +191,7 @@ test('a member survives any records of remote peers, and opens its files afterwa
       const reopened = new MemberWithRemotePeers(directory);
       reopened.run(true);
       await reopened.close();
+      removeDirectory(directory);
     } catch (cause) {
       throw new Error(`SEEDS=${seed}`, { cause });
     }
