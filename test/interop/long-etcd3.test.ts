@@ -50,7 +50,7 @@ async function scenarios(t: TestContext, family: Family): Promise<void> {
     return client;
   };
   try {
-    await t.test('watches', () => watches(connect()));
+    await t.test('watches', () => watches(connect(), [connect(0), connect(1), connect(2)]));
     await t.test('leases', () => leases(connect(0), connect(1)));
     await t.test('locks', () => locks(connect(0), connect(1)));
     await t.test('elections', () => elections(connect(0), connect(1), connect(2)));
@@ -90,7 +90,7 @@ class EventRecorder {
   }
 }
 
-async function watches(client: Etcd3): Promise<void> {
+async function watches(client: Etcd3, memberClients: readonly Etcd3[]): Promise<void> {
   const { header } = await client.put('w/a').value('1');
   const start = BigInt(header.revision);
   const at = (offset: bigint) => `${start + offset}`;
@@ -115,6 +115,8 @@ async function watches(client: Etcd3): Promise<void> {
   assert.deepEqual(single.events, []);
   await client.put('w/b').value('newest');
   await client.kv.compact({ revision: at(5n) });
+  // etcd3 picks a random member for each call. A linearizable read waits until a member has applied the compaction.
+  await Promise.all(memberClients.map(memberClient => memberClient.get('w/b').exec()));
   const compacted = client.watch().key('w/b').startRevision('1').watcher();
   const [error] = (await waitForEvent(compacted, 'error')) as [Error];
   assert.match(error.message, /Watcher canceled/);
