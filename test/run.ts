@@ -1,31 +1,37 @@
 /**
- * Runs a suite of the last build:
+ * Runs tests of the last build:
  *
- *     node dist/test/run.js [--integration] [--record] [PATH...]
+ *     node dist/test/run.js [--quick] [--system] [--integration] [--record] [PATH...]
  *
- *   --integration   runs the files that CI adds, instead of those of `npm test`
+ *   --quick         runs the tier of `npm test`
+ *   --system        runs the files named system-*
+ *   --integration   runs the files named long-*, and more seeds of the randomized files
  *   --record        updates test/runner/durations.json, by which slow files start first
- *   PATH            runs only the suite's files in this folder, or this file: `client`, `test/client/lock.test.ts`
+ *   PATH            runs only the files in this folder, or this file: `client`, `test/client/system-lock.test.ts`
  *
- * A failed test is never retried.
+ * The default is `--quick --system`. A failed test is never retried.
  */
 import { parseArgs } from 'node:util';
+import { listJobs } from './runner/jobs.js';
 import { Report } from './runner/report.js';
 import { recordDurations, runJobs } from './runner/schedule.js';
 import { selectJobs } from './runner/select.js';
-import { listDefaultJobs, listIntegrationJobs } from './runner/suites.js';
+import { NPM_ONLY_TIERS, TIERS } from './support/tier.js';
 
 const { values, positionals } = parseArgs({
   options: {
+    quick: { type: 'boolean', default: false },
+    system: { type: 'boolean', default: false },
     integration: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
   },
   allowPositionals: true,
 });
 
-const suite = values.integration ? listIntegrationJobs(process.env.SEEDS) : listDefaultJobs();
-const selected = selectJobs(suite, positionals, 'files named long* need --integration');
+const tiers = TIERS.filter(tier => values[tier]);
+const jobs = listJobs(tiers.length > 0 ? tiers : NPM_ONLY_TIERS, process.env.SEEDS);
+const selected = selectJobs(jobs, positionals, 'files named system-* need --system, and long-* need --integration');
 const report = new Report();
 await runJobs(selected, report);
-if (values.record) recordDurations(report.results, [...listDefaultJobs(), ...listIntegrationJobs()]);
+if (values.record) recordDurations(report.results, listJobs(TIERS));
 process.exitCode = report.finish() ? 0 : 1;

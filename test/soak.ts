@@ -4,20 +4,20 @@
  *     npm run soak -- [--minutes 60] [--releases 20,22,24,26]
  *
  * The memory soak takes a tenth of the time. For the rest, all test files run in random order and with new seeds, again
- * and again: those of `npm test` on every release of Node.js, and the long ones on this one. Other releases come from
- * conda-forge. The files that are running when the time is over still finish.
+ * and again: the integration tests on this release of Node.js, and the others on every release. Other releases come
+ * from conda-forge. The files that are running when the time is over still finish.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { fetchNodeRelease } from './platform/node-release.js';
 import { runForExitCode } from './platform/tools.js';
+import { listJobs, listSoakOnlyJobs } from './runner/jobs.js';
 import { Report } from './runner/report.js';
 import type { Job } from './runner/run-file.js';
 import { runJobs } from './runner/schedule.js';
-import { listDefaultJobs, listIntegrationJobs, listSoakOnlyJobs } from './runner/suites.js';
 import { packageRoot } from './support/package-root.js';
-import { isIntegrationFile } from './support/suite.js';
+import { NPM_ONLY_TIERS, tierOf } from './support/tier.js';
 
 /** Number of jobs that are scheduled together. It is small, so that a short soak runs files of both kinds. */
 const BATCH_SIZE = 24;
@@ -37,7 +37,7 @@ const isMemoryStable = runMemorySoak();
 const report = new Report();
 const isTimeOver = (): boolean => performance.now() >= endMs;
 for (let pass = 1; !isTimeOver(); pass++) {
-  const jobs = shuffle(listJobs());
+  const jobs = shuffle(listSoakJobs());
   console.log(`\nPass ${pass}, with ${jobs.length} files:\n`);
   while (jobs.length > 0 && !isTimeOver()) await runJobs(jobs.splice(0, BATCH_SIZE), report, isTimeOver);
 }
@@ -69,11 +69,11 @@ function runMemorySoak(): boolean {
   return runForExitCode([process.execPath, program, `--minutes=${minutes * MEMORY_SOAK_SHARE}`]) === 0;
 }
 
-function listJobs(): Job[] {
-  const withNewSeeds = () => [...listIntegrationJobs(`${randomInt(2 ** 30)}-`), ...listSoakOnlyJobs()];
-  const isLong = ({ name }: Job): boolean => isIntegrationFile(name);
+function listSoakJobs(): Job[] {
+  const withNewSeeds = () => [...listJobs(['integration'], `${randomInt(2 ** 30)}-`), ...listSoakOnlyJobs()];
+  const isLong = ({ name }: Job): boolean => tierOf(name) === 'integration';
   const onEveryRelease = nodes.flatMap(node =>
-    [...listDefaultJobs(), ...withNewSeeds().filter(job => !isLong(job))].map(job => ({ ...job, ...node })),
+    [...listJobs(NPM_ONLY_TIERS), ...withNewSeeds().filter(job => !isLong(job))].map(job => ({ ...job, ...node })),
   );
   return [...onEveryRelease, ...withNewSeeds().filter(isLong)];
 }

@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { KVORUM_VERSION } from '../src/base/version.js';
 import { LMDB_VERSION } from '../src/loader/lmdb-addon.js';
+import { runsInIntegration } from './support/tier.js';
 
 const root = repositoryRoot();
 
@@ -340,10 +341,10 @@ test('every export is used by another file, and not only by tests', () => {
   assert.deepEqual(found, []);
 });
 
-test('test files that use seeds have a name that the integration suite selects', () => {
+test('test files that use seeds have a name that the integration tier selects', () => {
   for (const { path, imports } of files.filter(({ path }) => path.endsWith('.test.ts'))) {
     if (!imports.includes('test/support/seeds.ts')) continue;
-    assert.match(path, /\/(random|long)[^/]*$/, `${path} imports test/support/seeds.ts`);
+    assert.ok(runsInIntegration(path), `${path} imports test/support/seeds.ts`);
   }
 });
 

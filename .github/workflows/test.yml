@@ -1,5 +1,5 @@
-# `npm test` and the tour on each supported system and Node.js release, the dashboards in a real Grafana, and the soak
-# once a week. .ci/run adds the tests that need real peers, on Debian.
+# The quick tier, the system tier and the tour on each supported system and Node.js release, the dashboards in a real
+# Grafana, and the soak once a week. .ci/run adds the tests that need real peers, on Debian.
 name: test
 
 on:
@@ -41,6 +41,8 @@ jobs:
         run: npm start help
       - run: npm run test:platform native
       - run: npm test
+        if: ${{ !cancelled() }}
+      - run: npm run test:system
         if: ${{ !cancelled() }}
 
   other-runtimes:

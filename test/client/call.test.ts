@@ -1,4 +1,4 @@
-/** The stack traces of errors. results.test.ts has the calls that a caller awaits. */
+/** The stack traces of errors. system-results.test.ts has the calls that a caller awaits. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setCallerStack } from '../../src/client/call.js';

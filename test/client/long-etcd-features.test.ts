@@ -1,4 +1,4 @@
-/** The client against etcd, in the cases that need a server of their own. `npm test` runs most of them against kvorum. */
+/** The client against etcd, in the cases that need their own server. The system tier runs most of them on kvorum. */
 
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';

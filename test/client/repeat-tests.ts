@@ -5,10 +5,10 @@ import { setTargets, type TargetSettings } from './targets.js';
 export async function repeatClientTests(targets: Readonly<Record<string, TargetSettings>>): Promise<void> {
   setTargets(targets);
   await Promise.all([
-    import('./lease.test.js'),
-    import('./lock.test.js'),
-    import('./recipes.test.js'),
-    import('./results.test.js'),
-    import('./watch.test.js'),
+    import('./system-lease.test.js'),
+    import('./system-lock.test.js'),
+    import('./system-recipes.test.js'),
+    import('./system-results.test.js'),
+    import('./system-watch.test.js'),
   ]);
 }

@@ -1,9 +1,9 @@
 /** Selects the tests of an earlier release that use kvorum as a user's program does. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { listTestFiles } from '../runner/jobs.js';
 import type { Job } from '../runner/run-file.js';
-import { listTestFiles } from '../runner/suites.js';
-import { isIntegrationFile } from '../support/suite.js';
+import { tierOf } from '../support/tier.js';
 
 /** The folders whose tests specify the library and the commands. */
 const API_FOLDERS = /^(client|testing|simulator|cli|host\/(cluster|intercept|lab|proxy))\//;
@@ -16,7 +16,7 @@ export function listPublicJobs(root: string): Job[] {
   return listTestFiles(root)
     .map(name => ({ name, file: join(root, 'dist', 'test', `${name}.test.js`), variables: {} }))
     .filter(({ name, file }) =>
-      isIntegrationFile(name) ? EXAMPLE_TESTS.test(name) : API_FOLDERS.test(name) && testsPackage(root, file),
+      tierOf(name) === 'integration' ? EXAMPLE_TESTS.test(name) : API_FOLDERS.test(name) && testsPackage(root, file),
     );
 }
 

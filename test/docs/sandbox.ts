@@ -11,7 +11,7 @@ export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   ci: 'a recipe for a CI service',
   damage: 'needs damaged members; test/cli/long-member.test.ts runs these commands',
   docker: 'needs a Docker daemon',
-  download: 'downloads from the internet; test/cli/kubernetes/install.test.ts runs this command against a local server',
+  download: 'downloads from the internet; test/cli/kubernetes/system-install.test.ts uses a local server',
   example: 'test/package/long-go-operator-example.test.ts runs these blocks in examples/go-operator',
   file: 'a file, which another test reads',
   foreground: 'runs until it is interrupted; test/cli/dashboards/long-up.test.ts runs this command',

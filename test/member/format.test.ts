@@ -1,6 +1,7 @@
 /**
  * An independent, byte-by-byte description of formats 1 and 2. They differ only in the stamp's version and in long keys,
- * which migration.test.ts describes for format 1. A change that fails these tests is a new format and needs a migration.
+ * which system-migration.test.ts describes for format 1. A change that fails these tests is a new format and needs a
+ * migration.
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';

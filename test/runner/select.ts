@@ -6,7 +6,7 @@ export function selectJobs(suite: readonly Job[], args: readonly string[], remed
   const paths = args.map(path => path.replaceAll('\\', '/').replace(/^test\/|\/$|\.test\.ts$/g, ''));
   for (const path of paths) {
     if (suite.some(job => isWithin(job, path))) continue;
-    console.error(`the suite has no test file in ${path}; ${remedy}`);
+    console.error(`no test file was selected in ${path}; ${remedy}`);
     process.exit(2);
   }
   return suite.filter(job => paths.length === 0 || paths.some(path => isWithin(job, path)));

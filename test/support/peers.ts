@@ -1,7 +1,7 @@
 /**
  * Third-party programs that the tests use, such as h2load, nghttp and etcdctl.
  *
- * Only the integration suite may use them, because `npm test` needs only npm and skips nothing. CI requires them,
+ * Only the integration tier may use them, because the other tiers need only npm and skip nothing. CI requires them,
  * because a silently skipped test proves nothing. Elsewhere, a missing program skips the test with a message that
  * says what to install.
  */
@@ -12,13 +12,13 @@ import type { TestContext } from 'node:test';
 import { readOutput } from './command.js';
 import { packageRoot } from './package-root.js';
 import { npmCommand } from './platform.js';
-import { isInDefaultFile } from './suite.js';
+import { isInNpmOnlyFile } from './tier.js';
 import { SLOW_STEP_TIMEOUT_MS } from './timeouts.js';
 
 const CACHE = join(packageRoot, 'node_modules', '.cache');
 
 // Tests, and the scripts that they run, must find the reference release of etcd before the system's.
-if (!isInDefaultFile) process.env.PATH = [join(CACHE, 'etcd', 'bin'), process.env.PATH].join(delimiter);
+if (!isInNpmOnlyFile) process.env.PATH = [join(CACHE, 'etcd', 'bin'), process.env.PATH].join(delimiter);
 
 /** The remedy in messages about a missing peer. */
 export const PEERS_HINT = 'run `npm run peers` to install the real peers';
@@ -26,9 +26,10 @@ export const PEERS_HINT = 'run `npm run peers` to install the real peers';
 /** CI installs the peers only on Linux. */
 export const ARE_PEERS_REQUIRED = process.env.CI && process.platform === 'linux';
 
-/** Throws in a file of `npm test`, also on a machine that has the peer. */
+/** Throws outside the integration tier, also on a machine that has the peer. */
 export function assertPeersAllowed(): void {
-  if (isInDefaultFile) throw new Error('a test of `npm test` cannot use a real peer; move it to a long-*.test.ts file');
+  if (isInNpmOnlyFile)
+    throw new Error('only integration tests can use a real peer; move this test to a long-*.test.ts file');
 }
 
 /** Reports a missing peer: skips the test, or throws in CI. */

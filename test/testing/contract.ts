@@ -1,4 +1,4 @@
-/** Test bodies that use only `TestCluster`. contract.test.ts runs each on a real cluster and on simulated ones. */
+/** Test bodies that use only `TestCluster`. system-contract.test.ts runs each on real and simulated clusters. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { inspect } from 'node:util';

@@ -1,6 +1,6 @@
 /**
- * Every public operation that a test can apply to a cluster, for the pairwise test (random-pairs.test.ts). A new feature
- * adds its operations here, and its state to `observe` there.
+ * Every public operation that a test can apply to a cluster, for the pairwise test (system-random-pairs.test.ts).
+ * A new feature adds its operations here, and its state to `observe` there.
  */
 import {
   type Checkpoint,

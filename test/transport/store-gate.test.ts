@@ -1,4 +1,4 @@
-/** Which gate a host thread and its threads use. test/host/process.test.ts tests the gate with real stores. */
+/** Which gate a host thread and its threads use. test/host/system-process.test.ts tests the gate with real stores. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-/** etcd passes the cases that concurrency.test.ts runs against kvorum. */
+/** etcd passes the cases that system-concurrency.test.ts runs against kvorum. */
 
 import { test } from 'node:test';
 import { connect } from 'kvorum';

@@ -1,4 +1,4 @@
-/** etcd has the TCP keepalive delay that listening.test.ts expects of kvorum. */
+/** etcd has the TCP keepalive delay that system-listening.test.ts expects of kvorum. */
 import { test } from 'node:test';
 import { requireEtcd } from '../../support/etcd.js';
 import { needsLinux } from '../../support/platform.js';

@@ -1,6 +1,6 @@
 /**
- * Endpoint selection of the commands, and servers that are slow or unreachable. running-cluster.test.ts has the running
- * ones.
+ * Endpoint selection of the commands, and servers that are slow or unreachable. system-running-cluster.test.ts has the
+ * running ones.
  */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';

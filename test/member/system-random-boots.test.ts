@@ -187,7 +187,7 @@ async function leaderFrames(t: TestContext): Promise<Uint8Array[]> {
 }
 
 /**
- * Runs `scenario` on a new directory and crashes it at every step; in `npm test`, at every eighth step from an offset
+ * Runs `scenario` on a new directory and crashes it at every step; with few seeds, at every eighth step from an offset
  * that the seed gives. Returns the number of steps.
  */
 async function crashEverywhere(

@@ -6,12 +6,13 @@ import { type TestContext, test } from 'node:test';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsLinux, needsPosix } from '../support/platform.js';
+import { TIERS } from '../support/tier.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
+import { listJobs, listSoakOnlyJobs, listTestFiles } from './jobs.js';
 import { Report } from './report.js';
 import { type RunFileOptions, runFile } from './run-file.js';
 import { CPU_BOUND } from './schedule.js';
-import { listDefaultJobs, listIntegrationJobs, listSoakOnlyJobs, listTestFiles } from './suites.js';
 
 /** Runs a test file with this source, and returns the report's text and verdict. */
 async function runSource(t: TestContext, source: string, options?: RunFileOptions) {
@@ -101,9 +102,9 @@ test(
   },
 );
 
-test('every file that the runner names exists, and every test file is in a suite', () => {
+test('every file that the runner names exists, and every test file is in a tier', () => {
   const files = listTestFiles();
-  const jobs = [...listDefaultJobs(), ...listIntegrationJobs(), ...listSoakOnlyJobs()];
+  const jobs = [...listJobs(TIERS), ...listSoakOnlyJobs()];
   assert.deepEqual([...new Set(jobs.map(({ name }) => name))].sort(), files);
   assert.deepEqual(
     CPU_BOUND.filter(prefix => !files.some(name => name.startsWith(prefix))),

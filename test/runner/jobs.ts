@@ -1,0 +1,65 @@
+/** The jobs of each tier. */
+import { readdirSync } from 'node:fs';
+import { join, sep } from 'node:path';
+import { packageRoot } from '../support/package-root.js';
+import { runsInIntegration, type Tier, tierOf } from '../support/tier.js';
+import type { Job } from './run-file.js';
+
+/** The files that the integration tier repeats with all members on one thread. */
+const ONE_THREAD_FILES = [
+  'client/system-failover',
+  'host/cluster/system-cluster',
+  'host/cluster/system-membership',
+  'host/lab/system-checkpoints',
+];
+/** The soak repeats these, too. */
+const MORE_ONE_THREAD_FILES = [
+  'client/system-lock',
+  'client/system-watch',
+  'host/auth/system-cluster',
+  'host/cluster/long-catch-up',
+  'host/cluster/long-restarts',
+  'host/cluster/system-backups',
+  'host/cluster/system-partitions',
+  'host/lab/long-checkpoints',
+  'host/lab/system-clock',
+  'host/lab/system-disks',
+  'host/lab/system-fork',
+  'host/leases/long-real-time',
+  'host/leases/system-leases',
+  'host/maintenance/long-background',
+  'host/maintenance/system-maintenance',
+  'host/member/long-snapshots',
+  'host/member/system-snapshots',
+];
+
+/** Returns the names of all test files. It lists the sources, because dist may contain the output of deleted tests. */
+export function listTestFiles(root = packageRoot): string[] {
+  return readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+    .filter(path => path.endsWith('.test.ts'))
+    .map(path => path.replaceAll(sep, '/').replace(/\.test\.ts$/, ''))
+    .sort();
+}
+
+/** Returns the jobs of these tiers. `seeds` is the value of SEEDS in the integration tier. */
+export function listJobs(tiers: readonly Tier[], seeds = 'many'): Job[] {
+  const files = listTestFiles();
+  return tiers.flatMap(tier => {
+    if (tier !== 'integration') return files.filter(name => tierOf(name) === tier).map(name => createJob(name));
+    const seeded = files.filter(runsInIntegration).map(name => createJob(name, { SEEDS: seeds }));
+    return [...seeded, ...ONE_THREAD_FILES.map(createOneThreadJob)];
+  });
+}
+
+/** Returns the jobs that only the soak runs. */
+export function listSoakOnlyJobs(): Job[] {
+  return MORE_ONE_THREAD_FILES.map(createOneThreadJob);
+}
+
+function createOneThreadJob(name: string): Job {
+  return createJob(name, { TEST_THREADS: 'one' });
+}
+
+function createJob(name: string, variables: Job['variables'] = {}): Job {
+  return { name, file: join(packageRoot, 'dist', 'test', `${name}.test.js`), variables };
+}
