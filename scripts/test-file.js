@@ -2,19 +2,27 @@
  * Compiles what has changed and runs the given tests. Does not check types; `npm run typecheck` does.
  *
  *     npm run test:file -- test/member/mvcc/compaction.test.ts     one file
- *     npm run test:file -- test/member/mvcc                        a folder, without its long tests
+ *     npm run test:file -- test/member/mvcc                        a folder
  *     npm run test:file -- src/member/mvcc/compaction.ts           the tests of a source file or folder
+ *     npm run test:file -- --changed                               the tests of the uncommitted changes
+ *     npm run test:file -- --changed=main                          the tests of all changes of a branch
  *     npm run test:file                                            all unit tests
  *
- * `--build-only` compiles and bundles without running a test. `--no-bundle` skips the rebuild of dist/lib, which tests
- * outside the unit test folders get by default. Any other flag, written as `--name=value`, is passed to `node --test`.
+ *   --integration   also runs the integration tests of a folder or source file
+ *   --list          prints the tests without running them
+ *   --build-only    compiles and bundles without running a test
+ *   --no-bundle     skips the rebuild of dist/lib, which tests outside the unit test folders get by default
+ *
+ * Any other flag, written as `--name=value`, is passed to `node --test`.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, statSync } from 'node:fs';
-import { join, posix, relative, resolve, sep } from 'node:path';
-import { listFiles, outputPath, ROOT, transpileChanged } from './transpile.js';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, relative, resolve, sep } from 'node:path';
+import { listChangedFiles } from './changed-files.js';
+import { findTests, isIntegrationTest, isTest } from './find-tests.js';
+import { outputPath, ROOT, transpileChanged } from './transpile.js';
 
-const OWN_FLAGS = ['--build-only', '--no-bundle'];
+const OWN_FLAG = /^--(build-only|changed(=.*)?|integration|list|no-bundle)$/;
 
 /** @type {string[]} */
 const UNIT_FOLDERS = JSON.parse(readFileSync(join(ROOT, 'test', 'unit-folders.json'), 'utf8')).map(
@@ -31,35 +39,41 @@ function fail(message) {
 }
 
 /**
- * Lists the tests in a folder, except the long ones.
- * @param {string} folder
- */
-function listTests(folder) {
-  if (!statSync(join(ROOT, folder), { throwIfNoEntry: false })?.isDirectory()) return [];
-  return listFiles(folder).filter(path => path.endsWith('.test.ts') && !posix.basename(path).startsWith('long'));
-}
-
-/**
- * Finds the tests for a command-line argument. `test/` mirrors `src/`, so a source file maps to the test of the same
- * name or, if there is none, to the tests of its folder.
+ * Returns the repository's path for a command-line argument. Exits if the path does not exist or has no tests.
  * @param {string} argument
  */
-function findTests(argument) {
+function resolveArgument(argument) {
   // npm runs scripts in the repository's root, and sets INIT_CWD to the directory of the caller.
   const absolute = resolve(process.env.INIT_CWD ?? '.', argument);
   if (!existsSync(absolute)) fail(`${argument} does not exist`);
   const path = relative(ROOT, absolute).split(sep).join('/');
-  if (!/^(src|test)(\/|$)/.test(path)) fail(`${argument} must be a file or folder in src/ or test/`);
-  if (path.endsWith('.test.ts')) return [path];
-  const mirrored = path.replace(/^src/, 'test');
-  const isFile = statSync(absolute).isFile();
-  const sameName = mirrored.replace(/\.\w+$/, '.test.ts');
-  if (isFile && existsSync(join(ROOT, sameName))) return [sameName];
-  const folder = isFile ? posix.dirname(mirrored) : mirrored;
-  // A file such as src/index.ts must not select the entire suite.
-  const tests = isFile && folder === 'test' ? [] : listTests(folder);
-  if (tests.length === 0) fail(`cannot find tests for ${argument}; pass the path of a test file`);
-  return tests;
+  if (findTests(path).length === 0) fail(`cannot find tests for ${argument}; pass the path of a test file`);
+  return path;
+}
+
+/** @param {string} flag - `--changed` or `--changed=COMMIT`. */
+function readChanges(flag) {
+  const base = flag.slice('--changed='.length) || 'HEAD';
+  try {
+    return listChangedFiles(ROOT, base);
+  } catch (error) {
+    const cause = String(error).trim().split('\n').at(-1);
+    return fail(`cannot list the changes since ${base} (${cause}); pass a commit of this clone, or paths`);
+  }
+}
+
+/**
+ * Returns the tests to run for these paths. Prints what they leave untested.
+ * @param {string[]} paths
+ * @param {boolean} includesIntegration
+ */
+function selectTests(paths, includesIntegration) {
+  const found = [...new Set(paths.flatMap(findTests))];
+  const omitted = found.filter(test => isIntegrationTest(test) && !includesIntegration && !paths.includes(test));
+  const untested = paths.filter(path => !isTest(path) && findTests(path).length === 0);
+  if (omitted.length > 0) console.error(['These tests run only with --integration:', ...omitted].join('\n  '));
+  if (untested.length > 0) console.error(['These files have no tests:', ...untested].join('\n  '));
+  return found.filter(test => !omitted.includes(test));
 }
 
 /**
@@ -81,13 +95,23 @@ function runNode(args) {
 }
 
 const args = process.argv.slice(2);
-const paths = args.filter(arg => !arg.startsWith('-'));
-const nodeFlags = args.filter(arg => arg.startsWith('-') && !OWN_FLAGS.includes(arg));
+const named = args.filter(arg => !arg.startsWith('-')).map(resolveArgument);
+const changedFlags = args.filter(arg => /^--changed(=|$)/.test(arg));
+const nodeFlags = args.filter(arg => arg.startsWith('-') && !OWN_FLAG.test(arg));
 const buildOnly = args.includes('--build-only');
-const tests = [...new Set(paths.length > 0 ? paths.flatMap(findTests) : UNIT_FOLDERS.flatMap(listTests))];
+const defaultPaths = buildOnly ? [] : UNIT_FOLDERS;
+const paths = named.length + changedFlags.length > 0 ? [...named, ...changedFlags.flatMap(readChanges)] : defaultPaths;
+const tests = selectTests(paths, args.includes('--integration'));
 
-// The simulator's mutants match the exact text that tsc emits.
-if (tests.some(test => test.startsWith('test/simulator/'))) runNode(['node_modules/typescript/bin/tsc']);
-else if (!(await transpileChanged())) process.exit(1);
-if (!args.includes('--no-bundle') && (buildOnly || tests.some(needsBundles))) runNode(['build.js']);
-if (!buildOnly) runNode(['--test', '--test-reporter=spec', ...nodeFlags, ...tests.map(outputPath)]);
+if (tests.length === 0 && named.length > 0) fail(`${named.join(', ')} has only integration tests; add --integration`);
+if (args.includes('--list')) {
+  for (const test of tests) console.log(test);
+} else if (tests.length === 0 && !buildOnly) {
+  console.error('No test was run, because the changes select none.');
+} else {
+  // The simulator's mutants match the exact text that tsc emits.
+  if (tests.some(test => test.startsWith('test/simulator/'))) runNode(['node_modules/typescript/bin/tsc']);
+  else if (!(await transpileChanged())) process.exit(1);
+  if (!args.includes('--no-bundle') && (buildOnly || tests.some(needsBundles))) runNode(['build.js']);
+  if (!buildOnly) runNode(['--test', '--test-reporter=spec', ...nodeFlags, ...tests.map(outputPath)]);
+}
