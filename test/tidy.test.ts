@@ -348,6 +348,24 @@ test('test files that use seeds have a name that the integration tier selects', 
   }
 });
 
+test('tests that use seeds name the events that they must reach', () => {
+  // Here a seed selects among fixed cases or delays, or every run asserts the effect of its input.
+  const exempt = [
+    /^test\/crash\/(long-import-kill|under-load)/,
+    /^test\/docs\/long-failures/,
+    /^test\/host\/data\/long-.*damage/,
+    /^test\/kubernetes\/manifests\/long-kubectl/,
+  ];
+  const found = files
+    .filter(({ path, imports }) => imports.includes('test/support/seeds.ts') && !exempt.some(each => each.test(path)))
+    .filter(({ lines }) => !lines.some(line => /\b(requireEvents|runCyclesUntil)\(/.test(line)));
+  assert.deepEqual(
+    found.map(({ path }) => path),
+    [],
+    'use requireEvents',
+  );
+});
+
 test('tests use the shared helpers for waits and temporary directories', () => {
   const bans: readonly [RegExp, string][] = [
     [/^\s*while \(.*\) await (delay|sleep|pause)\(\w+\);$/, 'use eventually'],

@@ -10,6 +10,7 @@ import { Prng } from '../../src/base/prng.js';
 import type { CallName } from '../support/calls.js';
 import { startTestCluster } from '../support/cluster.js';
 import type { Message } from '../support/messages.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { withDeadline } from '../support/wait.js';
 import { PermissionOracle, type State } from './permission-oracle.js';
@@ -221,8 +222,10 @@ async function verify(t: TestContext, workload: Workload, administrator: Adminis
     if (expected !== undefined)
       assert.equal(stored.has(key), expected, `${key} ${expected ? 'was lost' : 'was rejected but stored'}`);
   }
-  const served = [...workload.keys.values()].filter(expected => expected === true).length;
-  t.diagnostic(`${served} writes served, ${workload.keys.size - served} not`);
+
+  const events = requireEvents(t, ['writes served', 'writes rejected']);
+  for (const isServed of workload.keys.values())
+    if (isServed !== undefined) events.count(isServed ? 'writes served' : 'writes rejected');
   const { revision } = header as Message;
   const hashes: unknown[] = [];
   for (const endpoint of workload.endpoints) {
@@ -233,9 +236,10 @@ async function verify(t: TestContext, workload: Workload, administrator: Adminis
     assert.equal(current.status, 0, current.text);
     const [hash] = await principal.send('Hash', {});
     const [hashKv] = await principal.send('HashKV', { revision: revision as bigint });
-    hashes.push([hash.status, hash.response?.hash, hashKv.status, hashKv.response?.hash]);
+    assert.deepEqual([hash.status, hashKv.status], [0, 0], 'root may request the hashes');
+    hashes.push([hash.response?.hash, hashKv.response?.hash]);
     principal.close();
   }
-  assert.equal((hashes[0] as unknown[])[0], 0, 'root may request the hash');
+
   for (const hash of hashes) assert.deepEqual(hash, hashes[0], 'the same data, users and roles on all members');
 }

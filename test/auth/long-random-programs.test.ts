@@ -6,7 +6,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { requireEtcd } from '../support/etcd.js';
 import { describeMessage } from '../support/messages.js';
-import { hasFixedSeeds, seeds } from '../support/seeds.js';
+import { requireEvents } from '../support/required-events.js';
+import { seeds } from '../support/seeds.js';
 import { generateProgram, LEASE_IDS, ROLE_NAMES, type Step, USER_NAMES } from './programs.js';
 import { ServerGroup } from './server-group.js';
 import { signingKeys } from './signing-keys.js';
@@ -14,8 +15,6 @@ import { signingKeys } from './signing-keys.js';
 const SEEDS = seeds(2, 8);
 const KEEPER_IS_ROOT = { user: 'keeper', role: 'root' };
 
-/** This many programs must produce every expected result. Otherwise the generator could silently lose coverage. */
-const SEEDS_FOR_FULL_COVERAGE = 8;
 const EXPECTED_RESULTS = [
   '0 ',
   '3 etcdserver: user name is empty',
@@ -74,10 +73,7 @@ async function compare(t: TestContext, flags: string[], extra: string[]): Promis
   }
   t.diagnostic(`${servers.requestCount} calls`);
   for (const [name, count] of servers.known) t.diagnostic(`known difference "${name}": ${count} times`);
-  if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
-  for (const result of [...EXPECTED_RESULTS, ...extra]) {
-    assert.ok(servers.responses.has(result), `no call returned: ${result}`);
-  }
+  requireEvents(t, [], [...EXPECTED_RESULTS, ...extra]).countAll(servers.responses);
 }
 
 async function runStep(servers: ServerGroup, { identity, call, request }: Step): Promise<void> {

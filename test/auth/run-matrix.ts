@@ -4,8 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { type CallName, calls } from '../support/calls.js';
+import { calls } from '../support/calls.js';
 import { requireEtcd } from '../support/etcd.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import {
   ACTORS,
@@ -33,7 +34,7 @@ export async function runMatrix(t: TestContext, actors: readonly string[]): Prom
     if (!isAboutRoot(request)) await servers.send('anybody', call, request);
   }
   await enableAuth(servers);
-  const covered = new Set<CallName>();
+  const covered = requireEvents(t, [...calls.keys()]);
   for (const name of actors) {
     await servers.login('root');
     const leaderKeys = await resetData(servers);
@@ -41,7 +42,7 @@ export async function runMatrix(t: TestContext, actors: readonly string[]): Prom
     const extraProbes = [...COMPACTION_PROBES, ...(ADMINISTRATORS.includes(name) ? [] : DISRUPTIVE_PROBES)];
     const last: Probe = ['AuthDisable', {}];
     for (const [call, request] of [...probesFor(name, leaderKeys, seed), ...extraProbes, last]) {
-      covered.add(call);
+      covered.count(call);
       await servers.send(name, call, request);
     }
     await enableAuth(servers);
@@ -53,11 +54,6 @@ export async function runMatrix(t: TestContext, actors: readonly string[]): Prom
     length,
     0,
     `${length} differences:\n${servers.differences.slice(0, REPORTED_DIFFERENCES_MAX).join('\n')}`,
-  );
-  assert.deepEqual(
-    [...calls.keys()].filter(name => !covered.has(name)),
-    [],
-    'the matrix covers every call',
   );
 }
 

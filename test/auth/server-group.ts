@@ -12,6 +12,7 @@ import { firstDifference, type Outcome } from '../support/differential.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { findKnownDifference, type Mismatch } from '../support/known-differences.js';
 import { describeMessage, type Message } from '../support/messages.js';
+import { EventCounts } from '../support/required-events.js';
 import { type Subject, startSubjects } from '../support/subject.js';
 import { isDeniedForInvertedRange } from './inverted-ranges.js';
 
@@ -26,7 +27,7 @@ export class ServerGroup implements AsyncDisposable {
   /** How often each known difference occurred. */
   readonly known = new Map<string, number>();
   /** How often the reference server returned each result, keyed by `status text`. */
-  readonly responses = new Map<string, number>();
+  readonly responses = new EventCounts();
   requestCount = 0;
   readonly #subjects: readonly Server[];
   readonly #clients: readonly GrpcClient[];
@@ -61,7 +62,7 @@ export class ServerGroup implements AsyncDisposable {
     this.requestCount++;
     const [reference, own] = outcomes as [Outcome, Outcome];
     const result = `${reference.status} ${reference.text}`;
-    this.responses.set(result, (this.responses.get(result) ?? 0) + 1);
+    this.responses.count(result);
     await this.#compare(identity, name, bodies[0]!, reference, own);
     return outcomes;
   }

@@ -7,6 +7,7 @@ import { Prng } from '../../src/base/prng.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
@@ -58,9 +59,12 @@ export async function compareWithServer(t: TestContext, endpoint: string): Promi
       error: error.replace(`${path}: `, ''),
     };
   };
+  const events = requireEvents(t, ['responses with keys', 'responses without keys'], ['errors']);
   for (const seed of seeds(30, 150)) {
     const flags = randomFlags(new Prng(seed));
     const expected = await run(...flags, '--endpoints', endpoint, ...ETCDCTL_TIMEOUT_FLAGS);
     assert.deepEqual(await run(...flags, '--snapshot', path), expected, `SEEDS=${seed}: ${flags.join(' ')}`);
+    if (expected.code !== 0) events.count('errors');
+    else events.count(expected.out.includes('"Key"') ? 'responses with keys' : 'responses without keys');
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
-import { generateEntries, toHex } from '../key-file/generate.js';
+import { countValueKinds, generateEntries, toHex, VALUE_KINDS } from '../key-file/generate.js';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
 import { KVORUM, readOutput, runKvorum, startCommand } from '../support/command.js';
@@ -13,6 +13,7 @@ import { temporaryDirectory } from '../support/directory.js';
 import { ETCD_RELEASES, requireEtcd, startEtcd } from '../support/etcd.js';
 import { requirePeer } from '../support/peers.js';
 import { needsLinux } from '../support/platform.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 
 for (const version of ETCD_RELEASES) {
@@ -27,6 +28,7 @@ for (const version of ETCD_RELEASES) {
     const endpoints = `https://${etcd.endpoints[0]}`;
     using admin = connect({ endpoints, tls: { ca: ca.cert } });
     const generated = generateEntries(new Prng(singleSeed(t)), 300);
+    countValueKinds(requireEvents(t, VALUE_KINDS), generated);
     const entries = generated.map(({ key, value }) => ({ key: Buffer.concat([Buffer.from('app/'), key]), value }));
     await Promise.all(entries.map(({ key, value }) => admin.put(key, value)));
     await admin.put('app/', 'leased', { lease: await admin.leaseGrant({ ttlSeconds: 600 }) });

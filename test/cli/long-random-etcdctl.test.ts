@@ -13,6 +13,7 @@ import { type ControlName, controlCommand } from '../../src/cli/control/subcomma
 import { startTestCluster } from '../support/cluster.js';
 import { startCommand } from '../support/command.js';
 import { requireEtcd } from '../support/etcd.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { runSubcommand, withStandardInput } from '../support/subcommand.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
@@ -43,7 +44,8 @@ test('kvorum and etcdctl do the same with generated arguments and transactions',
     return { client, flags: [`--endpoints=${cluster.endpoints}`, ...ETCDCTL_TIMEOUT_FLAGS] };
   };
   const [ours, theirs] = [await start(), await start()];
-  const counts = new Map<number, number>();
+  const total = seeds(2, 5).length * COMMANDS_PER_SEED;
+  const events = requireEvents(t, { 'commands that succeed': total / 5 + 1, 'commands that fail': 1 });
   for (const seed of seeds(2, 5)) {
     const generator = new CommandGenerator(seed, LEASE_ID.toString(16));
     for (let step = 0; step < COMMANDS_PER_SEED; step++) {
@@ -58,12 +60,9 @@ test('kvorum and etcdctl do the same with generated arguments and transactions',
         const { code, stderr } = await etcdctl.waitForExit();
         assert.equal(actual.code, code, `${label}\nkvorum: ${actual.error}\netcdctl: ${stderr.slice(0, 500)}`);
         if (code === 0) assert.equal(quote(actual.bytes), quote(etcdctl.stdoutBytes), label);
-        counts.set(actual.code, (counts.get(actual.code) ?? 0) + 1);
+        events.count(code === 0 ? 'commands that succeed' : 'commands that fail');
       }
       assert.deepEqual(await readStore(ours.client), await readStore(theirs.client), label);
     }
   }
-  t.diagnostic(`commands by exit status: ${JSON.stringify(Object.fromEntries(counts))}`);
-  const total = seeds(2, 5).length * COMMANDS_PER_SEED;
-  assert.ok((counts.get(0) ?? 0) > total / 5, 'too few of the commands succeed');
 });

@@ -7,6 +7,7 @@ import { compareSides, type Figure, type Unit } from '../../src/cli/bench/figure
 import { createComparisonTable } from '../../src/cli/bench/report/tables.js';
 import { formatMarkdownTable } from '../../src/cli/bench/report/text.js';
 import { checkRatios } from '../support/ratios.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 
 function toFigure(ratios: readonly number[], unit: Unit = '/s'): Figure {
@@ -32,7 +33,8 @@ test('a row is undecided if the quotient of its medians contradicts its range', 
   assert.deepEqual([ratio < 1, spread.min > 1, ahead], [true, true, undefined]);
 });
 
-test('the printed verdict of a random row follows from its printed ratio and range', () => {
+test('the printed verdict of a random row follows from its printed ratio and range', t => {
+  const events = requireEvents(t, ['ahead: 0', 'ahead: 1', 'ahead: neither']);
   for (const seed of seeds(5, 200)) {
     const prng = new Prng(seed);
     const figures = Array.from({ length: 40 }, (_, at): Figure => {
@@ -41,6 +43,7 @@ test('the printed verdict of a random row follows from its printed ratio and ran
       const pairs = Array.from({ length: 1 + prng.nextBelow(12) }, () => [bias * draw(), draw()]);
       return { row: `SEEDS=${seed}, row ${at}`, unit: at % 2 === 0 ? '/s' : 'ms', pairs };
     });
+    for (const figure of figures) events.count(`ahead: ${compareSides(figure).ahead ?? 'neither'}`);
     const table = formatMarkdownTable(createComparisonTable('scenario', ['kvorum', 'etcd 3.5.0'], figures));
     assert.equal(checkRatios(`${table.join('\n')}\n`).length, figures.length);
   }

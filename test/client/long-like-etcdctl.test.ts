@@ -8,6 +8,7 @@ import { Prng } from '../../src/base/prng.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runCommand, runKvorum } from '../support/command.js';
 import { requireEtcd } from '../support/etcd.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 
 const CASES = 20;
@@ -42,6 +43,7 @@ test('the client takes the same route as etcdctl', async t => {
     return tunnels > 0 ? 'proxy' : 'direct';
   };
 
+  const routes = requireEvents(t, ['direct'], ['proxy']);
   for (let count = 0; count < CASES; count++) {
     // 0.0.0.0 is this machine, but not a loopback address.
     const host = pick('0.0.0.0', '0.0.0.0', '0.0.0.0', '127.0.0.1', 'localhost');
@@ -57,6 +59,7 @@ test('the client takes the same route as etcdctl', async t => {
     };
     const args = ['get', 'k', `--endpoints=${endpoints}`];
     const expected = await routeOf(() => runCommand(etcd.control, [...args, ...PATIENT], { env }));
+    routes.count(expected);
     // After a stray comma, etcdctl dials the empty endpoint in some runs, so only kvorum gets one.
     const ownArgs = args.with(-1, args.at(-1) + pick('', ','));
     assert.equal(await routeOf(() => runKvorum(ownArgs, { env })), expected, JSON.stringify({ endpoints, ...env }));

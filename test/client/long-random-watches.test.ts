@@ -5,6 +5,7 @@ import type { Watch } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { startTestCluster } from '../support/cluster.js';
 import { startRelay } from '../support/relay.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { withDeadline } from '../support/wait.js';
 import { connectTestClient, startTestEtcd } from './servers.js';
@@ -29,6 +30,7 @@ for (const name of ['kvorum', 'etcd 3.7']) {
     const writer = connectTestClient(t, endpoint);
     const puts: { readonly key: string; readonly revision: number }[] = [];
     let revision = 1;
+    const events = requireEvents(t, ['events received'], ['disconnects']);
 
     /** Reads until a progress notification has confirmed the current revision. */
     const catchUp = async (reader: Reader): Promise<void> => {
@@ -48,6 +50,7 @@ for (const name of ['kvorum', 'etcd 3.7']) {
         seen,
         expected.map(put => put.revision),
       );
+      events.count('events received', seen.length);
       reader.position = Math.max(reader.position, revision);
     };
 
@@ -67,8 +70,10 @@ for (const name of ['kvorum', 'etcd 3.7']) {
             const startRevision = Math.max(revision - 5 + random.nextBelow(10), 1);
             readers.push({ watch: client.watch(key, { startRevision }), key, position: startRevision - 1 });
           } else if (choice < 85) readers.splice(random.nextBelow(readers.length), 1)[0]?.watch.cancel();
-          else if (choice < 89) relay.switchTo(endpoint);
-          else await Promise.all(readers.filter(() => random.nextBelow(3) === 0).map(catchUp));
+          else if (choice < 89) {
+            relay.switchTo(endpoint);
+            events.count('disconnects');
+          } else await Promise.all(readers.filter(() => random.nextBelow(3) === 0).map(catchUp));
         }
         await Promise.all(readers.map(catchUp));
       });

@@ -6,12 +6,18 @@ import { Prng } from '../../src/base/prng.js';
 import { CreateRequests } from '../../src/client/watch/creates.js';
 import { decodeWatchResponse } from '../../src/client/watch/messages.js';
 import { decode, encode, type MessageInput } from '../../src/wire/schema.js';
+import { EventCounts, requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 
 const REQUESTS = 30;
 
 /** Returns the largest number of requests that were in flight. */
-function runCreations(seed: number, assignsOwnIds: boolean, hasRejections: boolean): number {
+function runCreations(
+  seed: number,
+  assignsOwnIds: boolean,
+  hasRejections: boolean,
+  events = new EventCounts(),
+): number {
   const prng = new Prng(seed);
   const unsent: MessageInput<'etcdserverpb.WatchResponse'>[] = [];
   const watchers = new Map<number, string>();
@@ -37,7 +43,10 @@ function runCreations(seed: number, assignsOwnIds: boolean, hasRejections: boole
         onResponse: ({ cancelReason }) => paired.set(key, paired.has(key) ? 'twice' : cancelReason),
       });
     } else if (unsent.length > 0) {
-      const [response] = unsent.splice(prng.nextBelow(unsent.length), 1);
+      const at = prng.nextBelow(unsent.length);
+      const [response] = unsent.splice(at, 1);
+      if (at > 0) events.count('responses out of order');
+      if (response?.canceled) events.count('rejections');
       creates.onResponse(decodeWatchResponse(encode('etcdserverpb.WatchResponse', response!)));
     }
   }
@@ -47,9 +56,10 @@ function runCreations(seed: number, assignsOwnIds: boolean, hasRejections: boole
   return inFlightMax;
 }
 
-test('each create request gets its own response once, and no watcher is left without a request', () => {
+test('each create request gets its own response once, and no watcher is left without a request', t => {
+  const events = requireEvents(t, ['responses out of order', 'rejections']);
   for (const seed of seeds(50, 2_000))
-    for (const assignsOwnIds of [false, true]) runCreations(seed, assignsOwnIds, true);
+    for (const assignsOwnIds of [false, true]) runCreations(seed, assignsOwnIds, true, events);
 });
 
 test('create requests do not wait for each other if the server repeats their ids', () => {

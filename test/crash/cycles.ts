@@ -9,12 +9,14 @@
  * during recovery, or during verification. Everything except timing is derived from one seed. A failing run keeps its
  * directory, the ledger and the server's output, and reports their location in its error.
  */
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import type { TestContext } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { GrpcClient } from '../support/grpc-client.js';
+import { type RequiredEvents, requireEvents } from '../support/required-events.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type DiskEvent, EXIT_HARNESS_FAILED, EXIT_POWER_CUT } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
@@ -44,6 +46,8 @@ export interface CycleTotals {
   cycles: number;
   /** Crashes that came before the server was ready. */
   crashesBeforeReady: number;
+  /** Crashes that left a member with two stores, as only a defragmentation or a Raft snapshot in progress does. */
+  crashesWithTwoStores: number;
   acknowledged: number;
   /** Number of writes without a response. `resolved` counts those that were later found in the store. */
   unknown: number;
@@ -103,6 +107,7 @@ export async function runCycles(options: CycleOptions): Promise<CycleTotals> {
   const totals: CycleTotals = {
     cycles: 0,
     crashesBeforeReady: 0,
+    crashesWithTwoStores: 0,
     acknowledged: 0,
     unknown: 0,
     resolved: 0,
@@ -120,28 +125,38 @@ export async function runCycles(options: CycleOptions): Promise<CycleTotals> {
   return totals;
 }
 
-/** Repeats `runCycles` with new seeds until `enough` accepts the totals. */
+/** Repeats `runCycles` with new seeds until the required events have happened, because they depend on timing. */
 export async function runCyclesUntil(
+  t: TestContext,
   options: CycleOptions,
-  enough: (totals: CycleTotals) => boolean,
-): Promise<CycleTotals> {
-  for (let run = 0; ; run++) {
+  required: RequiredEvents<keyof CycleTotals | 'changesUndone'>,
+): Promise<void> {
+  const events = requireEvents(t, required);
+  for (let run = 0; run <= RUNS_MAX && events.listMissing(required).length > 0; run++) {
     const totals = await runCycles({ ...options, seed: options.seed + run * options.cycles });
-    if (enough(totals)) return totals;
-    if (run === RUNS_MAX) throw new Error(`insufficient coverage after ${RUNS_MAX} runs: ${JSON.stringify(totals)}`);
+    events.countAll(Object.entries(totals));
+    events.count('changesUndone', totals.lost + totals.torn + totals.namesLost);
   }
 }
 
 /** Runs cycles that are expected to fail, removes the kept files and returns the first line of the failure. */
 export async function runUntilCaught(options: CycleOptions): Promise<string> {
+  let crashes = 0;
   try {
-    await runCycles({ ...options, expectsHang: true });
+    await runCycles({ ...options, expectsHang: true, progress: () => void crashes++ });
   } catch (error) {
-    if (!(error instanceof CycleFailed)) throw error;
+    // A server that fails before its first crash shows nothing about lost data.
+    if (!(error instanceof CycleFailed) || crashes === 0) throw error;
     await rm(error.root, { recursive: true });
     return String(error.cause).split('\n', 1)[0]!;
   }
   throw new Error(`no violation detected in ${options.cycles} cycles, seed ${options.seed}`);
+}
+
+function hasMemberWithTwoStores(directory: string): boolean {
+  const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  const members = paths.filter(path => /\bstate-\d+$/.test(path)).map(dirname);
+  return new Set(members).size < members.length;
 }
 
 /** The point in a cycle at which the server crashes. */
@@ -177,6 +192,7 @@ class Directory {
       for (let i = 0; i < crashes; i++) {
         await this.#cycle(plan, this.#moment(i === 0));
         this.#totals.cycles++;
+        if (hasMemberWithTwoStores(plan.directory)) this.#totals.crashesWithTwoStores++;
         this.#options.progress?.(this.#totals);
       }
       await this.#verifyAfterLastCrash(plan);

@@ -9,7 +9,7 @@ import { requireFaultyDisk } from './faulty-disk.js';
 import { DEFAULT_LOAD } from './ledger-client.js';
 import { COMPACT_OFTEN, planKvorum } from './server-run.js';
 
-const WRITES_MIN = 10;
+const REQUIRED_EVENTS = { acknowledged: 11, crashesWithTwoStores: 1 };
 
 function options(t: TestContext, crash: CycleOptions['crash'], members: number, cycles: number): CycleOptions {
   const seed = singleSeed(t);
@@ -29,19 +29,11 @@ for (const { members, cycles } of [
   { members: 1, cycles: 2 },
 ]) {
   test(`kill -9 during defragmentation loses no write (etcd #14685), members: ${members}`, async t => {
-    const totals = await runCyclesUntil(
-      options(t, 'kill', members, cycles),
-      ({ acknowledged }) => acknowledged > WRITES_MIN,
-    );
-    t.diagnostic(JSON.stringify(totals));
+    await runCyclesUntil(t, options(t, 'kill', members, cycles), REQUIRED_EVENTS);
   });
 
   test(`a power cut during defragmentation loses no write (etcd #14685), members: ${members}`, async t => {
     if (!(await requireFaultyDisk(t))) return;
-    const totals = await runCyclesUntil(
-      options(t, 'power-cut', members, cycles),
-      ({ acknowledged, lost, torn, namesLost }) => acknowledged > WRITES_MIN && lost + torn + namesLost > 0,
-    );
-    t.diagnostic(JSON.stringify(totals));
+    await runCyclesUntil(t, options(t, 'power-cut', members, cycles), { ...REQUIRED_EVENTS, changesUndone: 1 });
   });
 }

@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { EntryType } from '../../src/member/raft/types.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { start } from './first-start.js';
@@ -56,7 +57,7 @@ test('a member starts after a power cut at any change of its first start (etcd #
   if (!(await requireFaultyDisk(t))) return;
   const seed = singleSeed(t);
   const root = temporaryDirectory(t);
-  let cuts = 0;
+  const events = requireEvents(t, { 'power cuts': 6 });
   for (let cutAt = 1 + (seed % CHANGES_BETWEEN_CUTS); ; cutAt += CHANGES_BETWEEN_CUTS) {
     const own = join(root, `${cutAt}`);
     const isCut = await cutFirstStart(own, seed + cutAt, cutAt);
@@ -70,8 +71,6 @@ test('a member starts after a power cut at any change of its first start (etcd #
       throw new Error(`cut at ${cutAt}, seed ${seed}: ${error}`, { cause: error });
     }
     if (!isCut) break;
-    cuts += 1;
+    events.count('power cuts');
   }
-  t.diagnostic(`${cuts} cuts`);
-  assert.ok(cuts > 5, `${cuts} cuts`);
 });

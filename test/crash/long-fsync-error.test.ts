@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Prng } from '../../src/base/prng.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { eventually } from '../support/wait.js';
 import { type DiskEvent, requireFaultyDisk } from './faulty-disk.js';
@@ -98,7 +99,7 @@ async function run(t: TestContext, members: number, runs: number): Promise<void>
     ledger.dump(join(root, 'ledger.jsonl'));
     throw new Error(`seed ${seed}, kept in ${root}: ${String(error)}`, { cause: error });
   }
-  t.diagnostic(`${ledger.history.size} writes, ${ledger.readCount} reads`);
+  requireEvents(t, ['acknowledged writes']).count('acknowledged writes', ledger.history.size);
   await rm(root, { recursive: true });
 }
 

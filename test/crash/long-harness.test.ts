@@ -1,10 +1,6 @@
-/**
- * Validates the crash harness: it must accept a server that is known to be correct, and detect disks and servers that
- * are known to lose data. Otherwise the other crash tests prove nothing.
- */
-import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { requireEtcd } from '../support/etcd.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { type CycleOptions, runCycles, runUntilCaught } from './cycles.js';
 import { requireFaultyDisk } from './faulty-disk.js';
@@ -27,8 +23,9 @@ test('the crash harness accepts etcd under power cuts', async t => {
   const etcd = await requireEtcd(t);
   if (etcd === undefined || !(await requireFaultyDisk(t))) return;
   const totals = await runCycles(optionsFor(t, etcd.server));
-  t.diagnostic(JSON.stringify(totals));
-  assert(totals.acknowledged > 0 && totals.pending + totals.namesLost > 0, JSON.stringify(totals));
+  const events = requireEvents(t, ['acknowledged writes', 'unsynced changes']);
+  events.count('acknowledged writes', totals.acknowledged);
+  events.count('unsynced changes', totals.pending + totals.namesLost);
 });
 
 test('the crash harness detects etcd on a disk that ignores fsync', async t => {

@@ -11,6 +11,7 @@ import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { RaftLog } from '../../src/member/log/raft-log.js';
 import { runCommand } from '../support/command.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { buildFaultyDisk, EXIT_POWER_CUT, faultyDiskArguments, requireFaultyDisk } from './faulty-disk.js';
 import { entryOf, hardStateOf, type Operation, openLog } from './log-writer.js';
@@ -110,7 +111,7 @@ test(`the Raft log keeps all acknowledged entries across ${DIRECTORIES * CUTS_PE
   if (!(await requireFaultyDisk(t))) return;
   const seed = singleSeed(t);
   const prng = new Prng(seed);
-  let entries = 0;
+  const events = requireEvents(t, ['acknowledged entries']);
   for (let i = 0; i < DIRECTORIES; i++) {
     // Not a `temporaryDirectory`, because it is kept after a failure.
     const root = await mkdtemp(join(tmpdir(), 'kvorum-log-'));
@@ -133,9 +134,7 @@ test(`the Raft log keeps all acknowledged entries across ${DIRECTORIES * CUTS_PE
         throw new Error(`seed ${seed}, cut ${cut} at ${cutAt}, kept in ${root}: ${error}`, { cause: error });
       }
     }
-    entries += model.last;
+    events.count('acknowledged entries', model.last);
     await rm(root, { recursive: true });
   }
-  t.diagnostic(`${entries} entries`);
-  assert(entries > 0, 'nothing was ever acknowledged');
 });

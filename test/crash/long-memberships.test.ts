@@ -9,11 +9,13 @@ import type { EtcdClient } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
 import { connect } from '../../src/client/connect.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { eventually } from '../support/wait.js';
 import { planKvorum, type ServerPlan, ServerRun } from './server-run.js';
 
 const CYCLES = 2;
+const CYCLES_MAX = 20;
 const KILL_WITHIN_MS = 250;
 
 for (const members of [1, 3]) {
@@ -31,12 +33,15 @@ for (const members of [1, 3]) {
 }
 
 async function run(t: TestContext, host: Host, members: number): Promise<void> {
-  let started = 0;
-  for (let cycle = 0; cycle < CYCLES; cycle++) {
+  const required = ['kills after the start of a thread'];
+  const events = requireEvents(t, required);
+  // A kill may precede the start of the new thread.
+  const countCycles = (): number => (events.listMissing(required).length > 0 ? CYCLES_MAX : CYCLES);
+  for (let cycle = 0; cycle < countCycles(); cycle++) {
     const client = await host.client();
     await client.put(`key/${cycle}`, 'acknowledged');
     const { id } = await client.memberAdd([`http://127.0.0.1:${cycle + 1}`]);
-    if (await host.killSoon(/starting an added member/)) started += 1;
+    if (await host.killSoon(/starting an added member/)) events.count('kills after the start of a thread');
 
     const second = await host.client();
     // Regardless of when the kill happened, the new member eventually starts and publishes its name.
@@ -56,7 +61,6 @@ async function run(t: TestContext, host: Host, members: number): Promise<void> {
     assert.equal((await third.getAll({ prefix: 'second/' })).kvs.length, cycle + 1);
     await assert.rejects(third.memberPromote(id), /member not found/);
   }
-  t.diagnostic(`${started} of ${CYCLES} additions had begun to start their thread`);
 }
 
 /** One server, killed and started again on its data. */

@@ -23,11 +23,7 @@ function options(t: TestContext, members: number, cycles: number, cyclesPerDirec
 /** Repeats the cycles until unsynced data was lost, which shows that the cuts were more than kills. */
 async function cutPower(t: TestContext, cycleOptions: CycleOptions): Promise<void> {
   const atStart = cycleOptions.moments === 'start';
-  const totals = await runCyclesUntil(
-    cycleOptions,
-    ({ acknowledged, lost, torn, namesLost }) => lost + torn + namesLost > 0 && (atStart || acknowledged > 0),
-  );
-  t.diagnostic(JSON.stringify(totals));
+  await runCyclesUntil(t, cycleOptions, atStart ? ['changesUndone'] : ['changesUndone', 'acknowledged']);
 }
 
 test('three members lose no acknowledged write in power cuts', async t => {

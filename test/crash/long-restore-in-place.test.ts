@@ -7,6 +7,7 @@ import { startCluster } from 'kvorum';
 import { KVORUM, readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireMounts } from '../support/peers.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { checkData, isKilledAt } from './killed-restore.js';
 
@@ -26,19 +27,18 @@ for (const [name, args, retry] of [
   ['snapshot restore', ['snapshot', 'restore', snapshot], { fromSnapshot: snapshot }],
 ] as const) {
   test(`${name} that is killed at any step leaves a complete cluster or none, and can be repeated`, async t => {
-    let interrupted = 0;
+    const events = requireEvents(t, ['interrupted restores']);
     for (let call = 1 + (singleSeed(t) % CALLS_BETWEEN_KILLS), isKilled = true; isKilled; call += CALLS_BETWEEN_KILLS) {
       const dataDir = join(root, `${name}-${call}`);
       mkdirSync(join(dataDir, 'lost+found'), { recursive: true });
       isKilled = await isKilledAt(call, [...args, '--data-dir', dataDir, '--members', '2']);
       const isPublished = existsSync(join(dataDir, 'cluster.json'));
       if (!isPublished && readdirSync(dataDir).some(entry => entry.startsWith('.'))) {
-        interrupted += 1;
+        events.count('interrupted restores');
         await assert.rejects(startCluster({ dataDir, members: 2 }), { code: 'KVORUM_DATA_DIR_MISMATCH' });
       }
       await checkData({ dataDir, ...(isPublished ? {} : retry) }, ['lost+found', 'm1', 'm2']);
     }
-    assert.ok(interrupted >= Math.floor(5 / CALLS_BETWEEN_KILLS), `${interrupted} restores were interrupted`);
   });
 }
 

@@ -23,7 +23,6 @@ for (const { members, cycles } of [
       seed,
       ...(!isThorough && { moments: 'load' as const }),
     } as const;
-    const totals = await runCyclesUntil(options, ({ acknowledged }) => acknowledged > cycles);
-    t.diagnostic(JSON.stringify(totals));
+    await runCyclesUntil(t, options, { acknowledged: cycles + 1 });
   });
 }

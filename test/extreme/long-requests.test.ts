@@ -5,9 +5,10 @@
 import '../support/small-messages.js';
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { followerOf, leaderOf, startTestCluster } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { type EventCounts, requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { eventually } from '../support/wait.js';
 import { cancelCalls, copyValues, deleteLargeKeys, growRole } from './amplifiers.js';
@@ -17,6 +18,20 @@ import { times, Values } from './values.js';
 
 const AMPLIFIERS = [copyValues, deleteLargeKeys, growRole, cancelCalls];
 const FIELDS = [writeKeys, changeUsers, addManyRoles, changeCluster, lockAndCampaign];
+/** The steps accept a rejection of most calls, so these must also succeed. */
+const REQUIRED_CALLS = [
+  'Put',
+  'Txn',
+  'DeleteRange',
+  'Compact',
+  'LeaseGrant',
+  'UserAdd',
+  'RoleAdd',
+  'RoleGrantPermission',
+  'MemberAdd',
+  'Lock',
+  'Campaign',
+];
 const OPTIONS = { unsafeNoFsync: true, bcryptCost: 4, startAddedMembers: false, strictReconfigCheck: false };
 const SHORT_LOG = { snapshotCount: 20, snapshotCatchUpEntries: 400 };
 
@@ -34,38 +49,50 @@ async function sendRaftSnapshot(subject: Subject): Promise<void> {
   await subject.connect();
 }
 
-for (const seed of seeds(2, 3)) {
-  const hasLargePages = seed % 2 === 1;
-  test(`members survive extreme requests with ${hasLargePages ? 'large' : 'small'} pages (SEEDS=${seed})`, async t => {
-    const values = new Values(seed);
-    const directory = temporaryDirectory(t);
-    const logFile = join(directory, 'log');
-    const backup = join(directory, 'backup.db');
-    const options = { ...OPTIONS, dataDir: join(directory, 'data'), quotaBackendBytes: QUOTA_BYTES };
-    // The quota of the first start selects the page size.
-    const pages = { quotaBackendBytes: hasLargePages ? 0 : QUOTA_BYTES };
-    if (hasLargePages) await (await startTestCluster(t, { ...options, ...pages })).close();
+async function runSeed(t: TestContext, seed: number, hasLargePages: boolean, events: EventCounts): Promise<void> {
+  const values = new Values(seed);
+  const directory = temporaryDirectory(t);
+  const logFile = join(directory, 'log');
+  const backup = join(directory, 'backup.db');
+  const options = { ...OPTIONS, dataDir: join(directory, 'data'), quotaBackendBytes: QUOTA_BYTES };
+  // The quota of the first start selects the page size.
+  const pages = { quotaBackendBytes: hasLargePages ? 0 : QUOTA_BYTES };
+  if (hasLargePages) await (await startTestCluster(t, { ...options, ...pages })).close();
 
-    let subject = await Subject.start(t, logFile, options);
-    for (const step of values.shuffle([...AMPLIFIERS, ...FIELDS])) {
-      subject.member = values.below(3);
-      await step(subject, values);
-      subject.assertAlive();
-    }
-    const state = await subject.readAgreedState();
+  let subject = await Subject.start(t, logFile, options);
+  for (const step of values.shuffle([...AMPLIFIERS, ...FIELDS])) {
+    subject.member = values.below(3);
+    await step(subject, values);
+    subject.assertAlive();
+  }
+  events.countAll(subject.events);
+  const state = await subject.readAgreedState();
 
-    await Promise.all(subject.cluster.members.map(member => member.kill()));
-    await subject.close();
-    subject = await Subject.start(t, logFile, { ...options, ...SHORT_LOG });
-    assert.deepEqual(await subject.readAgreedState(), state, 'the state after a kill');
+  await Promise.all(subject.cluster.members.map(member => member.kill()));
+  await subject.close();
+  subject = await Subject.start(t, logFile, { ...options, ...SHORT_LOG });
+  assert.deepEqual(await subject.readAgreedState(), state, 'the state after a kill');
 
-    await sendRaftSnapshot(subject);
-    assert.deepEqual(await subject.readAgreedState(), state, 'the state after a Raft snapshot');
+  await sendRaftSnapshot(subject);
+  assert.deepEqual(await subject.readAgreedState(), state, 'the state after a Raft snapshot');
 
-    await subject.cluster.snapshot(backup);
-    await subject.close();
-    subject = await Subject.start(t, logFile, { ...OPTIONS, ...pages, fromSnapshot: backup });
-    assert.deepEqual(await subject.readAgreedState(), state, 'the state after a restore');
-    await subject.close();
-  });
+  await subject.cluster.snapshot(backup);
+  await subject.close();
+  subject = await Subject.start(t, logFile, { ...OPTIONS, ...pages, fromSnapshot: backup });
+  assert.deepEqual(await subject.readAgreedState(), state, 'the state after a restore');
+  await subject.close();
 }
+
+test('members survive extreme requests', async t => {
+  const events = requireEvents(
+    t,
+    ['calls above a limit'],
+    REQUIRED_CALLS.map(name => `${name} with status 0`),
+  );
+  for (const seed of seeds(2, 3)) {
+    const hasLargePages = seed % 2 === 1;
+    await t.test(`with ${hasLargePages ? 'large' : 'small'} pages (SEEDS=${seed})`, t =>
+      runSeed(t, seed, hasLargePages, events),
+    );
+  }
+});

@@ -10,6 +10,7 @@ import { startTestCluster } from '../support/cluster.js';
 import type { Outcome } from '../support/differential.js';
 import { GrpcClient, type GrpcStream } from '../support/grpc-client.js';
 import { describeMessage, encodeMessage, type Message } from '../support/messages.js';
+import { EventCounts } from '../support/required-events.js';
 import { eventually } from '../support/wait.js';
 
 export const QUOTA_BYTES = 48 << 20;
@@ -19,6 +20,8 @@ const ALL_KEYS = { key: '\0', range_end: '\0' };
 const OUTAGES: readonly number[] = [GrpcCode.Unavailable, GrpcCode.DeadlineExceeded, GrpcCode.Canceled];
 
 export class Subject {
+  /** The outcomes of the calls. */
+  readonly events = new EventCounts();
   readonly cluster: Cluster;
   /** The position of the member that gets the calls. */
   member = 0;
@@ -53,6 +56,9 @@ export class Subject {
   /** Makes a call that may be rejected. */
   async attempt(name: CallName, request: Message = {}, member = this.member): Promise<Outcome> {
     const outcome = await ask(this.#clients[member]!, name, request, this.token);
+    this.events.count(
+      outcome.status === GrpcCode.ResourceExhausted ? 'calls above a limit' : `${name} with status ${outcome.status}`,
+    );
     if (OUTAGES.includes(outcome.status)) this.#fail(name, request, outcome);
     return outcome;
   }

@@ -10,6 +10,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import { CLIENT_PREFACE } from '../../src/http2/frames.js';
+import { type EventCounts, requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import {
   block,
@@ -165,7 +166,7 @@ function respondRandomly(fuzzer: Fuzzer, request: Request): void {
   }
 }
 
-function converse(seed: number): void {
+function converse(seed: number, events: EventCounts): void {
   const fuzzer = new Fuzzer(seed, true);
   const peer = new Peer({ streamUnsentBytesMax: 100_000, connectionUnsentBytesMax: 300_000, outputBytesMax: 50_000 });
   peer.onRequest = request => respondRandomly(fuzzer, request);
@@ -182,6 +183,8 @@ function converse(seed: number): void {
     if (fuzzer.below(40) === 0) peer.connection.shutdown();
   }
   peer.frames();
+  events.count('requests', peer.requests.length);
+  events.count(peer.connection.phase === Phase.Finished ? 'connections closed' : 'connections left open');
   peer.connection.abort();
   assert.equal(peer.connection.streams, 0);
   assert.equal(peer.connection.unsentBytes, 0);
@@ -189,17 +192,19 @@ function converse(seed: number): void {
   assert.equal(peer.connection.handlers, 0);
 }
 
-it(`Connection keeps its invariants in ${CONVERSATIONS.length} corrupted conversations`, () => {
+it(`Connection keeps its invariants in ${CONVERSATIONS.length} corrupted conversations`, t => {
+  const events = requireEvents(t, ['requests', 'connections closed', 'connections left open']);
   for (const seed of CONVERSATIONS) {
     try {
-      converse(seed);
+      converse(seed, events);
     } catch (error) {
       throw new Error(`conversation ${seed}`, { cause: error });
     }
   }
 });
 
-it('Connection parses the same requests however the input is split', () => {
+it('Connection parses the same requests however the input is split', t => {
+  const events = requireEvents(t, ['requests']);
   for (const seed of seeds(100, 1_000)) {
     const bytes = joined(new Fuzzer(seed, false).conversation());
     const seen = [1, 7, bytes.length].map(size => {
@@ -208,6 +213,7 @@ it('Connection parses the same requests however the input is split', () => {
         peer.send(bytes.slice(at, at + size));
       }
       const requests = peer.requests.map(({ head, received, ended, resets }) => [head.path, received, ended, resets]);
+      events.count('requests', requests.length);
       return JSON.stringify([peer.connection.phase, requests]);
     });
     assert.equal(seen[0], seen[2], `conversation ${seed}`);

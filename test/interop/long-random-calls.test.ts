@@ -11,6 +11,7 @@ import { ask, type CallName, calls } from '../support/calls.js';
 import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd, startEtcdWithLearner } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
+import { requireEvents } from '../support/required-events.js';
 import { startRestartableCluster } from '../support/restartable-cluster.js';
 import { seeds } from '../support/seeds.js';
 import { encodeUnusually } from '../support/unusual-encoding.js';
@@ -35,6 +36,8 @@ interface Plan {
 /** Compares the responses, of which at least one must be `expected`, so that the state is known to be in effect. */
 async function compare(t: TestContext, servers: ServerGroup, expected: string, plan: Plan = {}): Promise<void> {
   const { names = SERVED_CALLS, identities = [''], metadata = {} } = plan;
+  // Earlier states of the same servers must not count.
+  servers.responses.clear();
   for (const seed of seeds(2, 4)) {
     const prng = new Prng(seed);
     for (const identity of identities) {
@@ -48,7 +51,7 @@ async function compare(t: TestContext, servers: ServerGroup, expected: string, p
     assert.equal(differences.length, 0, `in the seeds up to ${seed}:\n${differences.join('\n')}`);
   }
   for (const [name, count] of servers.known) t.diagnostic(`known difference "${name}": ${count} times`);
-  assert.ok(servers.responses.has(expected), `no call returned: ${expected}`);
+  requireEvents(t, [expected]).countAll(servers.responses);
 }
 
 /** Writes enough keys for several chunks of a RangeStream, and compacts. */

@@ -19,7 +19,8 @@ import { GrpcClient } from '../support/grpc-client.js';
 import { findKnownDifference } from '../support/known-differences.js';
 import type { Message } from '../support/messages.js';
 import type { ProgramOptions } from '../support/programs.js';
-import { hasFixedSeeds, seeds } from '../support/seeds.js';
+import { EventCounts, requireEvents } from '../support/required-events.js';
+import { seeds } from '../support/seeds.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 
 /** Only one in this many programs has values near the request size limits, because they take megabytes. */
@@ -48,36 +49,30 @@ const SEEDS_FOR_FULL_COVERAGE = 30;
 
 const RUNS = [
   { members: 3, seeds: seeds(5, 10) },
-  { members: 1, seeds: seeds(5, 30) },
+  { members: 1, seeds: seeds(5, SEEDS_FOR_FULL_COVERAGE) },
 ] as const;
 
 for (const { members, seeds } of RUNS) {
   test(`kvorum and etcd with ${members} member(s) agree on ${seeds.length} random programs`, async t => {
     if ((await requireEtcd(t)) === undefined) return;
     await using sides = await startSides('kvorum', 'etcd', members);
-    const met = new Map<string, number>();
-    const rejected = new Map<string, number>();
-    let operations = 0;
+    const met = new EventCounts();
+    const events = requireEvents(t, ['operations'], members === 1 ? EXPECTED_ERRORS : []);
+
     for (const seed of seeds) {
       const options = optionsOf(seed);
       const result = await runProgram(seed, sides.left, sides.right, options);
-      operations += result.operations;
-      addCounts(met, result.known);
-      addCounts(rejected, result.refusals);
+      events.count('operations', result.operations);
+      met.countAll(result.known);
+      for (const [text, times] of result.refusals)
+        events.count(EXPECTED_ERRORS.find(start => text.startsWith(start)) ?? text, times);
       if (result.divergence !== undefined) {
         const smallest = await shrink(result.divergence, sides.left, sides.right, options);
         assert.fail(describeDivergence(smallest, sides.left, sides.right));
       }
     }
-    t.diagnostic(`${operations} operations`);
+
     for (const [name, count] of met) t.diagnostic(`known difference "${name}": ${count} times`);
-    if (!hasFixedSeeds || seeds.length < SEEDS_FOR_FULL_COVERAGE) return;
-    for (const text of EXPECTED_ERRORS) {
-      assert.ok(
-        [...rejected.keys()].some(met => met.startsWith(text)),
-        `no program failed with: ${text}`,
-      );
-    }
   });
 }
 
@@ -120,10 +115,6 @@ test('a known difference matches only the requests and responses that it names',
   assert.equal(find({}, { version: 1n, lease: 7n }), undefined);
   assert.equal(find({ keys_only: true }, { version: 2n, lease: 7n }), undefined);
 });
-
-function addCounts(sums: Map<string, number>, counts: ReadonlyMap<string, number>): void {
-  for (const [name, count] of counts) sums.set(name, (sums.get(name) ?? 0) + count);
-}
 
 /** Operations before the program itself: five lease revokes, delete, compact, two lease grants. */
 const SETUP_OPERATIONS = 9;

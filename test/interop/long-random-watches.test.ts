@@ -10,7 +10,8 @@ import { requireEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { decodeMessage, describeMessage, encodeMessage, type Message, type Value } from '../support/messages.js';
 import { operation } from '../support/programs.js';
-import { hasFixedSeeds, seeds } from '../support/seeds.js';
+import { requireEvents } from '../support/required-events.js';
+import { seeds } from '../support/seeds.js';
 import { RARE_ELECTIONS_FLAGS, startSubjects } from '../support/subject.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import {
@@ -35,21 +36,16 @@ describe(`watchers of ${SEEDS.length} random programs see the same on kvorum and
 async function compareWithEtcd(t: TestContext, members: 1 | 3): Promise<void> {
   if ((await requireEtcd(t)) === undefined) return;
   await using sides = await startSides(['kvorum', 'etcd'], members);
-  const seen = { events: 0, controls: 0, cancelReasons: new Set<string>() };
+  const seen = requireEvents(t, ['control responses'], { events: 20 * SEEDS.length + 1, cancellations: 1 });
   for (const seed of SEEDS) {
     const result = await compareOnce(seed, sides.both);
     if (result.difference !== undefined) assert.fail(await shrinkAndDescribe(seed, sides.both, result));
     for (const { controls, watchers } of result.observation.streams) {
-      seen.controls += controls.length;
-      for (const { events } of watchers) seen.events += events.length;
-      for (const response of controls) seen.cancelReasons.add(response.cancel_reason as string);
+      seen.count('control responses', controls.length);
+      seen.count('cancellations', controls.filter(({ canceled }) => canceled).length);
+      for (const { events } of watchers) seen.count('events', events.length);
     }
   }
-  t.diagnostic(
-    `${seen.events} events of watchers, ${seen.controls} controls, cancel reasons: ${[...seen.cancelReasons]}`,
-  );
-  if (!hasFixedSeeds || SEEDS.length < SEEDS_FOR_FULL_COVERAGE) return;
-  assert.ok(seen.events > 20 * SEEDS.length, 'the programs produce events');
 }
 
 test('every server fragments an oversized watch response in the same way when fragment is set', async t => {

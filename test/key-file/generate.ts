@@ -1,5 +1,8 @@
 /** Generates keys and values that YAML or JSON could misread. */
+
+import { isUtf8 } from 'node:buffer';
 import type { Prng } from '../../src/base/prng.js';
+import type { EventCounts } from '../support/required-events.js';
 
 const FRAGMENTS = [
   ...'\0\t\n\r \x1b\x7f\x85\xa0\u2028\u2029\u202e\u3000\ufeff\ufffd\uffff\u{e0001}é😀ab01#:-?\'"\\|>&*!%@`{}[],~=./',
@@ -29,6 +32,16 @@ export function generateEntries(prng: Prng, count: number): { key: Buffer; value
   return keys
     .filter((key, at) => key.length > 0 && !keys[at - 1]?.equals(key))
     .map(key => ({ key, value: generateBytes(prng) }));
+}
+
+/** The kinds of values that a key file writes in different ways. */
+export const VALUE_KINDS = ['binary values', 'values of several lines', 'values of one line'] as const;
+
+export function countValueKinds(events: EventCounts, entries: readonly { value: Buffer }[]): void {
+  for (const { value } of entries) {
+    if (!isUtf8(value)) events.count('binary values');
+    else events.count(value.includes('\n') ? 'values of several lines' : 'values of one line');
+  }
 }
 
 /** Returns entries in a form that `deepEqual` compares and prints well. */

@@ -8,8 +8,9 @@ import { formatKeyFile } from '../../src/key-file/format/write.js';
 import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
-import { generateEntries, pick, toHex } from './generate.js';
+import { countValueKinds, generateEntries, pick, toHex, VALUE_KINDS } from './generate.js';
 
 const READER = join(packageRoot, 'test', 'key-file', 'read_export.py');
 /** Characters that a parser or the export may treat specially. */
@@ -54,6 +55,7 @@ test('other parsers and an import read an export with every code point exactly',
   const python = requirePython(t);
   if (python === undefined) return;
   const entries = listEntries(new Prng(singleSeed(t)));
+  countValueKinds(requireEvents(t, VALUE_KINDS), entries);
   const expected = toHex(entries);
   for (const [format, parsers] of [
     ['yaml', ['CSafeLoader', 'SafeLoader']],

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { pick } from './generate.js';
 import { parse, tryParse } from './parse.js';
@@ -47,7 +48,8 @@ function toStored(tree: Tree, style: Style, toText: (leaf: number) => string): s
 }
 
 for (const style of ['block', 'flow', 'wrapped flow'] as const) {
-  test(`ambiguous text at any depth in ${style} style is stored as typed, rejected, or reported`, async () => {
+  test(`ambiguous text at any depth in ${style} style is stored as typed, rejected, or reported`, async t => {
+    const events = requireEvents(t, ['stored', 'rejected']);
     for (const seed of seeds(6, 60)) {
       const prng = new Prng(seed);
       let leaves = 0;
@@ -59,6 +61,7 @@ for (const style of ['block', 'flow', 'wrapped flow'] as const) {
           const toText = (leaf: number): string => (leaf === position ? text : `v${leaf}`);
           const file = trees.map(([key, tree]) => `${key}:${format(tree, style, '  ', toText)}\n`).join('');
           const { keys, warnings } = await tryParse(file);
+          if (text !== 'word' && warnings.length === 0) events.count(keys === undefined ? 'rejected' : 'stored');
           if (text !== 'word' && (keys === undefined || warnings.length > 0)) continue;
           const expected = Object.fromEntries(trees.map(([key, tree]) => [key, toStored(tree, style, toText)]));
           assert.deepEqual(keys, expected, `seed ${seed}:\n${file}`);

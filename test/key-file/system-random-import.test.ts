@@ -6,8 +6,9 @@ import type { EtcdClient } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { applyImport, exportKeys, parseKeyFile, planImport } from '../../src/key-file/index.js';
 import { startTestCluster } from '../support/cluster.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
-import { generateEntries, toHex } from './generate.js';
+import { countValueKinds, generateEntries, toHex, VALUE_KINDS } from './generate.js';
 
 async function plan(client: EtcdClient, contents: string | Uint8Array, replacePrefix?: string) {
   return await planImport(client, await parseKeyFile(Buffer.from(contents), 'f'), { replacePrefix });
@@ -26,9 +27,11 @@ test('key files and a server with low limits', async t => {
   t.after(() => client.close());
   t.beforeEach(() => client.delete({ prefix: '' }));
 
-  await t.test('export followed by import keeps every byte, and a second import writes nothing', async () => {
+  await t.test('export followed by import keeps every byte, and a second import writes nothing', async t => {
+    const events = requireEvents(t, VALUE_KINDS);
     for (const seed of seeds(2, 30)) {
       const entries = generateEntries(new Prng(seed), 150);
+      countValueKinds(events, entries);
       await client.delete({ prefix: '' });
       await Promise.all(entries.map(({ key, value }) => client.put(key, value)));
       const { contents } = await exportKeys(client, { format: seed % 2 === 0 ? 'json' : 'yaml' });

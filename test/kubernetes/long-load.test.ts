@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { requireEvents } from '../support/required-events.js';
 import { singleSeed } from '../support/seeds.js';
 import { checkRun, type Recording } from './checker.js';
 import { CALL_DEADLINE_MS, CLUSTER_OPTIONS, createFaultInjector } from './faults.js';
@@ -40,10 +41,9 @@ async function runAndCheck(
     ...options,
   });
   const report = checkRun(recording, rules);
-  t.diagnostic(JSON.stringify({ ...report.counts, ...report.failures }));
+  t.diagnostic(JSON.stringify(report.failures));
   assert.deepEqual(report.violations.slice(0, 20), []);
-  for (const [name, min] of Object.entries(MIN_COUNTS))
-    assert.ok(report.counts[name]! >= min, `only ${report.counts[name]} ${name}`);
+  requireEvents(t, MIN_COUNTS).countAll(Object.entries(report.counts));
   return recording;
 }
 
@@ -70,5 +70,5 @@ test('kvorum keeps all watch guarantees under a Kubernetes load while members ar
     compactAnywhereEveryMs: COMPACT_ANYWHERE_EVERY_MS,
   });
   t.diagnostic(JSON.stringify(counts));
-  assert.ok(counts.kills + counts.isolations >= 2, 'too few faults were injected');
+  requireEvents(t, { faults: 2 }).count('faults', counts.kills + counts.isolations);
 });

@@ -30,6 +30,7 @@ import type { ImportedState } from '../../src/member/transfer/importer.js';
 import type { MemberBoot } from '../../src/transport/control.js';
 import { CrashPoints } from '../support/crash-points.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { requireEvents } from '../support/required-events.js';
 import { fewOrMany, singleSeed } from '../support/seeds.js';
 
 const identity = { id: 0xa1n, name: 'm1', peerUrls: ['http://127.0.0.1:12380'], clientUrls: [] };
@@ -219,8 +220,7 @@ test('R24: a member whose first start crashes at any step bootstraps at the next
   const steps = await crashEverywhere(t, new CrashPoints(t), (directory, acknowledged) => {
     open(directory, acknowledged);
   });
-  t.diagnostic(`${steps} steps`);
-  assert.ok(steps > 20, `${steps} steps`);
+  requireEvents(t, { 'crash points': 21 }).count('crash points', steps);
 });
 
 test('R21: a member that crashes at any step opens again and continues (etcd #10219, #11888)', async t => {
@@ -240,6 +240,5 @@ test('R21: a member that crashes at any step opens again and continues (etcd #10
     append(member, acknowledged, 3);
     compact(member, 1, 10_000);
   });
-  t.diagnostic(`${steps} steps`);
-  assert.ok(steps > 100, `${steps} steps`);
+  requireEvents(t, { 'crash points': 101 }).count('crash points', steps);
 });

@@ -3,29 +3,10 @@ import { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import type { Faults as LinkFault } from '../../src/transport/faults.js';
+import type { EventCounts } from '../support/required-events.js';
 import type { Caller } from './caller.js';
+import type { EventName } from './events.js';
 import type { Requests } from './requests.js';
-
-/** What `--stats` counts besides faults. A fault may have no effect; these events have happened. */
-export const EVENTS = [
-  'index snapshots written',
-  'index snapshots reopened',
-  'checkpoints taken',
-  'checkpoints at the revision of another',
-  'checkpoints restored',
-  'checkpoints released',
-  'clock jumps',
-  'pages with missing entries',
-  'unreadable pages',
-  'lost commits',
-  'last records with a flipped bit',
-  'last records with damaged bytes',
-  'starts with an uncertain log',
-  'starts refused after damage',
-  'kills during a write',
-  'idle ticks',
-] as const;
-export type EventName = (typeof EVENTS)[number];
 
 export class FaultContext {
   readonly cluster: SimulatedCluster;
@@ -35,16 +16,13 @@ export class FaultContext {
   prng = new Prng(0);
   /** Whether fault injection has stopped. */
   isOver = false;
-  readonly events: Partial<Record<EventName, number>> = {};
+  readonly events: EventCounts<EventName>;
 
-  constructor(cluster: SimulatedCluster, caller: Caller, requests: Requests) {
+  constructor(cluster: SimulatedCluster, caller: Caller, requests: Requests, events: EventCounts<EventName>) {
     this.cluster = cluster;
     this.caller = caller;
     this.#requests = requests;
-  }
-
-  count(event: EventName, times = 1): void {
-    this.events[event] = (this.events[event] ?? 0) + times;
+    this.events = events;
   }
 
   pickMember(): SimulatedMember | undefined {

@@ -5,6 +5,7 @@ import { ProcessKill } from '../../src/simulator/disk/disk.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { encodeMessage } from '../support/messages.js';
+import { EventCounts } from '../support/required-events.js';
 import type { Caller } from './caller.js';
 import type { FaultContext } from './fault-context.js';
 import { Violation } from './history.js';
@@ -38,7 +39,7 @@ export class Faults {
   /** The latest check of a majority's progress. No fault begins while it runs. */
   #progress: MajorityProgress | undefined;
   /** Number of injected faults, by kind. */
-  readonly counts = new Map<string, number>();
+  readonly counts = new EventCounts<FaultKind>();
 
   constructor(context: FaultContext, watchers: Watchers, lab: Lab) {
     const { cluster, caller } = context;
@@ -66,7 +67,7 @@ export class Faults {
     if (context.isOver || this.#progress?.isRunning) return;
     context.prng = new Prng(seed);
     this.#cluster.log(`fault: ${kind}`);
-    this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
+    this.counts.count(kind);
     this.#kinds[kind](context.prng);
   }
 
@@ -158,7 +159,7 @@ export class Faults {
       this.#corrupt(member => {
         const [damage, event] = PAGE_DAMAGES[prng.nextBelow(PAGE_DAMAGES.length)]!;
         this.#cluster.log(`${damage} in ${member.disk.damagePage(damage)}`);
-        this.#context.count(event);
+        this.#context.events.count(event);
         // A running member meets an unreadable page at a read.
         if (damage !== 'unreadable page' || prng.nextBelow(3) === 0) this.#restartCorrupted(member);
       }),
@@ -259,7 +260,7 @@ export class Faults {
 
   #restartCorrupted(member: SimulatedMember): void {
     this.#cluster.kill(member);
-    if (!this.#cluster.start(member)) this.#context.count('starts refused after damage');
+    if (!this.#cluster.start(member)) this.#context.events.count('starts refused after damage');
   }
 
   /** Picks a member whose disk may lose all data. Returns undefined unless all other members are intact. */
@@ -276,7 +277,7 @@ export class Faults {
 
   /** Restarts a member whose process was killed during a write. Only a power cut may tear a record. */
   #restartKilled(member: SimulatedMember): void {
-    this.#context.count('kills during a write');
+    this.#context.events.count('kills during a write');
     if (hasUnreadableRecord(member)) throw new Violation('logs', `a kill tore a record of ${member.identity.name}`);
     this.#context.restart(member, 500);
   }

@@ -103,7 +103,7 @@ export class Lab {
       const held = this.#leaseClients.leases.filter(() => prng.nextBelow(3) === 0).map(({ id }) => id);
       const step = (): void => {
         if (cluster.clockOffset.ms >= untilMs) {
-          this.#context.count('clock jumps');
+          this.#context.events.count('clock jumps');
           done();
           return;
         }
@@ -137,8 +137,8 @@ export class Lab {
       if (revision < seenRevision)
         throw new Violation('checkpoints', `a new checkpoint lacks revision ${seenRevision}`);
       const isTwin = this.#checkpoints.some(other => other.state === 'exists' && other.revision === revision);
-      this.#context.count('checkpoints taken');
-      if (isTwin) this.#context.count('checkpoints at the revision of another');
+      this.#context.events.count('checkpoints taken');
+      if (isTwin) this.#context.events.count('checkpoints at the revision of another');
       this.#checkpoints.push({ number: this.#number, revision, leaseTimes: leaseTimes(), state: 'exists' });
       done();
     });
@@ -190,7 +190,7 @@ export class Lab {
   }
 
   #restored({ number, revision, leaseTimes }: Checkpoint, requestedMs: number): void {
-    this.#context.count('checkpoints restored');
+    this.#context.events.count('checkpoints restored');
     this.#context.caller.restored(revision);
     this.#leaseClients.restored(leaseTimes, requestedMs);
     for (const other of this.#checkpoints) {
@@ -209,7 +209,7 @@ export class Lab {
 
   #releaseOne(checkpoint: Checkpoint, done: () => void): void {
     this.#propose({ release: checkpoint.number }, () => {
-      this.#context.count('checkpoints released');
+      this.#context.events.count('checkpoints released');
       checkpoint.state = 'released';
       done();
     });

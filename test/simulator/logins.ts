@@ -12,16 +12,21 @@ import { encodeTokenPrincipal } from '../../src/transport/principal.js';
 import { EtcdErrorCode } from '../../src/wire/errors.js';
 import { Method } from '../../src/wire/methods.js';
 import { encodeMessage, type Message } from '../support/messages.js';
+import type { EventCounts } from '../support/required-events.js';
 import type { Caller } from './caller.js';
+import type { EventName } from './events.js';
 import { Violation } from './history.js';
 
 const KEY = Buffer.from('guest');
 const PERMISSION = { permType: 2, key: KEY };
+/** A member requires base64, and never compares passwords. */
+const PASSWORD_HASH = Buffer.from('hash').toString('base64');
 
 export class Logins {
   readonly #cluster: SimulatedCluster;
   readonly #caller: Caller;
   readonly #prng: Prng;
+  readonly #events: EventCounts<EventName>;
   #principal: Uint8Array | undefined;
   #logins = 0;
   /** The known state of the permission; undefined while a change is in flight. */
@@ -29,20 +34,23 @@ export class Logins {
   #isOver = false;
   /** Whether users and roles are still being created. */
   isSettingUp = false;
+  /** Whether every request of the administrator has succeeded. */
+  isIdle = true;
 
-  constructor(cluster: SimulatedCluster, caller: Caller, prng: Prng) {
+  constructor(cluster: SimulatedCluster, caller: Caller, prng: Prng, events: EventCounts<EventName>) {
     this.#cluster = cluster;
     this.#caller = caller;
     this.#prng = prng;
+    this.#events = events;
   }
 
   /** Creates the users and roles, and enables authentication. */
   begin(): void {
     const steps: [Method, string, Message][] = [
-      [Method.UserAdd, 'AuthUserAddRequest', { name: 'root', hashedPassword: 'x' }],
+      [Method.UserAdd, 'AuthUserAddRequest', { name: 'root', hashedPassword: PASSWORD_HASH }],
       [Method.RoleAdd, 'AuthRoleAddRequest', { name: 'root' }],
       [Method.UserGrantRole, 'AuthUserGrantRoleRequest', { user: 'root', role: 'root' }],
-      [Method.UserAdd, 'AuthUserAddRequest', { name: 'guest', hashedPassword: 'x' }],
+      [Method.UserAdd, 'AuthUserAddRequest', { name: 'guest', hashedPassword: PASSWORD_HASH }],
       [Method.RoleAdd, 'AuthRoleAddRequest', { name: 'guests' }],
       [Method.UserGrantRole, 'AuthUserGrantRoleRequest', { user: 'guest', role: 'guests' }],
       [Method.AuthEnable, 'AuthEnableRequest', {}],
@@ -69,6 +77,7 @@ export class Logins {
   #sendUntilDone(method: Method, request: Uint8Array, done: () => void): void {
     const { up, time } = this.#cluster;
     const member = up[this.#prng.nextBelow(Math.max(1, up.length))];
+    this.isIdle = false;
     const retry = (): void => void time.after(200, () => this.#sendUntilDone(method, request, done));
     if (member === undefined) {
       retry();
@@ -78,8 +87,16 @@ export class Logins {
       code === EtcdErrorCode.UserAlreadyExist ||
       code === EtcdErrorCode.RoleAlreadyExist ||
       code === EtcdErrorCode.PermissionNotGranted;
-    const onError = (code: number): void => (isOutcomeKnown(code) ? done() : retry());
-    this.#caller.send(member, method, request, { onResponse: done, onError });
+    const onResponse = (): void => {
+      this.isIdle = true;
+      done();
+    };
+    const onError = (code: number): void => {
+      this.#cluster.log(`the administrator's call of method ${method} failed: error ${code}`);
+      if (isOutcomeKnown(code)) onResponse();
+      else retry();
+    };
+    this.#caller.send(member, method, request, { onResponse, onError });
   }
 
   #change(isGranted: boolean): void {
@@ -117,14 +134,12 @@ export class Logins {
     const permission = this.#permission;
     /** Checks the outcome, unless the permission changed while the request was in flight. */
     const check = (wasAllowed: boolean): void => {
-      if (
-        permission?.isUnchanged() === true &&
-        permission === this.#permission &&
-        permission.isGranted !== wasAllowed
-      ) {
+      if (permission?.isUnchanged() !== true || permission !== this.#permission) return;
+      if (permission.isGranted !== wasAllowed) {
         const what = wasAllowed ? 'can write without permission' : 'is denied despite its permission';
         throw new Violation('logins', `the guest ${what}, at ${member.identity.name}`);
       }
+      this.#events.count(wasAllowed ? 'writes allowed after a grant' : 'writes denied after a revocation');
     };
     const onResponse = (): void => {
       check(true);
@@ -132,7 +147,10 @@ export class Logins {
     };
     const onError = (code: number): void => {
       if (code === EtcdErrorCode.PermissionDenied) check(false);
-      if (code === EtcdErrorCode.InvalidAuthToken) this.#principal = undefined;
+      if (code === EtcdErrorCode.InvalidAuthToken) {
+        this.#events.count('tokens rejected');
+        this.#principal = undefined;
+      }
       retry();
     };
     const request = { key: KEY, value: Buffer.from(`${time.nowMs}`) };
@@ -149,6 +167,7 @@ export class Logins {
       const login = encodeAuthenticate(revision, 'guest', `${this.#logins}`.padStart(16, 'x'));
       const onResponse = (authenticated: Uint8Array): void => {
         this.#principal = encodeTokenPrincipal(decodeAuthenticated(authenticated).response.token);
+        this.#events.count('logins');
         done();
       };
       this.#caller.send(member, Method.Authenticate, login, { onResponse, onError: done });

@@ -74,6 +74,9 @@ const FORMER_LEADERS = [10, 50, 90, 130, 170].flatMap((after): Fault[] => [
   { kind: 'damaged last holder', after: after + 10, seed: after },
 ]);
 
+/** A run that is long enough for several changes of the guest's permission. */
+const LOGINS: Partial<Plan> = { logins: true, clients: 1, thinkTimeMs: 200, faults: [] };
+
 /** A plan that repeats one kind of fault, for mutants that only this fault exposes. */
 function repeated(kind: FaultKind): Partial<Plan> {
   return { members: 3, thinkTimeMs: 200, faults: [10, 50, 90, 130, 170].map(after => ({ kind, after, seed: after })) };
@@ -526,6 +529,22 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'BigInt(attached[at + 1] >>> 0) << 32n',
     by: ANY_LOSS,
     seed: 2,
+  },
+  'a put is applied without its permission check': {
+    file: 'apply/auth-layer',
+    from: 'this.#permissions.checkPut(context.identity, request)',
+    to: 'undefined',
+    by: ['logins'],
+    plan: LOGINS,
+    seed: 1,
+  },
+  'a changed role keeps its cached permissions': {
+    file: 'auth/auth-store',
+    from: 'this.#permissionCache.clear();',
+    to: '',
+    by: ['logins'],
+    plan: LOGINS,
+    seed: 1,
   },
   'only the newest checkpoint holds back compaction': {
     file: 'lab/checkpoints',

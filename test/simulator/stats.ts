@@ -1,6 +1,7 @@
 /** Measures the simulator's speed and fault coverage: `npm run simulate -- --stats`. */
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
-import { EVENTS } from './fault-context.js';
+import { EventCounts } from '../support/required-events.js';
+import { EVENTS } from './events.js';
 import { FAULT_KINDS, generatePlan } from './plan.js';
 import { withVirtualGlobals } from './virtual-globals.js';
 import { runWorkload } from './workload.js';
@@ -15,7 +16,7 @@ export function printStats(seed: number, count: number): number {
   for (let at = 0; at < WARM_UP_RUNS; at += 1) runWorkload(generatePlan(seed + at));
   const print = (text: string): void => void process.stdout.write(`${text}\n`);
   print(`idle: ${Math.round(measureIdle(seed))} simulated s per CPU s`);
-  const reached = new Map<string, number>([...FAULT_KINDS, ...EVENTS].map(kind => [kind, 0]));
+  const reached = new EventCounts();
   let unchecked = 0;
   let simulatedMs = 0;
   const cpuMs = measureCpuMs(() => {
@@ -23,9 +24,7 @@ export function printStats(seed: number, count: number): number {
       const outcome = runWorkload(generatePlan(seed + at));
       simulatedMs += outcome.simulatedMs;
       if (!outcome.isComplete) unchecked += 1;
-      for (const [kind, times] of Object.entries({ ...outcome.faults, ...outcome.events })) {
-        reached.set(kind, reached.get(kind)! + times);
-      }
+      reached.countAll(Object.entries({ ...outcome.faults, ...outcome.events }));
     }
   });
   print(`under load and faults: ${Math.round(simulatedMs / cpuMs)} simulated s per CPU s`);
@@ -34,13 +33,13 @@ export function printStats(seed: number, count: number): number {
     for (let at = 0; at < LONG.runs; at += 1) runWorkload(generatePlan(seed + at, LONG.calls));
   });
   print(`${Math.round((LONG.runs * 60_000) / longCpuMs)} runs of ${LONG.calls} calls per CPU minute`);
-  const list = (names: readonly string[]): string => names.map(name => `${name} ${reached.get(name)}`).join(', ');
+  const list = (names: readonly string[]): string => names.map(name => `${name} ${reached.get(name) ?? 0}`).join(', ');
   print(`faults in ${count} runs: ${list(FAULT_KINDS)}`);
   print(`events in ${count} runs: ${list(EVENTS)}`);
   print(`runs with responses that could not be checked, because a compaction overtook all watchers: ${unchecked}`);
   const hashes = [runWorkload(generatePlan(seed)).hash, runWorkload(generatePlan(seed)).hash];
   print(`seed ${seed} twice: ${hashes.join(' and ')}`);
-  return hashes[0] === hashes[1] && [...reached.values()].every(times => times > 0) ? 0 : 1;
+  return hashes[0] === hashes[1] && reached.listMissing([...FAULT_KINDS, ...EVENTS]).length === 0 ? 0 : 1;
 }
 
 /** Returns the simulated seconds per CPU second of an idle cluster. */

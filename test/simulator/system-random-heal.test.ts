@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { simulate, type TestCluster } from '../../src/simulator/index.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 
 /** Faults that a scenario adds to the random ones. */
@@ -15,7 +16,8 @@ const FAULTS: readonly ((cluster: TestCluster, member: string) => unknown)[] = [
   cluster => void cluster.advance({ seconds: 100 }).catch(() => {}),
 ];
 
-test('after healAll, no write fails, no election follows, and a holder knows whether its lease exists', async () => {
+test('after healAll, no write fails, no election follows, and a holder knows whether its lease exists', async t => {
+  const events = requireEvents(t, ['heals with a stopped member', 'leases kept'], ['leases lost']);
   for (const seed of seeds(10, 100)) {
     await simulate({ seed }, async ({ cluster, random, sleep }) => {
       const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)] as Item;
@@ -28,6 +30,7 @@ test('after healAll, no write fails, no election follows, and a holder knows whe
         await sleep(3_000 * random());
         await pick(FAULTS)(cluster, pick(cluster.members).name);
       }
+      if (cluster.members.some(({ running }) => !running)) events.count('heals with a stopped member');
       await cluster.healAll();
       const proxies = [proxy, await cluster.proxy('opened-later')];
       const { raftTerm } = await cluster.client().status();
@@ -38,7 +41,9 @@ test('after healAll, no write fails, no election follows, and a holder knows whe
         await sleep(1_000);
       }
       assert.equal((await cluster.client().status()).raftTerm, raftTerm);
-      if (lease !== undefined) assert.equal(lease.lost.aborted, (await lease.timeToLive()) === undefined);
+      if (lease === undefined) return;
+      assert.equal(lease.lost.aborted, (await lease.timeToLive()) === undefined);
+      events.count(lease.lost.aborted ? 'leases lost' : 'leases kept');
     });
   }
 });

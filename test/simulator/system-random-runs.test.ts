@@ -3,8 +3,10 @@ import './compile-early.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
-import { generatePlan, type Plan } from './plan.js';
+import { EVENTS } from './events.js';
+import { FAULT_KINDS, generatePlan, type Plan } from './plan.js';
 import { runWorkload } from './workload.js';
 
 test('a leader whose last WAL record has a flipped bit loses no acknowledged write', () => {
@@ -14,18 +16,22 @@ test('a leader whose last WAL record has a flipped bit loses no acknowledged wri
   assert.deepEqual([events['last records with a flipped bit'], events['starts with an uncertain log']], [1, 1]);
 });
 
-for (const seed of seeds(8, 500)) {
-  test(`a short simulation run with random faults passes all checkers, SEEDS=${seed}`, async () => {
-    // Lets the report of the previous seed reach the runner, whose watchdog waits for progress.
-    await setImmediate();
-    const calls = 50;
-    try {
-      runWorkload(generatePlan(seed, calls));
-    } catch (error) {
-      throw new Error(`npm run simulate -- --seed ${seed} --calls ${calls}`, { cause: error });
-    }
-  });
-}
+test('short simulation runs with random faults pass all checkers', async t => {
+  const reached = requireEvents(t, [], [...FAULT_KINDS, ...EVENTS]);
+  for (const seed of seeds(8, 500)) {
+    await t.test(`SEEDS=${seed}`, async () => {
+      // Lets the report of the previous seed reach the runner, whose watchdog waits for progress.
+      await setImmediate();
+      const calls = 50;
+      try {
+        const { faults, events } = runWorkload(generatePlan(seed, calls));
+        reached.countAll(Object.entries({ ...faults, ...events }));
+      } catch (error) {
+        throw new Error(`npm run simulate -- --seed ${seed} --calls ${calls}`, { cause: error });
+      }
+    });
+  }
+});
 
 test('a simulation run does not depend on the runs before it', () => {
   const plans = Array.from({ length: 6 }, (_, at) => ({

@@ -102,7 +102,7 @@ export class WalDamage {
       return;
     }
     // The state had applied the lost entries, so the member refuses to start.
-    this.#context.count('starts refused after damage');
+    this.#context.events.count('starts refused after damage');
     this.#replacements.markUnreliable(member);
     member.isRetired = true;
     this.#replacements.replace(member);
@@ -124,7 +124,7 @@ export class WalDamage {
       disk.flipBits(file, last.position + at, isOneBit ? 1 << prng.nextBelow(8) : 1 + prng.nextBelow(255));
     }
     this.#context.cluster.log(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
-    this.#context.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
+    this.#context.events.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
     return true;
   }
 }

@@ -9,11 +9,13 @@ import { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { decodeMessage, encodeMessage, type Message } from '../support/messages.js';
+import { EventCounts } from '../support/required-events.js';
 import { Caller } from './caller.js';
 import { checkEpochs } from './checkers/epochs.js';
 import { checkKeyIndex } from './checkers/key-index.js';
 import { checkLogs, findLeak } from './checkers/members.js';
-import { type EventName, FaultContext } from './fault-context.js';
+import { countLoggedEvent, type EventName } from './events.js';
+import { FaultContext } from './fault-context.js';
 import { Faults } from './faults.js';
 import { revisionOf, Violation } from './history.js';
 import { Lab } from './lab.js';
@@ -46,8 +48,13 @@ export type TraceLog = (nowMs: number, text: string) => void;
 
 /** Runs and checks `plan`. Throws Violation, MemberFailure or any unexpected error. */
 export function runWorkload(plan: Plan, log?: TraceLog): Outcome {
-  const cluster = new SimulatedCluster({ ...plan, log });
-  return withVirtualGlobals(cluster.time, () => new Workload(plan, cluster).run());
+  const events = new EventCounts<EventName>();
+  const onLine: TraceLog = (nowMs, text) => {
+    countLoggedEvent(events, text);
+    log?.(nowMs, text);
+  };
+  const cluster = new SimulatedCluster({ ...plan, log: onLine });
+  return withVirtualGlobals(cluster.time, () => new Workload(plan, cluster, events).run());
 }
 
 class Workload {
@@ -66,7 +73,7 @@ class Workload {
   #begun = 0;
   #ended = 0;
 
-  constructor(plan: Plan, cluster: SimulatedCluster) {
+  constructor(plan: Plan, cluster: SimulatedCluster, events: EventCounts<EventName>) {
     const prng = new Prng(plan.seed + 5_000_003);
     this.#plan = plan;
     this.#cluster = cluster;
@@ -75,9 +82,9 @@ class Workload {
     this.#requests = new Requests(prng, plan.keys);
     this.#watchers = new Watchers(cluster, this.#caller.timeline, prng);
     this.#leaseClients = new LeaseClients(cluster, this.#caller, prng);
-    this.#logins = new Logins(cluster, this.#caller, prng);
+    this.#logins = new Logins(cluster, this.#caller, prng, events);
     this.#snapshots = new Snapshots(cluster, this.#caller, prng);
-    this.#context = new FaultContext(cluster, this.#caller, this.#requests);
+    this.#context = new FaultContext(cluster, this.#caller, this.#requests, events);
     this.#lab = new Lab(this.#context, this.#leaseClients, this.#logins);
     this.#faults = new Faults(this.#context, this.#watchers, this.#lab);
   }
@@ -101,18 +108,14 @@ class Workload {
     this.#until(120_000, 'checkpoint operations or clock jumps do not end', () => this.#lab.isIdle);
     const isHealthy = () => this.#faults.areOver && cluster.present.every(({ isUp, isReady }) => isUp && isReady);
     this.#until(60_000, 'not all members are ready although everything is healed', isHealthy);
+    this.#until(60_000, 'a change of users or roles does not succeed', () => this.#logins.isIdle);
     const last = this.#settle();
     const isComplete = this.#check(last);
     checkLogs(cluster.present);
     this.#compareStores();
     cluster.present.forEach(checkKeyIndex);
     this.#leave();
-    this.#context.count('idle ticks', cluster.idleTicks);
-    for (const { disk, uncertainStarts } of cluster.members) {
-      this.#context.count('starts with an uncertain log', uncertainStarts);
-      this.#context.count('index snapshots written', disk.indexSnapshots.written);
-      this.#context.count('index snapshots reopened', disk.indexSnapshots.read);
-    }
+    this.#countEvents(isComplete);
     const completed = this.#caller.calls.filter(({ result }) => result !== undefined).length;
     return {
       hash: cluster.trace.hash,
@@ -122,8 +125,29 @@ class Workload {
       unknown: this.#caller.calls.length - completed,
       isComplete,
       faults: Object.fromEntries(this.#faults.counts),
-      events: this.#context.events,
+      events: Object.fromEntries(this.#context.events),
     };
+  }
+
+  /** Counts the events that the clients and the cluster have recorded themselves. */
+  #countEvents(isComplete: boolean): void {
+    const { events } = this.#context;
+    for (const { method, request, result } of this.#caller.calls) {
+      if (result === undefined) continue;
+      events.count(`responses to ${method}`);
+      if (method === 'Put' && request.lease !== 0n) events.count('keys put with a lease');
+    }
+    if (isComplete) events.count('histories checked completely');
+    for (const { response } of this.#watchers.watched.flatMap(({ messages }) => messages))
+      events.count('watch events', (response.events as Message[]).length);
+    events.count('locks held', this.#leaseClients.held.length);
+    events.count('snapshots saved', this.#snapshots.taken.length);
+    events.count('idle ticks', this.#cluster.idleTicks);
+    for (const { disk, uncertainStarts } of this.#cluster.members) {
+      events.count('starts with an uncertain log', uncertainStarts);
+      events.count('index snapshots written', disk.indexSnapshots.written);
+      events.count('index snapshots reopened', disk.indexSnapshots.read);
+    }
   }
 
   #until(timeoutMs: number, failure: string, done: () => boolean): void {

@@ -3,6 +3,7 @@ import { utf8Encode } from '../../src/base/bytes.js';
 import { Database } from '../../src/snapshot/bbolt/database.js';
 import type { StateTable } from '../../src/snapshot/buckets.js';
 import { encode } from '../../src/wire/schema.js';
+import { compact } from '../support/kv-requests.js';
 import { KvSubject } from '../support/kv-subject.js';
 import { MemoryStateStore } from '../support/memory-state-store.js';
 import { generateProgram } from '../support/programs.js';
@@ -35,6 +36,9 @@ export function randomStore(seed: number): MemoryStateStore {
     if (isKv && request !== undefined && !local) subject.execute(method, body);
     if (seed % 2 === 0) subject.applier.background(3);
   }
+  // Few generated programs have a valid compaction of their own.
+  if (seed % 4 < 2) compact(subject, Math.ceil(subject.applier.currentRevision / 2));
+  if (seed % 4 === 0) subject.settle();
   const put = (table: StateTable, key: string | Uint8Array, value: string | Uint8Array): void =>
     store.put(table, bytesOf(key), bytesOf(value));
   for (let lease = 1; lease <= seed % 50; lease += 1) {

@@ -5,6 +5,7 @@ import { Prng } from '../../src/base/prng.js';
 import { checkTableKeys } from '../../src/member/table-keys.js';
 import { checkSnapshot } from '../../src/snapshot/check.js';
 import { KvSubject } from '../support/kv-subject.js';
+import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { buildDatabase, MemorySource, readContent } from './bbolt/support.js';
 import { exportStore, importStore } from './conversion.js';
@@ -36,12 +37,14 @@ function mutateFile(prng: Prng, file: Uint8Array): Uint8Array {
 }
 
 for (const seed of seeds(2, 10)) {
-  test(`a member starts from every file that passes the check (SEEDS=${seed})`, () => {
+  test(`a member starts from every file that passes the check (SEEDS=${seed})`, t => {
+    const events = requireEvents(t, ['accepted', 'rejected']);
     const prng = new Prng(seed);
     const intact = buildDatabase(writer => exportStore(randomStore(seed), writer));
     const files = Array.from({ length: 150 }, () => mutateFile(prng, intact));
     const accepted = files.filter(file => checkSnapshot(new MemorySource(file)).problems.length === 0);
-    assert.ok(accepted.length > 0 && accepted.length < files.length);
+    events.count('accepted', accepted.length);
+    events.count('rejected', files.length - accepted.length);
     for (const file of accepted) {
       const { store, result } = importStore(openDatabase(file), { keepAlarms: true });
       store.commit();

@@ -8,12 +8,14 @@ import { checkSnapshot } from '../../src/snapshot/check.js';
 import { snapshotStatus } from '../../src/snapshot/snapshot-status.js';
 import { KvSubject } from '../support/kv-subject.js';
 import type { MemoryStateStore } from '../support/memory-state-store.js';
-import { fewOrMany, hasFixedSeeds, seeds, singleSeed } from '../support/seeds.js';
+import { requireEvents } from '../support/required-events.js';
+import { fewOrMany, seeds, singleSeed } from '../support/seeds.js';
 import { buildDatabase, MemorySource } from './bbolt/support.js';
 import { exportStore, importStore } from './conversion.js';
 import { openDatabase, randomStore, stateOf } from './random-store.js';
 
-test('export and import preserve random states and their hashes', () => {
+test('export and import preserve random states and their hashes', t => {
+  const events = requireEvents(t, ['revisions', 'compacted states']);
   for (const seed of seeds(6, 40)) {
     const store = randomStore(seed);
     const file = buildDatabase(writer => exportStore(store, writer));
@@ -22,6 +24,8 @@ test('export and import preserve random states and their hashes', () => {
     assert.deepEqual(stateOf(copy), stateOf(store), `seed ${seed}`);
     const [ours, theirs] = [new KvSubject(copy), new KvSubject(store)];
     const { revision } = result;
+    events.count('revisions', revision - 1);
+    if (ours.applier.mvcc.compactRevision > 0) events.count('compacted states');
     assert.ok(theirs.hash(revision) !== undefined && theirs.hash(revision + 1) === undefined, 'the current revision');
     assert.deepEqual(ours.hash(revision), theirs.hash(revision), `seed ${seed}`);
     assert.deepEqual(stateOf(copy, ['members', 'membersRemoved', 'cluster', 'alarm']), {
@@ -37,7 +41,7 @@ test('importing a randomly corrupted database gives a format error or a state th
     assert.ok(error instanceof BboltError || error instanceof SnapshotError, String((error as Error).stack));
   const prng = new Prng(singleSeed(t));
   const rounds = fewOrMany(200, 800);
-  let opened = 0;
+  const events = requireEvents(t, ['opened', 'rejected'], { opened: rounds / 32 + 1, rejected: rounds / 32 + 1 });
   for (let round = 0; round < rounds; round += 1) {
     const damaged = intact.slice();
     for (let flips = 1 + prng.nextBelow(3); flips > 0; flips -= 1) {
@@ -58,11 +62,10 @@ test('importing a randomly corrupted database gives a format error or a state th
     } catch (error) {
       assertFormatError(error);
       assert.ok(problems.length > 0);
+      events.count('rejected');
       continue;
     }
     new KvSubject(store);
-    opened += 1;
+    events.count('opened');
   }
-  if (hasFixedSeeds)
-    assert.ok(opened > rounds / 32 && opened < rounds - rounds / 32, `${opened} of ${rounds} could be opened`);
 });

@@ -18,8 +18,11 @@ if (from === undefined && !['', 'many'].includes(wanted))
 /** True in the integration tier and in the soak, which use more seeds. */
 export const isThorough = wanted === 'many' || to === '';
 
-/** Whether the seeds are the fixed ones. Only then may a test assert that its seeds reach every case. */
-export const hasFixedSeeds = from === undefined;
+/** Whether the seeds are the fixed ones of the integration tier. */
+export const hasCiSeeds = wanted === 'many';
+
+/** Whether SEEDS names one seed or a closed range, as in the rerun of a failure. */
+export const hasExplicitSeeds = from !== undefined && to !== '';
 
 /** Returns `many` in the integration tier and in the soak, and `few` otherwise. */
 export function fewOrMany(few: number, many: number): number {

@@ -6,7 +6,7 @@
  * the timing of the threads.
  */
 import assert from 'node:assert/strict';
-import { describe, type TestContext, test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   type Cluster,
@@ -22,6 +22,7 @@ import { type Hook, useCluster } from 'kvorum/testing';
 import { Prng } from '../../src/base/prng.js';
 import type { MemberSupervisor } from '../../src/host/cluster/supervisor.js';
 import { LinkFaultCells } from '../../src/transport/faults.js';
+import { type EventCounts, requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
 import { FAST_ELECTIONS } from '../support/timeouts.js';
 import { withDeadline } from '../support/wait.js';
@@ -115,28 +116,37 @@ function sequenceOf(seed: number, prng: Prng): string[] {
   return [pair % NAMES.length, Math.floor(pair / NAMES.length), ...random].map(at => NAMES[at] as string);
 }
 
-/** Applies a sequence. An operation may fail, but only with a coded error; other errors are added to `unexpected`. */
+/**
+ * Applies a sequence, and counts the operations that the cluster has accepted. An operation may fail, but only with a
+ * coded error; other errors are added to `unexpected`.
+ */
 async function apply(
   names: readonly string[],
   shared: Omit<Context, 'background'>,
   unexpected: unknown[],
+  events: EventCounts,
 ): Promise<void> {
-  const settle = (work: Promise<unknown>): Promise<unknown> =>
-    work.catch(error => {
-      const isCoded =
-        error instanceof EtcdError || (error instanceof KvorumError && error.code !== 'KVORUM_START_FAILED');
-      // A member whose next fsync is set to fail cannot start, also after it was replaced.
-      const isInjected = names.includes('diskFaults') && error instanceof KvorumError && /EIO/.test(error.message);
-      if (!isCoded && !isInjected) unexpected.push(error);
-    });
+  const settle = (work: Promise<unknown>): Promise<boolean> =>
+    work.then(
+      () => true,
+      error => {
+        const isCoded =
+          error instanceof EtcdError || (error instanceof KvorumError && error.code !== 'KVORUM_START_FAILED');
+        // A member whose next fsync is set to fail cannot start, also after it was replaced.
+        const isInjected = names.includes('diskFaults') && error instanceof KvorumError && /EIO/.test(error.message);
+        if (!isCoded && !isInjected) unexpected.push(error);
+        // On a busy machine an election can fail a valid operation.
+        return error instanceof EtcdError && error.code === GrpcCode.Unavailable;
+      },
+    );
   const context: Context = { ...shared, background: work => void settle(work) };
   for (const name of names) {
     const work = (async () => await OPERATIONS[name]?.(context))();
-    await Promise.race([settle(work), delay(OPERATION_MS_MAX)]);
+    if (await Promise.race([settle(work), delay(OPERATION_MS_MAX, true)])) events.count(name);
   }
 }
 
-async function runSeeds(t: TestContext, own: readonly number[], expected: unknown): Promise<void> {
+async function runSeeds(t: TestContext, own: readonly number[], expected: unknown, events: EventCounts): Promise<void> {
   const hooks = new Map<string, Hook>();
   const register = (name: string) => (hook: Hook) => void hooks.set(name, hook);
   const run = (name: string) => hooks.get(name)?.call(undefined);
@@ -156,7 +166,12 @@ async function runSeeds(t: TestContext, own: readonly number[], expected: unknow
     const names = sequenceOf(seed, prng);
     const label = `SEEDS=${seed}: ${names.join(', ')}`;
     const traces: Trace[] = [];
-    await apply(names, { cluster: etcd.cluster, client: etcd.client, prng, checkpoints: [], traces }, unexpected);
+    await apply(
+      names,
+      { cluster: etcd.cluster, client: etcd.client, prng, checkpoints: [], traces },
+      unexpected,
+      events,
+    );
     await run('afterEach');
     await run('beforeEach');
     const actual = await observe(etcd.cluster).catch(cause => assert.fail(new Error(label, { cause })));
@@ -171,15 +186,17 @@ test('the sequences of consecutive seeds begin with every ordered pair of operat
   assert.equal(new Set(pairs).size, count);
 });
 
-describe('after any sequence of operations, a reset fixture equals a new cluster', { concurrency: true }, async () => {
+test('after any sequence of operations, a reset fixture equals a new cluster', { concurrency: true }, async t => {
+  const events = requireEvents(t, [], NAMES);
   const fresh = await startCluster(OPTIONS);
   await setup({ cluster: fresh, client: fresh.client() });
   const expected = await observe(fresh).finally(() => fresh.close());
   // In the integration tier, every operation begins a sequence. SEEDS=1-1000 covers every ordered pair.
   const all = seeds(3, 3 + NAMES.length);
   const count = Math.min(FIXTURES_MAX, Math.ceil(all.length / 10));
-  for (let fixture = 0; fixture < count; fixture += 1) {
+  const fixtures = Array.from({ length: count }, (_, fixture) => {
     const own = all.filter((_, at) => at % count === fixture);
-    test(`fixture ${fixture + 1}: ${own.length} sequences`, t => runSeeds(t, own, expected));
-  }
+    return t.test(`fixture ${fixture + 1}: ${own.length} sequences`, t => runSeeds(t, own, expected, events));
+  });
+  await Promise.all(fixtures);
 });

@@ -19,6 +19,12 @@ export interface LitmusData {
   readonly counters: SharedArrayBuffer;
 }
 
+export interface LitmusResult {
+  readonly rounds: number;
+  /** How often the thread had to wait for the other one. */
+  readonly waits: number;
+}
+
 const { side, rounds, delaysMax, timeoutMs, spinsMax, blocks, bells, counters } = workerData as LitmusData;
 const mine = new Doorbell(bells[side]!, { spinsMax });
 const theirs = new Doorbell(bells[1 - side]!);
@@ -28,17 +34,19 @@ const theirCell = 32 - myCell;
 const prng = new Prng(side);
 const keepAlive = setInterval(() => {}, 1000);
 
+let waits = 0;
 for (let round = 1; round <= rounds; round++) {
   delay();
   Atomics.store(cells, myCell, round);
   theirs.ring();
   delay();
   while (Atomics.load(cells, theirCell) < round) {
+    waits += 1;
     if (blocks && prng.nextBelow(2) === 0) mine.block(timeoutMs);
     else await mine.wait(timeoutMs);
   }
 }
-parentPort?.postMessage(Atomics.load(cells, myCell));
+parentPort?.postMessage({ rounds: Atomics.load(cells, myCell), waits } satisfies LitmusResult);
 clearInterval(keepAlive);
 mine.close();
 

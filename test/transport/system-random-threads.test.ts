@@ -6,6 +6,7 @@ import { EnvelopeKind } from '../../src/transport/envelope.js';
 import { createLink } from '../../src/transport/layout.js';
 import { Receiver } from '../../src/transport/receiver.js';
 import { Sender } from '../../src/transport/sender.js';
+import { requireEvents } from '../support/required-events.js';
 import { fewOrMany } from '../support/seeds.js';
 import type { ConsumerData } from './consumer.worker.js';
 import type { FloodData } from './flood.worker.js';
@@ -59,7 +60,8 @@ for (const [capacityBytes, messages, bytesMax] of [
   });
 }
 
-test('a repeatedly terminated producer never leaves a torn message', async () => {
+test('a repeatedly terminated producer never leaves a torn message', async t => {
+  const events = requireEvents(t, ['stale records']);
   const link = createLink(8192);
   const bell = createDoorbell();
   const mine = new Doorbell(bell);
@@ -88,11 +90,12 @@ test('a repeatedly terminated producer never leaves a torn message', async () =>
     }
     await worker.terminate();
   }
-  assert.ok(receiver.staleRecords > 0);
+  events.count('stale records', receiver.staleRecords);
   mine.close();
 });
 
-test('a repeatedly terminated consumer receives nothing addressed to earlier incarnations', async () => {
+test('a repeatedly terminated consumer receives nothing addressed to earlier incarnations', async t => {
+  const events = requireEvents(t, ['abandoned messages']);
   const link = createLink(8192);
   const bell = createDoorbell();
   const mine = new Doorbell(bell);
@@ -124,6 +127,6 @@ test('a repeatedly terminated consumer receives nothing addressed to earlier inc
     fill(incarnation);
     sender.flush();
   }
-  assert.ok(sender.abandonedMessages > 0);
+  events.count('abandoned messages', sender.abandonedMessages);
   mine.close();
 });

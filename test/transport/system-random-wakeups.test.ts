@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { createDoorbell } from '../../src/transport/doorbell.js';
+import { requireEvents } from '../support/required-events.js';
 import { fewOrMany } from '../support/seeds.js';
 import { withDeadline } from '../support/wait.js';
-import type { LitmusData } from './litmus.worker.js';
+import type { LitmusData, LitmusResult } from './litmus.worker.js';
 
 /** Longer than any test may run, so a lost wakeup fails the test with a timeout. */
 const FOREVER_MS = 10 * 60_000;
@@ -39,8 +40,12 @@ for (const [name, options] of Object.entries({
       const workerData: LitmusData = { ...data, side };
       const worker = new Worker(new URL('./litmus.worker.js', import.meta.url), { workerData });
       t.after(() => worker.terminate());
-      return new Promise<number>((resolve, reject) => worker.once('message', resolve).once('error', reject));
+      return new Promise<LitmusResult>((resolve, reject) => worker.once('message', resolve).once('error', reject));
     });
-    assert.deepEqual(await withDeadline(Promise.all(ends), 'both threads to finish'), [options.rounds, options.rounds]);
+    const events = requireEvents(t, ['waits']);
+    for (const { rounds, waits } of await withDeadline(Promise.all(ends), 'both threads to finish')) {
+      assert.equal(rounds, options.rounds);
+      events.count('waits', waits);
+    }
   });
 }

@@ -8,14 +8,16 @@ import { Prng } from '../../src/base/prng.js';
 import { ProtoError } from '../../src/base/proto.js';
 import { schema } from '../../src/wire/schema/messages.js';
 import { decode, encode, type MessageName } from '../../src/wire/schema.js';
+import { requireEvents } from '../support/required-events.js';
 import { fewOrMany } from '../support/seeds.js';
 import { corrupt, randomBytes, randomMessage } from './random-message.js';
 
 const NAMES = Object.keys(schema) as MessageName[];
 
-test('every message type throws only ProtoError for corrupted or random input', () => {
+test('every message type throws only ProtoError for corrupted or random input', t => {
+  const events = requireEvents(t, { decoded: 1, rejected: 1_001 });
   const prng = new Prng(20_251_121);
-  let rejected = 0;
+
   for (let round = 0; round < fewOrMany(60, 600); round++) {
     for (const name of NAMES) {
       const whole = encode(name, randomMessage(prng, name, 3) as never);
@@ -23,12 +25,12 @@ test('every message type throws only ProtoError for corrupted or random input', 
         try {
           const message = decode(name, bytes);
           decode(name, encode(name, message as never));
+          events.count('decoded');
         } catch (error) {
           assert.ok(error instanceof ProtoError, `${name} ${bytesToHex(bytes)} ${String(error)}`);
-          rejected++;
+          events.count('rejected');
         }
       }
     }
   }
-  assert.ok(rejected > 1000);
 });

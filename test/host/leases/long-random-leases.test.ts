@@ -14,6 +14,7 @@ import { test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { Prng } from '../../../src/base/prng.js';
 import { startTestCluster } from '../../support/cluster.js';
+import { EventCounts, requireEvents } from '../../support/required-events.js';
 import { singleSeed } from '../../support/seeds.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually } from '../../support/wait.js';
@@ -55,12 +56,13 @@ class ModelLease {
   }
 
   gone(): void {
-    if (this.goneMs === Number.POSITIVE_INFINITY) COUNTS[this.revoking ? 'revoked' : 'expired'] += 1;
+    if (this.goneMs === Number.POSITIVE_INFINITY) COUNTS.count(this.revoking ? 'revoked' : 'expired');
     this.goneMs = Math.min(this.goneMs, performance.now());
   }
 }
 
-const COUNTS = { granted: 0, renewed: 0, revoked: 0, expired: 0, checked: 0, failed: 0 };
+const REQUIRED_EVENTS = ['granted', 'renewed', 'revoked', 'expired', 'checked', 'restarts'];
+const COUNTS = new EventCounts();
 
 /** Uses one connection at a time to a random member, until it breaks or is replaced at random. */
 class Worker {
@@ -85,7 +87,7 @@ class Worker {
       } catch (error) {
         // A wrong response fails the test. Missing responses and errors are expected under faults.
         if (error instanceof assert.AssertionError) throw error;
-        COUNTS.failed += 1;
+        COUNTS.count('failed');
         if (!(error instanceof RpcError) || this.#prng.nextBelow(3) === 0) this.#disconnect();
         await pause(20);
       }
@@ -116,7 +118,7 @@ class Worker {
     const sentMs = performance.now();
     const { ttlSeconds } = await client.grant(id, 1 + this.#prng.nextBelow(2), CALL_DEADLINE_MS);
     this.#leases.push(new ModelLease(id, ttlSeconds, sentMs));
-    COUNTS.granted += 1;
+    COUNTS.count('granted');
   }
 
   /** Renews several leases at once and expects the responses in order. */
@@ -140,7 +142,7 @@ class Worker {
       }
       assert.equal(response.ttlSeconds * 1_000, lease.ttlMs);
       lease.safeUntilMs = Math.max(lease.safeUntilMs, sentMs + lease.ttlMs);
-      COUNTS.renewed += 1;
+      COUNTS.count('renewed');
     }
   }
 
@@ -170,7 +172,7 @@ class Worker {
     if (grantedSeconds === 0) lease.gone();
     // An expired lease still exists until it is revoked.
     else lease.check(ttlSeconds >= 0 || lease.safeUntilMs < performance.now(), sentMs, `${ttlSeconds} s left`);
-    COUNTS.checked += 1;
+    COUNTS.count('checked');
   }
 
   async #checkKeys(client: LeaseClient): Promise<void> {
@@ -183,7 +185,7 @@ class Worker {
     for (const key of wanted) {
       if (!keys.includes(`${key}@${lease.id}`)) lease.check(false, sentMs, `key ${key}`);
     }
-    COUNTS.checked += 1;
+    COUNTS.count('checked');
   }
 
   async #revoke(client: LeaseClient): Promise<void> {
@@ -243,6 +245,7 @@ async function injectFaults(cluster: Cluster, seed: number, isDone: () => boolea
     await Promise.all([...victims].map(member => (graceful ? member.stop() : member.kill())));
     await pause(prng.nextBelow(700));
     await Promise.all([...victims].map(member => member.start()));
+    COUNTS.count('restarts', victims.size);
   }
 }
 
@@ -252,14 +255,11 @@ test('leases keep their guarantees under random member failures', async context 
   const cluster = await startTestCluster(context, { electionTimeoutMs: 250, heartbeatIntervalMs: 50, ...log });
   const seed = singleSeed(context);
   const untilMs = performance.now() + RUN_MS;
-  const { failed: _, ...wanted } = COUNTS;
-  const happened = Object.keys(wanted) as (keyof typeof wanted)[];
-  const isComplete = () => happened.every(what => COUNTS[what] > 0);
+  const isComplete = () => COUNTS.listMissing(REQUIRED_EVENTS).length === 0;
   const isDone = () => performance.now() > untilMs + (isComplete() ? 0 : HANG_TIMEOUT_MS);
   const clients = Array.from({ length: WORKERS }, (_, number) => new Worker(number + 1, cluster, seed).run(isDone));
   await Promise.all([injectFaults(cluster, seed, isDone), ...clients]);
-  context.diagnostic(JSON.stringify(COUNTS));
-  assert.ok(isComplete(), 'every kind of event has occurred');
+
   const all = await Promise.all(cluster.members.map(member => LeaseClient.connectFor(context, member)));
   const [client] = all as [LeaseClient];
   await eventually(
@@ -273,4 +273,5 @@ test('leases keep their guarantees under random member failures', async context 
   }
   const hashes = await Promise.all(all.map(each => each.hashKv(revision)));
   assert.equal(new Set(hashes).size, 1, `hashes at ${revision}: ${hashes}`);
+  requireEvents(context, REQUIRED_EVENTS).countAll(COUNTS);
 });

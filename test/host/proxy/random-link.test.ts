@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { Direction, ProxyLink } from '../../../src/host/proxy/link.js';
 import { VirtualTime } from '../../../src/simulator/time.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 
 function createConnection() {
@@ -22,7 +23,8 @@ function createConnection() {
   return { time, link, pass, ...connection };
 }
 
-test('under any faults, a direction delivers each item once, in order, and exactly when the faults allow it', () => {
+test('under any faults, a direction delivers each item once, in order, and exactly when the faults allow it', t => {
+  const events = requireEvents(t, ['items held by a cut', 'items held by a delay']);
   for (const seed of seeds(50, 1_000)) {
     const prng = new Prng(seed);
     const { time, link, pass, toClient } = createConnection();
@@ -44,6 +46,7 @@ test('under any faults, a direction delivers each item once, in order, and exact
     for (let step = 0; step < 200; step += 1) {
       steps[prng.nextBelow(steps.length)]?.();
       assert.ok(delivered === sentMs.length || !isDue(delivered), `SEEDS=${seed}: item ${delivered} is overdue`);
+      if (delivered < sentMs.length) events.count(link.isCut ? 'items held by a cut' : 'items held by a delay');
     }
     link.heal();
     assert.equal(delivered, sentMs.length);

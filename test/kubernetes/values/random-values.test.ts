@@ -7,6 +7,7 @@ import { type Data, toPlainJson } from '../../../src/kubernetes/values/data.js';
 import { decodeObject } from '../../../src/kubernetes/values/decoder.js';
 import { SCHEMA_ROWS } from '../../../src/kubernetes/values/schema-table.js';
 import { formatYaml } from '../../../src/kubernetes/values/yaml.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 import { field, integer, samplePod, stored } from './samples.js';
 import { AMBIGUOUS_TEXTS } from './texts.js';
@@ -48,11 +49,18 @@ test('formatYaml writes ambiguous texts so that YAML 1.1 and 1.2 read them back,
   for (const text of AMBIGUOUS_TEXTS) assertRoundTrip(text, JSON.stringify(text));
 });
 
-test('formatYaml writes random data so that YAML 1.1 and 1.2 read it back', () => {
-  for (const seed of seeds(100, 1500)) assertRoundTrip(randomData(new Prng(seed), 3), `SEEDS=${seed}`);
+test('formatYaml writes random data so that YAML 1.1 and 1.2 read it back', t => {
+  const events = requireEvents(t, ['maps', 'lists']);
+  for (const seed of seeds(100, 1500)) {
+    const data = randomData(new Prng(seed), 3);
+    assertRoundTrip(data, `SEEDS=${seed}`);
+    if (data instanceof Map && data.size > 0) events.count('maps');
+    if (Array.isArray(data) && data.length > 0) events.count('lists');
+  }
 });
 
-test('decodeObject returns an object with valid YAML for random fields and for random damage', () => {
+test('decodeObject returns an object with valid YAML for random fields and for random damage', t => {
+  const events = requireEvents(t, ['decoded objects', 'damaged envelopes']);
   for (const seed of seeds(100, 1500)) {
     const random = new Prng(seed);
     const isPod = random.nextBelow(2) === 0;
@@ -61,5 +69,6 @@ test('decodeObject returns an object with valid YAML for random fields and for r
     const object = decodeObject(value, { showsManagedFields: true });
     assert.ok(object !== undefined && object.size > 0, `SEEDS=${seed}`);
     assert.equal(Object.keys(parse(formatYaml(object))).length, object.size, `SEEDS=${seed}`);
+    events.count(object.has('kind') ? 'decoded objects' : 'damaged envelopes');
   }
 });

@@ -14,6 +14,7 @@ import { KvSubject, SUBJECT_CLUSTER_ID, SUBJECT_TERM } from '../../support/kv-su
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { generateProgram, methods, type Operation, PROGRAM_LEASES } from '../../support/programs.js';
+import { EventCounts, requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 
 const PROGRAM_SEEDS = seeds(25, 1_000);
@@ -41,6 +42,7 @@ function isDecodable(method: KvMethod, body: Uint8Array): boolean {
 }
 
 class Run {
+  readonly events = new EventCounts();
   readonly #prng: Prng;
   readonly model = new KvModel(PROGRAM_LEASES);
   subject = new KvSubject(new MemoryStateStore(), { leases: PROGRAM_LEASES });
@@ -63,6 +65,7 @@ class Run {
       const actual = 'ok' in reply ? reply.ok : this.#finishCompaction(reply.afterCompaction);
       assert.deepEqual(Buffer.from(actual), encoded(method, expected));
     }
+    this.events.count('error' in reply ? 'errors' : method);
     this.#between();
   }
 
@@ -78,7 +81,10 @@ class Run {
     const roll = this.#prng.nextBelow(20);
     if (roll < 6) this.subject.applier.background(1 + this.#prng.nextBelow(5));
     if (roll === 6) this.subject.store.commit();
-    if (roll === 7) this.subject.restart(this.subject.store.crash());
+    if (roll === 7) {
+      this.subject.restart(this.subject.store.crash());
+      this.events.count('crashes');
+    }
     if (roll === 8) this.#compareWithRebuilt();
   }
 
@@ -89,6 +95,7 @@ class Run {
     this.subject.store.commit();
     const rebuilt = new KvSubject(this.subject.store.crash(), { leases: PROGRAM_LEASES });
     assert.deepEqual(dumpIndex(rebuilt), dumpIndex(this.subject));
+    this.events.count('indexes rebuilt');
   }
 
   /** Asserts that the final records match the model's history, and that the index matches the records. */
@@ -132,7 +139,8 @@ function dumpIndex({ applier }: KvSubject<MemoryStateStore>): unknown {
   return { keys, size: index.size, currentRevision, compactRevision };
 }
 
-test(`${PROGRAM_SEEDS.length} programs return the same responses as the model`, () => {
+test(`${PROGRAM_SEEDS.length} programs return the same responses as the model`, t => {
+  const events = requireEvents(t, [...KV_METHODS, 'errors', 'crashes', 'indexes rebuilt']);
   for (const seed of PROGRAM_SEEDS) {
     const run = new Run(seed);
     const program = generateProgram(seed, 1n, PROGRAM_OPTIONS);
@@ -146,5 +154,6 @@ test(`${PROGRAM_SEEDS.length} programs return the same responses as the model`, 
       }
     });
     run.finish();
+    events.countAll(run.events);
   }
 });

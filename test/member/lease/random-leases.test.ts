@@ -17,6 +17,7 @@ import { compact, put, remove, revisionOf, run, txn } from '../../support/kv-req
 import { applyEntry, KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 import type { Message } from '../../support/messages.js';
+import { EventCounts, requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 
 const SEEDS = seeds(10, 200);
@@ -33,6 +34,7 @@ interface ModelLease {
 }
 
 class Run {
+  readonly events = new EventCounts();
   readonly #prng: Prng;
   readonly #subject = new KvSubject(new MemoryStateStore());
   readonly #follower = new KvSubject(new MemoryStateStore());
@@ -138,6 +140,7 @@ class Run {
     const deleted = [...this.#keys].filter(([, lease]) => lease === ID).map(([key]) => key);
     if (deleted.length > 0) this.#revision += 1;
     for (const key of deleted) this.#keys.delete(key);
+    this.events.count(cause === 'due' ? 'keys expired' : 'keys revoked', deleted.length);
     this.#leases.delete(ID);
     this.#revocationProposedMs.delete(ID);
   }
@@ -172,6 +175,7 @@ class Run {
       const { ttlSeconds, remainingSeconds } = lease;
       assert.deepEqual(renewed, { ttlSeconds, clearsCheckpoint: remainingSeconds > 0 });
       lease.expiryMs = this.#nowMs + ttlSeconds * 1_000;
+      this.events.count(remainingSeconds > 0 ? 'renewals after a checkpoint' : 'renewals');
       if (remainingSeconds > 0) this.#checkpoint(id, 0);
     }
   }
@@ -195,6 +199,7 @@ class Run {
     const { lessor } = this.#subject.applier;
     if (this.#isLeader) lessor.promote(EXTEND_MS);
     else lessor.demote();
+    if (this.#isLeader) this.events.count('leases at a promotion', this.#leases.size);
     this.#revocationProposedMs.clear();
     for (const lease of this.#leases.values()) {
       const seconds = lease.remainingSeconds > 0 ? lease.remainingSeconds : lease.ttlSeconds;
@@ -256,7 +261,14 @@ class Run {
   }
 }
 
-test(`leases, attached keys and expiries match the model in ${SEEDS.length} random programs`, () => {
+test(`leases, attached keys and expiries match the model in ${SEEDS.length} random programs`, t => {
+  const events = requireEvents(t, [
+    'keys expired',
+    'keys revoked',
+    'renewals',
+    'renewals after a checkpoint',
+    'leases at a promotion',
+  ]);
   for (const seed of SEEDS) {
     const program = new Run(seed);
     for (let step = 0; step < STEPS; step += 1) {
@@ -267,5 +279,6 @@ test(`leases, attached keys and expiries match the model in ${SEEDS.length} rand
       }
     }
     program.finish();
+    events.countAll(program.events);
   }
 });

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { Prng } from '../../../src/base/prng.js';
 import { startCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { requireEvents } from '../../support/required-events.js';
 import { fewOrMany } from '../../support/seeds.js';
 
 const RUNS = fewOrMany(4, 20);
@@ -33,5 +34,5 @@ test('acknowledged entries survive repeated kill -9', async context => {
     assert.ok(opened, `run ${run} did not open: ${stderr}`);
     assert.equal(signal, 'SIGKILL', stderr);
   }
-  assert.ok(acknowledged > RUNS * 50, 'the runs were too short to be meaningful');
+  requireEvents(context, { 'acknowledged entries': RUNS * 50 + 1 }).count('acknowledged entries', acknowledged);
 });

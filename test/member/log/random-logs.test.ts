@@ -14,6 +14,7 @@ import { RaftLog } from '../../../src/member/log/raft-log.js';
 import type { Entry, HardState } from '../../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { type EventCounts, requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 import { watchedDisk } from '../../support/watched-disk.js';
 import { SimulatedFiles } from './simulated-files.js';
@@ -36,14 +37,15 @@ interface Model {
 class PowerCut extends Error {}
 
 test('every completed log write survives a power cut', async context => {
+  const events = requireEvents(context, ['snapshots', 'compactions', 'power cuts'], ['power cuts in a snapshot']);
   for (const seed of seeds(3, 12)) {
     const directory = path.join(temporaryDirectory(context), `seed-${seed}`);
     await fs.mkdir(directory);
-    runSeed(seed, directory);
+    runSeed(seed, directory, events);
   }
 });
 
-function runSeed(seed: number, directory: string): void {
+function runSeed(seed: number, directory: string, events: EventCounts): void {
   const prng = new Prng(seed);
   const files = new SimulatedFiles();
   let writesUntilCut = Number.POSITIVE_INFINITY;
@@ -78,10 +80,13 @@ function runSeed(seed: number, directory: string): void {
     const after = nextModel(model, prng);
     try {
       perform(log, model, after, prng);
+      if (after.generation !== model.generation) events.count('snapshots');
+      else if (after.compacted !== model.compacted) events.count('compactions');
       model = after;
       compare(log, [model], seed, step);
     } catch (error) {
       if (!hasPowerCut(error)) throw error;
+      events.count(after.generation === model.generation ? 'power cuts' : 'power cuts in a snapshot');
       void log.abandon();
       files.crash(() => prng.nextBelow(2) === 0);
       writesUntilCut = Number.POSITIVE_INFINITY;

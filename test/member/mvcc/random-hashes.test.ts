@@ -7,13 +7,16 @@ import { KvModel } from '../../support/kv-model.js';
 import { bodyOf, compact, put, remove, run } from '../../support/kv-requests.js';
 import { KvSubject } from '../../support/kv-subject.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
-import { decodeMessage, type Message } from '../../support/messages.js';
+import { decodeMessage, encodeMessage, type Message } from '../../support/messages.js';
 import { generateProgram, methods } from '../../support/programs.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 
 type Subject = KvSubject<MemoryStateStore>;
 
 const WRITE_METHODS = new Set(['Put', 'DeleteRange', 'Txn', 'Compact']);
+/** Only one generated program in ten has a valid compaction of its own. */
+const COMPACTION_INTERVAL = 12;
 const PROGRAM_OPTIONS = {
   bigValues: false,
   operationsMax: 60,
@@ -26,11 +29,18 @@ function writesOf(seed: number): {
   requests: { method: 'Put' | 'DeleteRange' | 'Txn' | 'Compact'; body: Buffer }[];
 } {
   const model = new KvModel();
-  const requests = generateProgram(seed, 1n, PROGRAM_OPTIONS).flatMap(({ method, request, body, local }) => {
+  const requests = generateProgram(seed, 1n, PROGRAM_OPTIONS).flatMap(({ method, request, body, local }, at) => {
     if (!WRITE_METHODS.has(method) || request === undefined || local) return [];
     const write = method as 'Put' | 'DeleteRange' | 'Txn' | 'Compact';
     model.execute(write, decodeMessage(methods[write].request, body));
-    return [{ method: write, body }];
+    const revision = model.revision - BigInt(seed % 3);
+    if (at % COMPACTION_INTERVAL !== 0 || revision < 1n) return [{ method: write, body }];
+    const compaction = encodeMessage('CompactionRequest', { revision });
+    model.execute('Compact', decodeMessage('CompactionRequest', compaction));
+    return [
+      { method: write, body },
+      { method: 'Compact' as const, body: compaction },
+    ];
   });
   return { model, requests };
 }
@@ -54,7 +64,8 @@ function compareAll(subject: Subject, model: KvModel): void {
   }
 }
 
-test('random histories hash as defined, before, during and after compactions and restarts', () => {
+test('random histories hash as defined, before, during and after compactions and restarts', t => {
+  const events = requireEvents(t, ['compacted histories', 'hashes during a compaction']);
   for (const seed of seeds(20, 150)) {
     const { model, requests } = writesOf(seed);
     const prng = new Prng(seed);
@@ -63,6 +74,9 @@ test('random histories hash as defined, before, during and after compactions and
       subject.execute(method, body);
       if (prng.nextBelow(3) === 0) subject.applier.background(1 + prng.nextBelow(4));
     }
+    const { compactRevision, finishedCompactRevision } = subject.applier.mvcc;
+    if (compactRevision > 0) events.count('compacted histories');
+    if (finishedCompactRevision < compactRevision) events.count('hashes during a compaction');
     compareAll(subject, model);
     subject.settle(2);
     compareAll(subject, model);
@@ -72,7 +86,8 @@ test('random histories hash as defined, before, during and after compactions and
   }
 });
 
-test('members with different restart and compaction timing have equal hashes at equal revisions', () => {
+test('members with different restart and compaction timing have equal hashes at equal revisions', t => {
+  const events = requireEvents(t, ['hashes after a compaction']);
   for (const seed of seeds(15, 100)) {
     const { model, requests } = writesOf(seed);
     const prng = new Prng(seed);
@@ -86,7 +101,10 @@ test('members with different restart and compaction timing have equal hashes at 
       if (prng.nextBelow(6) === 0) restarting.restart(restarting.store.crash());
     }
     for (let revision = Number(model.compacted) + 1; revision <= Number(model.revision); revision += 1) {
-      assert.deepEqual(lazy.hash(revision), restarting.hash(revision), `seed ${seed}, revision ${revision}`);
+      const hash = lazy.hash(revision);
+      assert.ok(hash !== undefined, `seed ${seed}, revision ${revision}`);
+      if (hash.compactRevision > 0) events.count('hashes after a compaction');
+      assert.deepEqual(hash, restarting.hash(revision), `seed ${seed}, revision ${revision}`);
     }
   }
 });

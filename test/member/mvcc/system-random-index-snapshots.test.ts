@@ -12,6 +12,7 @@ import { IndexSnapshot, StoredIndexSnapshot } from '../../../src/member/mvcc/ind
 import { KeyIndex } from '../../../src/member/mvcc/key-index.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
+import { requireEvents } from '../../support/required-events.js';
 import { fewOrMany, seeds } from '../../support/seeds.js';
 
 const NO_VALUE = new Uint8Array(0);
@@ -156,7 +157,8 @@ class CrashLoop {
   }
 }
 
-test('an index snapshot is consistent while the index grows and shrinks during the copy', () => {
+test('an index snapshot is consistent while the index grows and shrinks during the copy', t => {
+  const events = requireEvents(t, ['chunks copied between changes']);
   const prng = new Prng(11);
   const index = new KeyIndex();
   let main = 1;
@@ -179,6 +181,7 @@ test('an index snapshot is consistent while the index grows and shrinks during t
       const chunk = prng.nextBelow(20) === 0 ? snapshot.next() : undefined;
       if (chunk !== undefined) chunks.push(chunk.slice());
     }
+    events.count('chunks copied between changes', chunks.length);
     chunks.push(bytesOf(snapshot));
     const restored = new KeyIndex();
     StoredIndexSnapshot.from(concat(chunks))!.restore(restored, () => {});
@@ -187,12 +190,13 @@ test('an index snapshot is consistent while the index grows and shrinks during t
 });
 
 for (const seed of seeds(1, 4)) {
-  test(`an index restored from a snapshot equals one rebuilt from records, seed ${seed}`, () => {
+  test(`an index restored from a snapshot equals one rebuilt from records, seed ${seed}`, t => {
+    const events = requireEvents(t, { 'starts from an index snapshot': 3 });
     const loop = new CrashLoop(seed, seed % 2 === 0 ? 60 : 1_800);
     for (let step = 0; step < 6_000; step += 1) loop.step();
     // With some seeds, few crashes follow the first complete snapshot.
     for (let step = 0; step < 60_000 && loop.restored < 3; step += 1) loop.step();
-    assert.ok(loop.restored >= 3, `${loop.restored} runs started from an index snapshot`);
+    events.count('starts from an index snapshot', loop.restored);
   });
 }
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { KeyIndex, type RangeEnd } from '../../../src/member/mvcc/key-index.js';
+import { requireEvents } from '../../support/required-events.js';
 import { fewOrMany, seeds } from '../../support/seeds.js';
 
 interface ModelRevision {
@@ -119,7 +120,8 @@ test('keys that are inserted in order fill their leaves, also before a greater k
   index.check();
 });
 
-test('runs of ascending keys that cross other keys, and removals between them, keep the order', () => {
+test('runs of ascending keys that cross other keys, and removals between them, keep the order', t => {
+  const events = requireEvents(t, ['keys put again', 'keys removed']);
   for (const seed of seeds(2, 50)) {
     const prng = new Prng(seed);
     const index = new KeyIndex();
@@ -128,11 +130,13 @@ test('runs of ascending keys that cross other keys, and removals between them, k
       if (prng.nextBelow(100) === 0) [number, step] = [prng.nextBelow(50_000), 1 + prng.nextBelow(20)];
       const key = `key ${100_000 + number}`;
       const slot = index.put(bytes(key), main, 0);
+      if (model.has(key)) events.count('keys put again');
       model.add(key);
       if (prng.nextBelow(30) > 0) continue;
       index.tombstone(slot, main + 1, 0);
       compactKey(index, key, main + 2);
       model.delete(key);
+      events.count('keys removed');
     }
     index.check();
     const keys = index.slotsFrom(bytes(''), index.size).map(slot => textOf(index, slot));
@@ -220,7 +224,8 @@ class Pair {
     }
   }
 
-  compare(): void {
+  /** Compares a random range, and returns the number of its keys. */
+  compare(): number {
     const from = this.anyKey();
     const to = [undefined, null, bytes(this.anyKey()), bytes(`${from}\xff`)][this.#prng.nextBelow(4)];
     const atMain = Math.max(1, this.main - this.#prng.nextBelow(40));
@@ -237,6 +242,7 @@ class Pair {
     const expected = all.map(({ key, at }) => `${key}@${at!.main}.${at!.sub}`);
     assert.deepEqual(found, limit === 0 ? expected : expected.slice(0, limit));
     assert.equal(this.index.count(bytes(from), to, atMain), all.length);
+    return all.length;
   }
 
   check(): void {
@@ -258,11 +264,12 @@ const KEY_SHAPES: [string, number, (number: number) => string][] = [
 ];
 
 for (const [name, keys, keyOf] of KEY_SHAPES) {
-  test(`the index agrees with a map of lists: ${name}`, () => {
+  test(`the index agrees with a map of lists: ${name}`, t => {
+    const events = requireEvents(t, ['ranges with keys', 'empty ranges']);
     const pair = new Pair(keys, keys, keyOf);
     for (let step = 0; step < fewOrMany(2_000, 6_000); step += 1) {
       pair.change();
-      if (step % 7 === 0) pair.compare();
+      if (step % 7 === 0) events.count(pair.compare() > 0 ? 'ranges with keys' : 'empty ranges');
       if (step % 400 === 399) pair.compact(pair.main - 30);
       if (step % 1_000 === 999) pair.check();
     }

@@ -7,6 +7,7 @@ import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { SAFE_KEY_BYTES_MAX } from '../../../src/member/store/page-split.js';
 import { smallKey } from '../../../src/member/store/tables.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 
 /** Returns a group of small entries and then one of large entries, which sort before or after the small ones. */
@@ -26,6 +27,7 @@ function generateEntries(prng: Prng, pageBytes: number): [key: Buffer, value: Bu
 for (const pageBytes of [4096, 16_384]) {
   test(`small and large entries can share a page of ${pageBytes} bytes`, async t => {
     const parent = temporaryDirectory(t);
+    const events = requireEvents(t, ['commits that split a page', 'commits with overflow pages']);
     for (const seed of seeds(40, 1_000)) {
       const entries = generateEntries(new Prng(seed), pageBytes);
       const directory = join(parent, String(seed));
@@ -37,6 +39,9 @@ for (const pageBytes of [4096, 16_384]) {
           });
         assert.doesNotThrow(commit, `seed ${seed}`);
         for (const [key, value] of entries) assert.ok(value.equals(environment.get(key)!), `seed ${seed}: ${key}`);
+        const sizes = entries.map(([key, value]) => key.length + value.length);
+        if (Math.max(...sizes) > pageBytes) events.count('commits with overflow pages');
+        else if (sizes.reduce((sum, size) => sum + size) > pageBytes) events.count('commits that split a page');
       } finally {
         environment.discard();
       }

@@ -11,6 +11,7 @@ import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { SAFE_KEY_BYTES_MAX } from '../../../src/member/store/page-split.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { requireEvents } from '../../support/required-events.js';
 import { fewOrMany, seeds } from '../../support/seeds.js';
 
 const CHILD = fileURLToPath(new URL('damage-child.js', import.meta.url));
@@ -22,8 +23,7 @@ for (const seed of seeds(1, 3)) {
       const { code, signal, stdout, stderr } = await runCommand(process.execPath, args);
       const lastLine = stdout.trimEnd().split('\n').at(-1) ?? '';
       assert.deepEqual({ code, signal, stderr }, { code: 0, signal: null, stderr: '' }, `${lastLine}\n${stderr}`);
-      const { rejectedAtOpen, harmless } = JSON.parse(lastLine);
-      assert.ok(rejectedAtOpen > 0 && harmless > 0, lastLine);
+      requireEvents(t, ['rejectedAtOpen', 'harmless']).countAll(Object.entries(JSON.parse(lastLine)));
     });
   }
 }
@@ -40,6 +40,7 @@ for (const seed of seeds(1, 8)) {
     const value = new Uint8Array(5 * pageBytes);
     const randomValue = () => value.subarray(0, prng.nextBelow([60, 600, pageBytes, value.length][prng.nextBelow(4)]!));
     let appended = 0;
+    const events = requireEvents(t, ['removals'], ['commits during a view']);
     for (let commit = 0; commit < fewOrMany(30, 150); commit += 1) {
       const removals =
         prng.nextBelow(8) === 0 ? prng.nextBelow(keys.length + 1) : Math.min(keys.length, prng.nextBelow(20));
@@ -57,6 +58,8 @@ for (const seed of seeds(1, 8)) {
           writer.remove(keys.splice(prng.nextBelow(keys.length), 1)[0]!);
       });
       checkLmdbFile(dataFileIn(directory));
+      events.count('removals', removals);
+      if (view !== undefined) events.count('commits during a view');
       const choice = prng.nextBelow(12);
       if (choice > 2) continue;
       view?.done();

@@ -3,6 +3,7 @@
  * plausible for the member's state, because random bytes never get past the decoder.
  */
 import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { AssertionError } from '../../../src/base/assert.js';
 import { compareBytes } from '../../../src/base/bytes.js';
@@ -17,6 +18,7 @@ import { EnvelopeKind, FLAG_END } from '../../../src/transport/envelope.js';
 import { encodeInternalRequest, InternalField } from '../../../src/wire/internal.js';
 import { Method } from '../../../src/wire/methods.js';
 import { removeDirectory, temporaryDirectory } from '../../support/directory.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 import {
   appliedTuple,
@@ -175,8 +177,9 @@ function act(subject: MemberWithRemotePeers, random: Generator): void {
   } else sendMessage(lastIndex, lastTerm);
 }
 
-test('a member survives any records of remote peers, and opens its files afterwards', async () => {
-  let [rejections, appended] = [0, 0];
+test('a member survives any records of remote peers, and opens its files afterwards', async t => {
+  const events = requireEvents(t, ['rejections', 'entries appended'], ['snapshots installed']);
+
   for (const seed of seeds(2, 60)) {
     const random = new Generator(seed);
     const directory = temporaryDirectory();
@@ -184,22 +187,25 @@ test('a member survives any records of remote peers, and opens its files afterwa
       const subject = new MemberWithRemotePeers(directory);
       for (let step = 0; step < STEPS; step++) {
         act(subject, random);
-        if (random.below(4) > 0) rejections += subject.run(random.below(10) === 0).length;
+        if (random.below(4) > 0) events.count('rejections', subject.run(random.below(10) === 0).length);
       }
-      appended += Math.min(subject.member.report().lastIndex - 3, STEPS);
+      events.count('entries appended', Math.min(subject.member.report().lastIndex - 3, STEPS));
       await subject.close();
       const reopened = new MemberWithRemotePeers(directory);
       reopened.run(true);
       await reopened.close();
+      // Only a snapshot replaces the first store here.
+      const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+      if (paths.some(path => /state-(?!1$)\d+$/.test(path))) events.count('snapshots installed');
       removeDirectory(directory);
     } catch (cause) {
       throw new Error(`SEEDS=${seed}`, { cause });
     }
   }
-  assert.ok(rejections > 0 && appended > 0, `${rejections} rejections, ${appended} entries`);
 });
 
-test('decodeMessage either asserts on damaged bytes or returns a message that round-trips', () => {
+test('decodeMessage either asserts on damaged bytes or returns a message that round-trips', t => {
+  const events = requireEvents(t, ['rejected', 'decoded']);
   for (const seed of seeds(300, 20_000)) {
     const random = new Generator(seed);
     const snapshot = random.below(4) === 0 ? { index: 9, term: 2, confState: VOTERS } : undefined;
@@ -209,8 +215,10 @@ test('decodeMessage either asserts on damaged bytes or returns a message that ro
       decoded = decodeMessage(bytes);
     } catch (error) {
       assert.ok(error instanceof AssertionError, `SEEDS=${seed}: ${error}`);
+      events.count('rejected');
       continue;
     }
     assert.deepEqual(decodeMessage(encodeMessage(decoded)), decoded, `SEEDS=${seed}`);
+    events.count('decoded');
   }
 });

@@ -3,13 +3,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { encode } from '../../../src/wire/schema.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 import { FROM_KEY, WatchFixture } from './support.js';
 
 const CLIENT_BYTES_MAX = 4 * 1024 * 1024;
 const PUTS = 40;
 
-test('only requested history is batched above 4 MiB, also for a watcher that falls behind', () => {
+test('only requested history is batched above 4 MiB, also for a watcher that falls behind', t => {
+  const events = requireEvents(t, ['batches of live events'], ['history above 4 MiB']);
   for (const seed of seeds(2, 10)) {
     const prng = new Prng(seed);
     const createdAt: number[] = [];
@@ -18,10 +20,10 @@ test('only requested history is batched above 4 MiB, also for a watcher that fal
       observe: (stream, response) => {
         received[stream] = (received[stream] ?? 0) + response.events.length;
         const isLive = response.events.some(({ kv }) => Number(kv?.mod_revision) > createdAt[stream]!);
-        assert.ok(
-          !isLive || encode('etcdserverpb.WatchResponse', response).length <= CLIENT_BYTES_MAX,
-          `SEEDS=${seed}`,
-        );
+        const isLarge = encode('etcdserverpb.WatchResponse', response).length > CLIENT_BYTES_MAX;
+        assert.ok(!isLive || !isLarge, `SEEDS=${seed}`);
+        if (isLarge) events.count('history above 4 MiB');
+        if (isLive && response.events.length > 1) events.count('batches of live events');
       },
     });
     const read = (): void => {

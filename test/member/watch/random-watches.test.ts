@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { STREAM_CREDIT_BYTES } from '../../../src/transport/stream-credit.js';
+import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 import { bytesOf, FROM_KEY, WatchFixture } from './support.js';
 import { WatchModel } from './watch-model.js';
@@ -202,8 +203,9 @@ class Run {
   }
 }
 
-test(`watchers receive exactly the events of the model in ${SEEDS.length} random runs`, () => {
-  let [events, cancellations, progresses] = [0, 0, 0];
+test(`watchers receive exactly the events of the model in ${SEEDS.length} random runs`, t => {
+  const often = SEEDS.length + 1;
+  const counts = requireEvents(t, { events: 20 * often, cancellations: often, progresses: often });
   for (const seed of SEEDS) {
     const run = new Run(seed);
     let at = 0;
@@ -213,14 +215,6 @@ test(`watchers receive exactly the events of the model in ${SEEDS.length} random
     } catch (error) {
       throw new Error(`seed ${seed}, operation ${at}: ${(error as Error).message}`, { cause: error });
     }
-    events += run.model.events;
-    cancellations += run.model.cancellations;
-    progresses += run.model.progresses;
+    for (const name of ['events', 'cancellations', 'progresses'] as const) counts.count(name, run.model[name]);
   }
-  const { length } = SEEDS;
-  if (length === 1) return;
-  assert.ok(
-    events > length * 20 && cancellations > length && progresses > length,
-    `${events} ${cancellations} ${progresses}`,
-  );
 });

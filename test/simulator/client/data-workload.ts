@@ -119,6 +119,7 @@ export async function increment(world: World, client: EtcdClient, name: string):
   const outcomes = new Map<string, number | 'unknown' | 'failed'>();
   for (; world.isRunning; await world.pause(0, 4_000)) {
     const id = `${name}-${outcomes.size}`;
+    const abort = new AbortController();
     const incrementing = client.stm(
       async tx => {
         const [first, second] = (await Promise.all([tx.get('stm/first'), tx.get('stm/second')])).map(kv =>
@@ -131,9 +132,11 @@ export async function increment(world: World, client: EtcdClient, name: string):
         if (late instanceof CompactedError) tx.put('stm/after-compaction', id);
         for (const key of ['stm/first', 'stm/second']) tx.put(key, String(first! + 1));
         tx.put('stm/id', id);
+        // The faults alone leave the outcome of a commit unknown in only one run of fifty.
+        if (!world.isRunning) world.clock.setTimeout(() => abort.abort(), 1);
         return first! + 1;
       },
-      { timeoutMs: 6_000 },
+      { timeoutMs: 6_000, signal: abort.signal },
     );
     const outcome = await incrementing.catch(error => (error instanceof UnknownOutcomeError ? 'unknown' : 'failed'));
     world.note(`a transaction ${typeof outcome === 'number' ? 'committed' : `ended as ${outcome}`}`);

@@ -85,6 +85,13 @@ const MEMBER_FAULTS: Readonly<Record<string, MemberFault>> = {
   },
 };
 
+/** The events by which a run reports its faults. */
+export const FAULT_EVENTS = [
+  ...Object.keys(MEMBER_FAULTS).map(name => `fault of a member: ${name}`),
+  ...Object.keys(BLOCKING).map(name => `fault of one link: ${name}`),
+  ...Object.keys({ ...BLOCKING, ...HARMLESS }).map(name => `fault of all links: ${name}`),
+];
+
 /** Injects faults for about `durationMs`, and resolves when the last one has ended. */
 export async function injectFaults(world: World, durationMs: number): Promise<void> {
   const endMs = world.nowMs + durationMs;

@@ -6,6 +6,7 @@
  *   --mutant NAME        injects a bug and runs until a check finds it
  */
 import { parseArgs } from 'node:util';
+import { EventCounts } from '../../support/required-events.js';
 import { importWithMutant } from '../mutant-loader.js';
 import { CLIENT_MUTANTS } from './mutants.js';
 
@@ -25,12 +26,12 @@ if (values.mutant !== undefined && mutant === undefined) {
 const { runClients } = await importWithMutant<typeof import('./run.js')>(new URL('./run.js', import.meta.url), mutant);
 
 const first = Number(values.seed ?? mutant?.seed ?? 1);
-const totals = new Map<string, number>();
+const totals = new EventCounts();
 let failures = 0;
 for (let seed = first; seed < first + Number(values.count); seed++) {
   try {
     const { counts } = await runClients(seed, values.trace ? console.log : undefined);
-    for (const [event, count] of counts) totals.set(event, (totals.get(event) ?? 0) + count);
+    totals.countAll(counts);
   } catch (error) {
     failures += 1;
     console.log(

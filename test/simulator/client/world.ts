@@ -14,6 +14,7 @@ import { retry } from '../../../src/runtime/retry.js';
 import { SimulatedCluster } from '../../../src/simulator/cluster.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode, type MessageInput } from '../../../src/wire/schema.js';
+import { EventCounts } from '../../support/required-events.js';
 import { behindGrpcProxy } from './grpc-proxy.js';
 import { SimulatedNetwork, TOPOLOGIES } from './network.js';
 import { type ChunkFault, withLateWatches, withRequestFaults } from './request-faults.js';
@@ -67,7 +68,7 @@ export class World {
   readonly applications: Application[] = [];
   readonly outages: Outage[] = [];
   /** How often each event has occurred, to show what the runs cover. */
-  readonly counts = new Map<string, number>();
+  readonly counts = new EventCounts();
   /** Whether the workloads start more work. */
   isRunning = true;
   /** Since when no fault has had an effect. In the future during a fault. */
@@ -111,7 +112,7 @@ export class World {
 
   /** Counts an event, and writes it to the trace. */
   note(event: string, detail = ''): void {
-    this.counts.set(event, (this.counts.get(event) ?? 0) + 1);
+    this.counts.count(event);
     if (this.failure === undefined) this.#trace?.(`${(this.nowMs / 1000).toFixed(3)} ${event} ${detail}`);
   }
 

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { Prng } from '../../../../src/base/prng.js';
 import { FrameDecoder, FrameEncoder, payloadBytesMax } from '../../../../src/host/peers/port/frames.js';
 import { EnvelopeKind } from '../../../../src/transport/envelope.js';
+import { requireEvents } from '../../../support/required-events.js';
 import { seeds } from '../../../support/seeds.js';
 
 type Frame = readonly [kind: number, aux: number, id: number, payload: Uint8Array];
@@ -48,22 +49,30 @@ function decode(stream: Buffer, prng: Prng) {
   return { frames, error };
 }
 
-test('the decoder returns the encoded frames however the stream is split', () => {
+test('the decoder returns the encoded frames however the stream is split', t => {
+  const events = requireEvents(t, ['empty frames', 'frames above 64 KiB']);
   for (const seed of seeds(200, 3_000)) {
     const prng = new Prng(seed);
     const frames = randomFrames(prng);
+    for (const [, , , { length }] of frames) {
+      if (length === 0) events.count('empty frames');
+      if (length > 65_536) events.count('frames above 64 KiB');
+    }
     assert.deepEqual(decode(encode(frames, prng), prng), { frames, error: undefined }, `SEEDS=${seed}`);
   }
 });
 
-test('a flipped bit is always reported, and only the frames before it are delivered', () => {
+test('a flipped bit is always reported, and only the frames before it are delivered', t => {
+  const events = requireEvents(t, ['damaged headers', 'damaged payloads']);
   for (const seed of seeds(300, 5_000)) {
     const prng = new Prng(seed);
     const frames = randomFrames(prng);
     const intact = frames.slice(0, prng.nextBelow(frames.length));
     const stream = encode(frames, prng);
     const damagedBytes = encode([frames[intact.length] as Frame], prng).length;
-    const at = encode(intact, prng).length + prng.nextBelow(prng.nextBelow(2) === 0 ? 20 : damagedBytes);
+    const start = encode(intact, prng).length;
+    const at = start + prng.nextBelow(prng.nextBelow(2) === 0 ? 20 : damagedBytes);
+    events.count(at - start < 20 ? 'damaged headers' : 'damaged payloads');
     stream[at] = (stream[at] as number) ^ (1 << prng.nextBelow(8));
     const result = decode(stream, prng);
     assert.notEqual(result.error, undefined, `SEEDS=${seed}`);

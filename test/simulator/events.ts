@@ -1,0 +1,50 @@
+/** The events that the simulator's runs must reach. A fault may have no effect; these events have happened. */
+import type { EventCounts } from '../support/required-events.js';
+
+/** The events inside members, each with the message that a member logs for it. */
+const LOGGED_EVENTS = [
+  ['leaders elected', 'became leader'],
+  ['Raft snapshots installed', 'applied snapshot'],
+  ['membership changes applied', 'applied a configuration change'],
+  ['compactions finished', 'finished scheduled compaction'],
+  ['defragmentations finished', 'finished defragmenting directory'],
+] as const;
+
+export const EVENTS = [
+  ...LOGGED_EVENTS.map(([event]) => event),
+  'responses to Range',
+  'responses to Put',
+  'responses to DeleteRange',
+  'responses to Txn',
+  'histories checked completely',
+  'watch events',
+  'keys put with a lease',
+  'locks held',
+  'snapshots saved',
+  'logins',
+  'writes allowed after a grant',
+  'writes denied after a revocation',
+  'tokens rejected',
+  'index snapshots written',
+  'index snapshots reopened',
+  'checkpoints taken',
+  'checkpoints at the revision of another',
+  'checkpoints restored',
+  'checkpoints released',
+  'clock jumps',
+  'pages with missing entries',
+  'unreadable pages',
+  'lost commits',
+  'last records with a flipped bit',
+  'last records with damaged bytes',
+  'starts with an uncertain log',
+  'starts refused after damage',
+  'kills during a write',
+  'idle ticks',
+] as const;
+export type EventName = (typeof EVENTS)[number];
+
+/** Counts the event that a line of the cluster's trace reports, if any. */
+export function countLoggedEvent(events: EventCounts<EventName>, line: string): void {
+  for (const [event, message] of LOGGED_EVENTS) if (line.includes(message)) events.count(event);
+}
