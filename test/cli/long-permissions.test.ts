@@ -7,12 +7,9 @@ import { startTestCluster } from '../support/cluster.js';
 import { KVORUM, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
-import { needsPosix } from '../support/platform.js';
+import { needsPosix, unprivilegedNodeCommand } from '../support/platform.js';
 
 const LIBRARY = join(packageRoot, 'dist', 'lib', 'src', 'index.js');
-
-/** Root keeps its user id, and so can read the checkout, but loses the capabilities that override file modes. */
-const PREFIX = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search,-fowner'] : [];
 
 /** The modes of the directories that the commands are given. `secret` is an unreadable file. */
 const MODES = { closed: 0o000, 'read-only': 0o555, unlistable: 0o300 };
@@ -54,8 +51,8 @@ test('a denied access to a file is reported in one line', needsPosix('sets file 
   for (const [name, mode] of Object.entries(MODES)) mkdirSync(join(cwd, name), { mode });
 
   const runNode = async (args: readonly string[], variables: NodeJS.ProcessEnv = {}) => {
-    const [program = '', ...rest] = [...PREFIX, process.execPath, ...args];
-    return await runCommand(program, rest, { cwd, env: variables });
+    const [program, ...prefix] = unprivilegedNodeCommand();
+    return await runCommand(program, [...prefix, ...args], { cwd, env: variables });
   };
   const assertOneLine = async (args: readonly string[], expected: string, variables?: NodeJS.ProcessEnv) => {
     const { code, stdout, stderr } = await runNode([KVORUM, ...args], variables);

@@ -70,7 +70,7 @@ function start(t: TestContext, options: Partial<InternalConnectOptions> = {}, ha
     const session = sessions.at(-1)!;
     return { code, session, stream: session?.streams.at(-1) as MockStream };
   };
-  return { channel, sessions, advance, put };
+  return { channel, clock, sessions, advance, put };
 }
 
 const IGNORE = { message() {}, end() {} };
@@ -180,12 +180,18 @@ for (const afterMs of [100, 2_000]) {
 }
 
 test('attempts to connect to a failing endpoint back off', async t => {
-  const checkEndpoint = mock.fn(() => Promise.reject(new Error('unhealthy')));
-  const { put, advance, sessions } = start(t, { checkEndpoint });
+  const attemptsMs: number[] = [];
+  const checkEndpoint = (): Promise<never> => {
+    attemptsMs.push(clock.nowMs());
+    return Promise.reject(new Error('unhealthy'));
+  };
+  const { put, advance, clock, sessions } = start(t, { checkEndpoint });
   await put();
   await advance(4_000);
   assert.equal(sessions.length, 0);
-  assert.ok(checkEndpoint.mock.callCount() < 10);
+  const pausesMs = attemptsMs.slice(1).map((atMs, at) => atMs - attemptsMs[at]!);
+  assert.ok(attemptsMs.length >= 5 && attemptsMs.length < 10, `attempts at ${attemptsMs}`);
+  assert.ok(pausesMs.at(-1)! > 3 * pausesMs[0]!, `pauses of ${pausesMs} ms`);
 });
 
 test('a stream with the option failover uses a new connection, and sends nothing after its half-close', async t => {

@@ -12,38 +12,47 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
   const { page, complaints, waitForHeadline, show } = opened;
   const panel = page.getByRole('region', { name: 'Guided scenario' });
   const click = (name: string | RegExp): Promise<void> => clickWhenEnabled(panel.getByRole('button', { name }));
-  const diverge = async (): Promise<void> => {
+  /** Resolves with whether the isolated leader has uncommitted entries, according to the cluster and not the page. */
+  const isolateLeader = async (): Promise<boolean> => {
     await click('Start the guided scenario');
     await click(/^Isolate m/);
     await panel.getByRole('button', { name: 'Heal the partition' }).waitFor();
-    assert.equal((await readState()).links.filter(({ cut }) => cut).length, 4);
+    const { links, members } = await readState();
+    const cutFrom = links.filter(({ cut }) => cut).map(({ from }) => from);
+    assert.equal(cutFrom.length, 4);
+    const isolated = members.find(({ name }) => cutFrom.filter(from => from === name).length === 2) ?? assert.fail();
+    return isolated.lastIndex > isolated.commitIndex;
   };
   const waitUntilClean = () =>
     eventually(readState, ({ links, load }) => load === null && links.every(({ cut }) => !cut));
 
-  await diverge();
+  // On a slow machine, the isolated leader may step down before a write reaches it.
+  await eventually(async () => {
+    if (await isolateLeader()) return true;
+    await click('Abandon');
+    await waitUntilClean();
+    return false;
+  });
   await show('log');
-  // On a slow machine, no write may have reached the isolated leader in time.
-  if (await panel.getByText('The logs have diverged').isVisible()) {
-    await page.getByRole('button', { name: 'Show the divergence' }).click();
-    await page
-      .getByRole('img', { name: /has this entry, uncommitted$/ })
-      .first()
-      .waitFor();
-  }
+  await panel.getByText('The logs have diverged').waitFor();
+  await page.getByRole('button', { name: 'Show the divergence' }).click();
+  await page
+    .getByRole('img', { name: /has this entry, uncommitted$/ })
+    .first()
+    .waitFor();
   await click('Heal the partition');
-  await panel.getByText(/logs agree again/).waitFor();
+  await panel.getByText(/logs agree again: m\d has discarded/).waitFor();
   await waitUntilClean();
   await click('Close');
   await show('');
   await waitForHeadline('healthy');
 
-  await diverge();
+  await isolateLeader();
   await click('Abandon');
   await waitUntilClean();
   assert.deepEqual(complaints, []);
 
-  await diverge();
+  await isolateLeader();
   await page.goto('about:blank');
   await waitUntilClean();
   assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);

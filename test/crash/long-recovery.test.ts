@@ -61,8 +61,11 @@ for (const step of ['.m2.rebuilding', '.m3.rebuilding', 'm2.damaged-', 'm3.damag
     const dataDir = await stoppedCluster();
     damage(dataDir, 'm2', 'm3');
     const recovery = startKvorum(t, ['member', 'recover', '--data-dir', dataDir]);
-    await spinUntil(() => !recovery.isRunning || readdirSync(dataDir).some(name => name.startsWith(step)), step);
-    await recovery.stop('SIGKILL');
+    const hasReachedStep = (): boolean => readdirSync(dataDir).some(name => name.startsWith(step));
+    await spinUntil(() => !recovery.isRunning || hasReachedStep(), step);
+    const { code, signal, stderr } = await recovery.stop('SIGKILL');
+    // The command may finish before the signal arrives, but it must not fail before the step.
+    assert.ok(signal === 'SIGKILL' || code === 0, stderr);
     await using cluster = await startAndRepair(dataDir);
     await assertIntact(cluster);
   });

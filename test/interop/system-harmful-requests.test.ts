@@ -88,8 +88,9 @@ async function withKvorum(
     const found: unknown[] = [];
     for (let member = 0; member < members; member++) {
       // A linearizable read ensures that the member has applied all writes.
-      await send(member, 'Range', { key });
-      found.push((await send(member, 'HashKV', {})).response?.hash);
+      assert.equal((await send(member, 'Range', { key })).status, 0);
+      const { text, response } = await send(member, 'HashKV', {});
+      found.push(response?.hash ?? assert.fail(`HashKV failed: ${text}`));
     }
     return found;
   };

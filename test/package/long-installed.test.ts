@@ -3,7 +3,7 @@
  * Lints the tarball.
  */
 import assert from 'node:assert/strict';
-import { chmod, readdir, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readOutput, runCommand } from '../support/command.js';
@@ -11,6 +11,7 @@ import { temporaryDirectory } from '../support/directory.js';
 import { installPackage, packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
+import { needsPosix, unprivilegedNodeCommand } from '../support/platform.js';
 
 const PROGRAM = `
   const cluster = await startCluster({ members: 1 });
@@ -20,28 +21,37 @@ const PROGRAM = `
   client.close();
   await cluster.close();`;
 
-test('import and require load the same library from a read-only installation', async () => {
-  const directory = temporaryDirectory();
-  await installPackage(directory, 'module');
-  await setWritable(directory, false);
-  try {
-    const imported = `import { connect, startCluster } from 'kvorum';${PROGRAM}`;
-    const required = `const { connect, startCluster } = require('kvorum'); (async () => {${PROGRAM}})();`;
-    const same = `import { StartError } from 'kvorum'; import { createRequire } from 'node:module';
+test(
+  'import and require load the same library from a read-only installation',
+  needsPosix('sets file modes'),
+  async () => {
+    const directory = temporaryDirectory();
+    await installPackage(directory, 'module');
+    const [node, ...prefix] = unprivilegedNodeCommand();
+    const evaluate = (type: string, source: string) =>
+      readOutput(node, [...prefix, `--input-type=${type}`, '--eval', source], { cwd: directory });
+    // chmod does not follow the links to the dependencies in this checkout.
+    await readOutput('chmod', ['-R', 'a-w', directory]);
+    try {
+      for (const path of ['new', 'node_modules/kvorum/dist/lib/new', 'node_modules/kvorum/package.json']) {
+        const write = `fs.appendFile('${path}', '', error => console.log(error?.code))`;
+        assert.equal(await evaluate('commonjs', write), 'EACCES\n', path);
+      }
+      const imported = `import { connect, startCluster } from 'kvorum';${PROGRAM}`;
+      const required = `const { connect, startCluster } = require('kvorum'); (async () => {${PROGRAM}})();`;
+      const same = `import { StartError } from 'kvorum'; import { createRequire } from 'node:module';
       console.log(StartError === createRequire(import.meta.url)('kvorum').StartError);`;
-    const printed = await Promise.all([
-      runCommand(process.execPath, ['--input-type=module', '--eval', imported], { cwd: directory }),
-      runCommand(process.execPath, ['--input-type=commonjs', '--eval', required], { cwd: directory }),
-      runCommand(process.execPath, ['--input-type=module', '--eval', same], { cwd: directory }),
-    ]);
-    assert.deepEqual(
-      printed.map(({ stdout }) => stdout.trim()),
-      ['hello hello', 'hello hello', 'true'],
-    );
-  } finally {
-    await setWritable(directory, true);
-  }
-});
+      const printed = await Promise.all([
+        evaluate('module', imported),
+        evaluate('commonjs', required),
+        evaluate('module', same),
+      ]);
+      assert.deepEqual(printed, ['hello hello\n', 'hello hello\n', 'true\n']);
+    } finally {
+      await readOutput('chmod', ['-R', 'u+w', directory]);
+    }
+  },
+);
 
 test('a strict TypeScript project compiles without skipLibCheck, with the resolutions nodenext and node10', async t => {
   // TypeScript 7 has no node10 resolution.
@@ -84,8 +94,8 @@ test('a strict TypeScript project compiles without skipLibCheck, with the resolu
     [typescript5, '--module', 'commonjs', '--moduleResolution', 'node10'],
   ];
   for (const compiler of compilers) {
-    const { stdout, stderr } = await runCommand(process.execPath, [...compiler, '-p', directory]);
-    assert.equal(stdout + stderr, '');
+    const { code, stdout, stderr } = await runCommand(process.execPath, [...compiler, '-p', directory]);
+    assert.deepEqual([code, stdout + stderr], [0, '']);
   }
 });
 
@@ -121,11 +131,3 @@ test('publint and are-the-types-wrong find no problem in the tarball', async t =
   assert.match(await report(publint, 'run', tarball, '--strict'), /All good/);
   await report(attw, tarball, '--profile=strict', '--no-definitely-typed');
 });
-
-/** Sets the write permission of all directories below `directory`. */
-async function setWritable(directory: string, writable: boolean): Promise<void> {
-  const entries = await readdir(directory, { recursive: true, withFileTypes: true });
-  for (const entry of entries.filter(each => each.isDirectory())) {
-    await chmod(join(entry.parentPath, entry.name), writable ? 0o755 : 0o555);
-  }
-}

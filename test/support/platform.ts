@@ -33,6 +33,15 @@ export function assertMode(path: string, mode: number): void {
   if (process.platform !== 'win32') assert.equal(found.toString(8), mode.toString(8), path);
 }
 
+/**
+ * Returns the command for a Node.js to which file modes apply. Root keeps its user id, and so can read the checkout, but
+ * loses the capabilities that override the modes.
+ */
+export function unprivilegedNodeCommand(): [program: string, ...args: string[]] {
+  if (process.getuid?.() !== 0) return [process.execPath];
+  return ['setpriv', '--bounding-set=-dac_override,-dac_read_search,-fowner', process.execPath];
+}
+
 /** Changes capabilities for the duration of a test. Affects the modules in dist/src of this thread, not the bundles. */
 export function imitatePlatform(t: TestContext, capabilities: Partial<typeof platform>): void {
   const original = { ...platform };

@@ -33,7 +33,8 @@ test('a hash matches only its password, and a malformed hash matches none', asyn
 });
 
 test('a burst of jobs gets at most one thread per CPU', async t => {
-  assert.ok((await runJobs(t, 50)).threads.length <= availableParallelism());
+  const { length } = (await runJobs(t, 50)).threads;
+  assert.ok(length > 0 && length <= availableParallelism(), `${length} threads`);
 });
 
 test('idle threads keep running until the last cluster is closed', async t => {

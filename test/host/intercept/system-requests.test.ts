@@ -182,7 +182,7 @@ test('an in-process retry loop yields to the event loop, so the rule can be remo
   // The rule's `times` bounds this loop, which must not pause.
   let code = -1;
   while (code !== 0) ({ code } = await call('Put', { key: bytes('k') }));
-  assert.ok(rule.count < 10_000);
+  assert.ok(rule.count > 0 && rule.count < 10_000, `${rule.count} calls failed`);
 });
 
 test('next rejects when the rule is used up or does not hold', async () => {

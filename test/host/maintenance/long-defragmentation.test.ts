@@ -1,16 +1,22 @@
 /** Defragmentation of serving members: under load, during a kill, and during a Raft snapshot. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { Cluster, ClusterMember } from 'kvorum';
-import { followerOf, startTestCluster } from '../../support/cluster.js';
+import type { Cluster, ClusterOptions } from 'kvorum';
+import { followerOf, leaderOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import type { GrpcClient } from '../../support/grpc-client.js';
-import { eventually, eventuallyResolves } from '../../support/wait.js';
+import { eventually } from '../../support/wait.js';
 import { call, clientFor, outcome } from './calls.js';
 
 type Size = { dbSize: bigint; dbSizeInUse: bigint };
+
+const COPY_BEGUN = 'defragmenting';
+const COPY_FINISHED = 'finished defragmenting directory';
+const SNAPSHOT_APPLIED = 'applied snapshot';
+/** Whether a fault hits a copy depends on the timing of threads, so a test repeats its fault up to this many times. */
+const ROUNDS_MAX = 60;
 
 /** Overwrites keys several times and compacts, which leaves free pages. */
 async function fragment(cluster: Cluster, keys: number): Promise<void> {
@@ -24,6 +30,31 @@ async function fragment(cluster: Cluster, keys: number): Promise<void> {
   }
   const { revision } = await client.put('last', 'v');
   await client.compact(revision, { physical: true });
+}
+
+/** Starts a cluster whose log shows the order of a member's defragmentations and snapshots. */
+async function startLoggedCluster(t: TestContext, options: ClusterOptions = {}) {
+  const directory = temporaryDirectory(t);
+  const dataDir = join(directory, 'data');
+  const logFile = join(directory, 'log');
+  const cluster = await startTestCluster(t, { ...options, dataDir, logLevel: 'info', logOutputs: [logFile] });
+  const member = followerOf(cluster);
+  const readSteps = (): string[] =>
+    readFileSync(logFile, 'utf8')
+      .split('\n')
+      .slice(0, -1)
+      .map(line => JSON.parse(line))
+      .filter(line => line.member === member.name && [COPY_BEGUN, COPY_FINISHED, SNAPSHOT_APPLIED].includes(line.msg))
+      .map(line => line.msg);
+  return { cluster, dataDir, member, readSteps };
+}
+
+/** Defragments a member until `isDone` returns true. With two callers, each copy begins when the previous one ends. */
+async function defragmentUntil(client: GrpcClient, isDone: () => boolean): Promise<void> {
+  const repeat = async (): Promise<void> => {
+    while (!isDone()) await call(client, 'Maintenance/Defragment');
+  };
+  await Promise.all([repeat(), repeat()]);
 }
 
 test('defragmenting each member under load frees space without failing a write', async t => {
@@ -73,21 +104,21 @@ test('defragmenting each member under load frees space without failing a write',
 });
 
 test('a member that is killed during a defragmentation restarts intact in the same process', async t => {
-  const dataDir = join(temporaryDirectory(t), 'data');
-  const cluster = await startTestCluster(t, { dataDir });
-  await fragment(cluster, 1_000);
-  const member = followerOf(cluster);
-  for (const afterMs of [1, 15, 50]) {
-    const memberClient = await clientFor(t, member);
-    const defragmented = outcome(memberClient, 'Maintenance/Defragment').catch(() => 'cut');
-    await new Promise(resolve => setTimeout(resolve, afterMs));
+  const { cluster, member, readSteps } = await startLoggedCluster(t);
+  await fragment(cluster, 4_000);
+  for (let round = 0, interrupted = 0; interrupted < 3; round++) {
+    assert.ok(round < ROUNDS_MAX, `only ${interrupted} kills have interrupted a copy`);
+    const { length } = readSteps();
+    const defragmenting = defragmentUntil(await clientFor(t, member), () => false).catch(() => 'cut');
+    await eventually(readSteps, steps => steps.length > length);
     await member.kill();
-    await defragmented;
-    await cluster.client().put('round', String(afterMs));
+    await defragmenting;
+    if (readSteps().at(-1) === COPY_BEGUN) interrupted += 1;
+    await cluster.client().put('round', String(round));
     await member.start();
     const back = await clientFor(t, member);
     const { kvs } = await call(back, 'KV/Range', { key: Buffer.from('round') });
-    assert.equal(Buffer.from((kvs as { value: Uint8Array }[])[0]?.value ?? []).toString(), String(afterMs));
+    assert.equal(Buffer.from((kvs as { value: Uint8Array }[])[0]?.value ?? []).toString(), String(round));
   }
   const clients = await Promise.all(cluster.members.map(each => clientFor(t, each)));
   const { revision } = await cluster.client().put('end', 'v');
@@ -104,40 +135,33 @@ test('a member that is killed during a defragmentation restarts intact in the sa
 
 test('R20: writes after a Raft snapshot during a defragmentation survive a restart (etcd #20271)', async t => {
   // In that bug, later writes went to a file that no longer existed after a restart.
-  const dataDir = join(temporaryDirectory(t), 'data');
-  let cluster = await startTestCluster(t, { dataDir, snapshotCount: 50, snapshotCatchUpEntries: 5 });
+  const { cluster, dataDir, member, readSteps } = await startLoggedCluster(t, {
+    snapshotCount: 50,
+    snapshotCatchUpEntries: 5,
+  });
   await fragment(cluster, 2_000);
-  const { name } = followerOf(cluster);
-  const findMember = (): ClusterMember => cluster.members.find(member => member.name === name) ?? assert.fail();
-  await findMember().kill();
-  for (let at = 0; at < 150; at++) await cluster.client().put(`missed/${at % 20}`, `v${at}`);
-  let starting = true;
-  const started = findMember()
-    .start()
-    .finally(() => {
-      starting = false;
-    });
-  let defragmentations = 0;
-  let memberClient = await connectWhenOpen(t, findMember());
-  while (starting) {
-    const response = await outcome(memberClient, 'Maintenance/Defragment').catch(() => undefined);
-    if (response === undefined) memberClient = await connectWhenOpen(t, findMember());
-    else defragmentations += 1;
+  const memberClient = await clientFor(t, member);
+  const hasOverlap = (): boolean => readSteps().join().includes(`${COPY_BEGUN},${SNAPSHOT_APPLIED}`);
+  for (let round = 0; !hasOverlap(); round++) {
+    assert.ok(round < ROUNDS_MAX, 'no Raft snapshot has interrupted a copy');
+    cluster.partition([member]);
+    const writer = cluster.client({ member: leaderOf(cluster) });
+    for (let at = 0; at < 150; at++) await writer.put(`missed/${at % 20}`, `v${at}`);
+    // Status makes the leader commit its state, after which it compacts its log.
+    await writer.status();
+    let hasCaughtUp = false;
+    const defragmenting = defragmentUntil(memberClient, () => hasCaughtUp);
+    cluster.heal();
+    await waitUntilSettled(cluster);
+    hasCaughtUp = true;
+    await defragmenting;
   }
-  await started;
-  t.diagnostic(`${defragmentations} defragmentations until it was ready`);
-  assert.deepEqual(await outcome(memberClient, 'Maintenance/Defragment'), {});
   await call(memberClient, 'KV/Put', { key: Buffer.from('after'), value: Buffer.from('it') });
   await cluster.close();
-  cluster = await startTestCluster(t, { dataDir });
-  const restarted = await clientFor(t, findMember());
+  const again = await startTestCluster(t, { dataDir });
+  const restarted = await clientFor(t, again.member(member.name));
   const { kvs } = await call(restarted, 'KV/Range', { key: Buffer.from('after'), serializable: true });
   assert.equal((kvs as unknown[]).length, 1);
-  const states = readdirSync(join(dataDir, name)).filter(entry => entry.startsWith('state-'));
+  const states = readdirSync(join(dataDir, member.name)).filter(entry => entry.startsWith('state-'));
   assert.equal(states.length, 1, String(states));
 });
-
-/** Connects to a member whose endpoint is about to open. */
-async function connectWhenOpen(t: TestContext, member: ClusterMember): Promise<GrpcClient> {
-  return await eventuallyResolves(() => clientFor(t, member));
-}

@@ -128,7 +128,8 @@ scenario('sync() does not poll the server during a load', async world => {
   }));
   disconnect(network)();
   await mirror.sync();
-  assert.ok(reads < 10, `${reads} reads`);
+  assert.deepEqual(faults, [], 'a load has stalled');
+  assert.ok(reads > 0 && reads < 10, `${reads} reads`);
 });
 
 scenario('a mirror advances with a progress notification, and is lost if its watch is denied', async world => {
