@@ -13,7 +13,7 @@ test('bench matrix compares every value size with a real etcd, warm and cold', a
   if (etcd === undefined) return;
   const directory = temporaryDirectory(context);
   const json = join(directory, 'matrix.json');
-  const times = ['--pairs', '1', '--seconds', '0.1', '--warmup', '0'];
+  const times = ['--pairs', '1', '--seconds', '0.1', '--warmup', '0', '--total', '20'];
   const stdout = await runBench('matrix', '--vs', etcd.server, ...times, '--json', json);
   const { sides, cells, failed } = JSON.parse(readFileSync(json, 'utf8')) as MatrixReport;
   assert.deepEqual([sides, failed], [['kvorum', `etcd ${etcd.version}`], 0]);

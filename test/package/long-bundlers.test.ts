@@ -148,7 +148,7 @@ test('webpack: the client runs in a bundle, and startCluster works with the sett
 
 test('Next.js: the client runs in a route, and startCluster works with the setting that its error names', async t => {
   const program = 'dist/bin/next';
-  const next = await requirePackage(t, 'next@16.5.3', program, ['react@19.3.1', 'react-dom@19.3.1']);
+  const next = await requirePackage(t, 'next@16.5.3', program);
   if (next === undefined) return;
   const modules = next.slice(0, -join('next', program).length);
   for (const name of ['next', 'react', 'react-dom'])

@@ -65,7 +65,7 @@ const vitestFile = (check: string, beforeImport = '', afterImport = ''): string 
   const test = createTest(${OPTIONS});
   ${clientTests(check, '{ cluster, client, endpoints }')}`;
 
-const VITEST = ['vitest@4', 'vitest.mjs', ['jsdom@26', 'happy-dom@21']] as const;
+const VITEST = ['vitest@4', 'vitest.mjs', ['jsdom', 'happy-dom']] as const;
 const VITEST_FILES = {
   'fake-before.test.js': vitestFile(REQUIRE_FAKE_TIMERS, 'vi.useFakeTimers()'),
   'fake-after.test.js': vitestFile(REQUIRE_FAKE_TIMERS, '', 'vi.useFakeTimers()'),
@@ -100,7 +100,7 @@ test('vitest: the entries share their classes when kvorum is inlined, as a linke
 });
 
 test('jest: kvorum/kubernetes reads the environment of the test file, and throws the classes of kvorum', async t => {
-  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom@30']], {
+  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom']], {
     'jest.config.json': JSON.stringify({
       testEnvironment: 'kvorum/testing/jest-environment',
       testEnvironmentOptions: { members: 1 },
@@ -125,7 +125,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
     ${clientTests(check)}`;
   const baseOptions = { url: 'http://localhost:81/' };
   const jsdom = { baseEnvironment: 'jsdom', baseOptions, initialKeys: '<rootDir>/keys.yaml' };
-  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom@30']], {
+  const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom']], {
     'jest.config.json': JSON.stringify({
       testEnvironment: 'kvorum/testing/jest-environment',
       testEnvironmentOptions: { members: 1, setup: './seed.js' },
@@ -157,7 +157,7 @@ test("mocha: sinon's fake timers, installed before and after the import", async 
     const test = it, etcd = useCluster(${OPTIONS});
     after(() => sinon.restore());
     ${clientTests(REQUIRE_FAKE_TIMERS)}`;
-  const project = await projectOf(t, 'module', ['mocha@12', 'bin/mocha.js', ['sinon@21']], {
+  const project = await projectOf(t, 'module', ['mocha@12', 'bin/mocha.js', ['sinon']], {
     'before.js': file('sinon.useFakeTimers()', ''),
     'after.js': file('', 'sinon.useFakeTimers()'),
   });

@@ -10,7 +10,7 @@ import { packageName, requirePackage, requireRecentNode } from '../support/peers
 import { temporaryDirectoryVariables } from '../support/platform.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 
-/** A test runner: its package specifier, the path of its program there, and other packages that it loads. */
+/** A test runner: its package specifier, the path of its program there, and the companions that a test uses. */
 type Runner = readonly [name: string, program: string, companions?: readonly string[]];
 
 interface Project {
@@ -30,7 +30,7 @@ export async function projectOf(
 ): Promise<Project | undefined> {
   const node = runner?.[0] === 'vitest@5' ? requireRecentNode(t) : process.execPath;
   if (node === undefined) return undefined;
-  const path = runner === undefined ? undefined : await requirePackage(t, ...runner);
+  const path = runner === undefined ? undefined : await requirePackage(t, runner[0], runner[1]);
   if (runner !== undefined && path === undefined) return undefined;
   const directory = temporaryDirectory(t);
   await installPackage(directory, type, ['@types/node']);
@@ -39,7 +39,7 @@ export async function projectOf(
     const modules = path.slice(0, -join(packageName(spec), program).length);
     // Also link them next to kvorum, where package managers put its peer dependencies.
     for (const folder of ['node_modules', 'node_modules/.store/node_modules']) {
-      for (const name of [spec, ...companions].map(packageName)) {
+      for (const name of [packageName(spec), ...companions]) {
         await link(join(modules, name), join(directory, folder, name));
       }
     }

@@ -44,6 +44,9 @@ const FILE_MAIN = fileURLToPath(new URL('./file-main.js', import.meta.url));
 const REPORTER = new URL('./reporter.js', import.meta.url).href;
 const IS_POSIX = process.platform !== 'win32';
 
+/** Holds the files that all tests of this run share, such as the packed package. */
+const TEST_RUN_DIRECTORY = temporaryDirectory();
+
 const runningPids = new Set<number>();
 
 process.prependOnceListener('exit', () => {
@@ -64,7 +67,12 @@ export async function runFile(
   const startMs = performance.now();
   const args = [`--test-reporter=${REPORTER}`, FILE_MAIN, eventLog, job.file];
   const child = spawn(job.node ?? process.execPath, args, {
-    env: { ...inheritedVariables(), ...(!mayDownload(job) && { NODE_EXTRA_CA_CERTS: undefined }), ...job.variables },
+    env: {
+      ...inheritedVariables(),
+      TEST_RUN_DIRECTORY,
+      ...(!mayDownload(job) && { NODE_EXTRA_CA_CERTS: undefined }),
+      ...job.variables,
+    },
     stdio: ['ignore', output, output],
     detached: IS_POSIX,
   });

@@ -2,7 +2,7 @@
  * Installs the package as users get it: packed by npm and laid out as pnpm does, so that it can only resolve itself and
  * its declared dependencies. Nothing is downloaded, because the dependencies are symlinks into this checkout.
  */
-import { copyFile, mkdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { readOutput } from './command.js';
 import { temporaryDirectory } from './directory.js';
@@ -24,19 +24,26 @@ export function parsePackOutput(output: string): PackedPackage {
 
 let packing: Promise<string> | undefined;
 
-/** Writes a tarball of the last `npm run build` into `directory`, and returns its path. A process packs only once. */
+/** Writes a tarball of the last `npm run build` into `directory`, and returns its path. A test run packs only once. */
 export async function packPackage(directory: string): Promise<string> {
-  packing ??= runNpmPack(temporaryDirectory());
+  packing ??= findOrPack();
   const original = await packing;
   const tarball = join(directory, basename(original));
   await copyFile(original, tarball);
   return tarball;
 }
 
-async function runNpmPack(directory: string): Promise<string> {
+async function findOrPack(): Promise<string> {
+  const parent = process.env.TEST_RUN_DIRECTORY ?? temporaryDirectory();
+  const packed = (await readdir(parent)).find(name => name.endsWith('.tgz'));
+  if (packed !== undefined) return join(parent, packed);
+  // Test files run in parallel. The rename keeps them from reading a tarball that is still being written.
+  const staging = temporaryDirectory(undefined, { parent });
   const [npm, ...npmArgs] = npmCommand();
-  const args = [...npmArgs, 'pack', '--ignore-scripts', '--json', '--pack-destination', directory];
-  return join(directory, parsePackOutput(await readOutput(npm, args, { cwd: packageRoot })).filename);
+  const args = [...npmArgs, 'pack', '--ignore-scripts', '--json', '--pack-destination', staging];
+  const { filename } = parsePackOutput(await readOutput(npm, args, { cwd: packageRoot }));
+  await rename(join(staging, filename), join(parent, filename));
+  return join(parent, filename);
 }
 
 /**

@@ -68,18 +68,22 @@ export function createGoModule(directory: string): void {
     copyFileSync(join(packageRoot, 'scripts', 'peers', name), join(directory, name));
 }
 
+/** The packages that are installed together with another one, so that all tests of that one share an installation. */
+const COMPANIONS: Readonly<Record<string, readonly string[]>> = {
+  'jest@30': ['jest-environment-jsdom@30'],
+  'mocha@12': ['sinon@21'],
+  'next@16.5.3': ['react@19.3.1', 'react-dom@19.3.1'],
+  'vitest@4': ['jsdom@26', 'happy-dom@21'],
+};
+
 /**
- * Returns the path of a program from an npm package that is not a dependency. The package and its `companions` are
+ * Returns the path of a program from an npm package that is not a dependency. The package and its companions are
  * installed once into a cache in node_modules. Returns undefined if the test was skipped, and throws in CI.
  */
-export async function requirePackage(
-  t: TestContext,
-  spec: string,
-  program: string,
-  companions: readonly string[] = [],
-): Promise<string | undefined> {
+export async function requirePackage(t: TestContext, spec: string, program: string): Promise<string | undefined> {
   assertPeersAllowed();
   const name = packageName(spec);
+  const companions = COMPANIONS[spec] ?? [];
   const cache = join(CACHE, 'peers', [spec, ...companions].join('+'));
   const path = join(cache, 'node_modules', name, program);
   if (existsSync(path)) return path;
