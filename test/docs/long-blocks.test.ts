@@ -11,6 +11,7 @@ import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { format } from 'node:util';
 import type { Cluster } from 'kvorum';
+import { parseDocument } from 'yaml';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
@@ -123,11 +124,7 @@ test('every skipped code block has a known reason, and skipped shell and YAML bl
     const reason = NOT_RUN_REASONS[block.settings.get('not-run') as string];
     assert.ok(reason, `${block.location}: unknown not-run reason ${block.settings.get('not-run')}`);
     t.diagnostic(`${block.location} (${block.language}) is not run: ${reason}`);
-    if (block.language === 'yaml') {
-      const load = 'import sys, yaml; yaml.safe_load(sys.argv[1])';
-      const { code, output } = await sandbox.run(['/usr/bin/python3', '-c', load, block.text], directory, {});
-      assert.ok(code === 0 || output.includes('ModuleNotFoundError'), `${block.location}: ${output}`);
-    }
+    if (block.language === 'yaml') assert.deepEqual(parseDocument(block.text).errors, [], block.location);
     if (!isCommand(block)) continue;
     const { code, output } = await sandbox.run(['/bin/sh', '-nc', block.text], directory, {});
     assert.equal(code, 0, `${block.location}: ${output}`);
