@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { type Cluster, startCluster } from 'kvorum';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { assertIntact, damage, newDirectory, stoppedCluster } from '../host/cluster/damage.js';
 import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { runCommand, startKvorum } from '../support/command.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { eventually } from '../support/wait.js';
 import { spinUntil } from './spin.js';
 
 const COPIES = 3;
@@ -56,16 +57,22 @@ test('a copy of a directory under load starts, or names the remedy', async t => 
   }
 });
 
+/** Damages a cluster and kills its recovery at `step`. Returns the data directory, unless the kill came too late. */
+async function killRecovery(t: TestContext, step: string): Promise<string | undefined> {
+  const dataDir = await stoppedCluster();
+  damage(dataDir, 'm2', 'm3');
+  const recovery = startKvorum(t, ['member', 'recover', '--data-dir', dataDir]);
+  await spinUntil(() => !recovery.isRunning || readdirSync(dataDir).some(name => name.startsWith(step)), step);
+  const { code, signal, stderr } = await recovery.stop('SIGKILL');
+  if (signal === 'SIGKILL') return dataDir;
+  assert.equal(code, 0, stderr);
+  return undefined;
+}
+
 for (const step of ['.m2.rebuilding', '.m3.rebuilding', 'm2.damaged-', 'm3.damaged-']) {
   test(`recover is killed when ${step} appears, and the data are still recovered`, async t => {
-    const dataDir = await stoppedCluster();
-    damage(dataDir, 'm2', 'm3');
-    const recovery = startKvorum(t, ['member', 'recover', '--data-dir', dataDir]);
-    const hasReachedStep = (): boolean => readdirSync(dataDir).some(name => name.startsWith(step));
-    await spinUntil(() => !recovery.isRunning || hasReachedStep(), step);
-    const { code, signal, stderr } = await recovery.stop('SIGKILL');
-    // The command may finish before the signal arrives, but it must not fail before the step.
-    assert.ok(signal === 'SIGKILL' || code === 0, stderr);
+    // The command may finish before the signal arrives.
+    const dataDir = await eventually(() => killRecovery(t, step));
     await using cluster = await startAndRepair(dataDir);
     await assertIntact(cluster);
   });

@@ -34,8 +34,8 @@ export function assertMode(path: string, mode: number): void {
 }
 
 /**
- * Returns the command for a Node.js to which file modes apply. Root keeps its user id, and so can read the checkout, but
- * loses the capabilities that override the modes.
+ * Returns the command for a Node.js to which file modes apply. Root keeps its user id, and so can read the checkout,
+ * but loses the capabilities that override the modes.
  */
 export function unprivilegedNodeCommand(): [program: string, ...args: string[]] {
   if (process.getuid?.() !== 0) return [process.execPath];

@@ -127,12 +127,13 @@ test('Raft asserts on ready, tick and step while a Ready is outstanding, and on 
 });
 
 test('a proposal made while a Ready is outstanding goes into the next Ready', () => {
-  const { raft, log, drain } = createLeader([1n]);
+  const { raft, log, drain } = createLeader([1n, 2n, 3n]);
   raft.propose([normal('a')]);
   assert.equal(raft.hasReady(), true);
   const ready = raft.ready();
   const entries = [...ready.entries];
   const messages = [...ready.sendNow];
+  assert.equal(messages.length, 2);
   assert.equal(raft.propose([normal('b')]), 'accepted');
   assert.equal(raft.readIndex(1), 'accepted');
   assert.deepEqual(ready.entries, entries);
