@@ -34,6 +34,7 @@ export const OTHER_NAMES = {
   'src/cli/fixture': ['pool'],
   'src/cli/lab': ['lab'],
   'src/cli/pool': ['pool'],
+  'src/cli/trace': ['cli/status'],
   'src/client/lease': ['client/keep-alive', 'simulator/client/leases'],
   'src/client/recipes': ['client/lock', 'client/ownership', 'simulator/client'],
   'src/client/remote': ['client', 'simulator/client'],
@@ -43,9 +44,11 @@ export const OTHER_NAMES = {
   'src/host/config': ['host/options', 'host/schema', 'cli/flags'],
   'src/host/output': ['cli/output-files'],
   'src/index': ['package', 'end-to-end'],
+  'src/key-file/format': ['key-file'],
   'src/load': ['interop/load', 'cli/bench'],
   'src/loader': ['startup', 'end-to-end'],
   'src/member/lab': ['host/lab'],
+  'src/simulator/node': ['simulator/real-io', 'simulator/simulate'],
   'src/tasks': ['host/auth', 'host/cluster/damaged-members', 'host/data', 'host/tls', 'cli/snapshot'],
   'src/tsconfig': ['package'],
   workers: ['guard', 'end-to-end'],
@@ -82,7 +85,7 @@ export function findTests(path) {
   const stem = posix.join(posix.dirname(path), posix.parse(path).name);
   const found = listScopeTests(stem);
   if (!found.every(isIntegrationTest)) return [...new Set(found)];
-  for (let folder = posix.dirname(path); folder !== '.' && found.every(isIntegrationTest); ) {
+  for (let folder = posix.dirname(path); folder !== posix.dirname(folder) && found.every(isIntegrationTest); ) {
     found.push(...listScopeTests(folder));
     folder = posix.dirname(folder);
   }

@@ -68,6 +68,8 @@ const THIRD_PARTY_FLAGS = new Set([
   // npm version
   'no-git-tag-version',
   // scripts/test-file.js
+  'changed',
+  'list',
   'no-bundle',
   'prefix',
   'user',
