@@ -71,6 +71,8 @@ test('a strict TypeScript project compiles without skipLibCheck, with the resolu
     // pino's declarations need it.
     esModuleInterop: true,
     skipLibCheck: false,
+    // Skips only TypeScript's own declarations.
+    skipDefaultLibCheck: true,
   };
   await writeFile(join(directory, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
   const program = `

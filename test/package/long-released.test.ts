@@ -465,20 +465,7 @@ test('the other subcommands accept every released flag, and every released metri
     await kvorum('snapshot', 'restore', at('s.db'), '--data-dir', at('r2'), ...place);
     await kvorum('dashboards', '--out', at('dashboards'), ...endpoint);
 
-    const load = [
-      '--target',
-      url,
-      '--clients',
-      '2',
-      '--conns',
-      '1',
-      '--warmup',
-      '0',
-      '--seconds',
-      '0.1',
-      '--rate',
-      '50',
-    ];
+    const load = ['--target', url, '--clients', '2', '--conns', '1', '--warmup', '0', '--seconds', '1', '--rate', '50'];
     const keys = ['--key-size', '16', '--val-size', '16', '--key-space-size', '100', '--sequential-keys'];
     const files = ['--json', at('bench.json'), '--svg', at('bench.svg')];
     await kvorum('bench', 'put', ...load, ...keys, ...files, '--vs', url);

@@ -4,7 +4,9 @@ import { readdir } from 'node:fs/promises';
 import { test } from 'node:test';
 import { assertPasses, EXPECT_KEYS, projectOf, SETUP } from './runner-project.js';
 
-const OPTIONS = `{ members: 1, setup: ${SETUP} }`;
+/** Each file restarts its member, which then waits for an election timeout. */
+const CLUSTER = { members: 1, heartbeatIntervalMs: 20, electionTimeoutMs: 100 };
+const OPTIONS = `{ ...${JSON.stringify(CLUSTER)}, setup: ${SETUP} }`;
 
 /**
  * Three tests that use both clients, a restart, leases and the reset. `check` is a statement that throws unless the
@@ -128,7 +130,7 @@ test('jest: fake timers and jsdom as the base environment; no data directory is 
   const project = await projectOf(t, 'commonjs', ['jest@30', 'bin/jest.js', ['jest-environment-jsdom']], {
     'jest.config.json': JSON.stringify({
       testEnvironment: 'kvorum/testing/jest-environment',
-      testEnvironmentOptions: { members: 1, setup: './seed.js' },
+      testEnvironmentOptions: { ...CLUSTER, setup: './seed.js' },
       transform: {},
     }),
     'entries.test.js': entriesFile('require'),
