@@ -12,7 +12,7 @@
 import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { GrpcClient } from '../support/grpc-client.js';
@@ -22,6 +22,7 @@ import { type DiskEvent, EXIT_HARNESS_FAILED, EXIT_POWER_CUT } from './faulty-di
 import { Ledger } from './ledger.js';
 import { DEFAULT_LOAD, LedgerClient, type LoadOptions } from './ledger-client.js';
 import { type Exit, ServerDied, type ServerPlan, ServerRun } from './server-run.js';
+import { spinUntil } from './spin.js';
 import { LedgerViolation, verify } from './verify.js';
 
 export interface CycleOptions {
@@ -154,9 +155,11 @@ export async function runUntilCaught(options: CycleOptions): Promise<string> {
 }
 
 function hasMemberWithTwoStores(directory: string): boolean {
-  const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  const members = paths.filter(path => /\bstate-\d+$/.test(path)).map(dirname);
-  return new Set(members).size < members.length;
+  const folders = readdirSync(directory, { withFileTypes: true }).filter(entry => entry.isDirectory());
+  const stores = folders.filter(({ name }) => name.startsWith('state-'));
+  // The search does not enter a store, which a running member may remove at any time.
+  if (stores.length > 0) return stores.length > 1;
+  return folders.some(({ name }) => hasMemberWithTwoStores(join(directory, name)));
 }
 
 /** The point in a cycle at which the server crashes. */
@@ -281,8 +284,14 @@ class Directory {
     await Promise.race([client.progress(Math.min(writes, FIRST_WRITES), HANG_TIMEOUT_MS), server.exited]);
     await Promise.race([client.progress(writes, LOAD_MS_MAX), server.exited]);
     await Promise.race([new Promise(resolve => setTimeout(resolve, ms)), server.exited]);
-    await crash();
-    client.stop();
+    // On a fast disk, few random moments fall into a defragmentation, so every second crash waits for one.
+    const isAimed = load.defragmentEvery !== undefined && this.#totals.cycles % 2 === 1;
+    try {
+      if (isAimed) await spinUntil(() => hasMemberWithTwoStores(server.plan.directory), 'a defragmentation');
+      await crash();
+    } finally {
+      client.stop();
+    }
     await running;
     this.#totals.unknown += this.#ledger.unknown.size;
   }
