@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
 import type { GrpcClient } from '../support/grpc-client.js';
-import { type RequiredEvents, requireEvents } from '../support/required-events.js';
+import { EventCounts, type RequiredEvents } from '../support/required-events.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { type DiskEvent, EXIT_HARNESS_FAILED, EXIT_POWER_CUT } from './faulty-disk.js';
 import { Ledger } from './ledger.js';
@@ -126,17 +126,18 @@ export async function runCycles(options: CycleOptions): Promise<CycleTotals> {
   return totals;
 }
 
-/** Repeats `runCycles` with new seeds until the required events have happened, because they depend on timing. */
+/** Repeats `runCycles` with new seeds until one run has all required events, because they depend on timing. */
 export async function runCyclesUntil(
   t: TestContext,
   options: CycleOptions,
   required: RequiredEvents<keyof CycleTotals | 'changesUndone'>,
 ): Promise<void> {
-  const events = requireEvents(t, required);
-  for (let run = 0; run <= RUNS_MAX && events.listMissing(required).length > 0; run++) {
+  for (let run = 0; ; run++) {
     const totals = await runCycles({ ...options, seed: options.seed + run * options.cycles });
-    events.countAll(Object.entries(totals));
+    const events = new EventCounts(Object.entries(totals));
     events.count('changesUndone', totals.lost + totals.torn + totals.namesLost);
+    if (events.listMissing(required).length === 0) return t.diagnostic(String(events));
+    if (run === RUNS_MAX) throw new Error(`insufficient coverage after ${RUNS_MAX} runs: ${events}`);
   }
 }
 

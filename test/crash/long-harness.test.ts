@@ -1,3 +1,7 @@
+/**
+ * Validates the crash harness: it must accept a server that is known to be correct, and detect disks and servers that
+ * are known to lose data. Otherwise the other crash tests prove nothing.
+ */
 import { type TestContext, test } from 'node:test';
 import { requireEtcd } from '../support/etcd.js';
 import { requireEvents } from '../support/required-events.js';

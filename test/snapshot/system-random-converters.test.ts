@@ -41,7 +41,7 @@ test('importing a randomly corrupted database gives a format error or a state th
     assert.ok(error instanceof BboltError || error instanceof SnapshotError, String((error as Error).stack));
   const prng = new Prng(singleSeed(t));
   const rounds = fewOrMany(200, 800);
-  const events = requireEvents(t, ['opened', 'rejected'], { opened: rounds / 32 + 1, rejected: rounds / 32 + 1 });
+  const events = requireEvents(t, { opened: Math.floor(rounds / 32) + 1, rejected: Math.floor(rounds / 32) + 1 });
   for (let round = 0; round < rounds; round += 1) {
     const damaged = intact.slice();
     for (let flips = 1 + prng.nextBelow(3); flips > 0; flips -= 1) {

@@ -156,6 +156,7 @@ test('R20: writes after a Raft snapshot during a defragmentation survive a resta
     hasCaughtUp = true;
     await defragmenting;
   }
+  assert.deepEqual(await outcome(memberClient, 'Maintenance/Defragment'), {});
   await call(memberClient, 'KV/Put', { key: Buffer.from('after'), value: Buffer.from('it') });
   await cluster.close();
   const again = await startTestCluster(t, { dataDir });

@@ -126,25 +126,27 @@ test('Raft asserts on ready, tick and step while a Ready is outstanding, and on 
   assert.throws(() => raft.advance(ready), ASSERTION_ERROR);
 });
 
-test('a proposal made while a Ready is outstanding goes into the next Ready', () => {
-  const { raft, log, drain } = createLeader([1n, 2n, 3n]);
-  raft.propose([normal('a')]);
-  assert.equal(raft.hasReady(), true);
-  const ready = raft.ready();
-  const entries = [...ready.entries];
-  const messages = [...ready.sendNow];
-  assert.equal(messages.length, 2);
-  assert.equal(raft.propose([normal('b')]), 'accepted');
-  assert.equal(raft.readIndex(1), 'accepted');
-  assert.deepEqual(ready.entries, entries);
-  assert.deepEqual(ready.sendNow, messages);
-  log.append(ready.entries, ready.hardState, ready.mustSync);
-  raft.advance(ready);
-  assert.deepEqual(
-    drain()[0]!.entries.map(({ data }) => `${Buffer.from(data)}`),
-    ['b'],
-  );
-});
+for (const voters of [[1n], [1n, 2n, 3n]]) {
+  test(`a proposal made while a Ready is outstanding goes into the next Ready, voters: ${voters.length}`, () => {
+    const { raft, log, drain } = createLeader(voters);
+    raft.propose([normal('a')]);
+    assert.equal(raft.hasReady(), true);
+    const ready = raft.ready();
+    const entries = [...ready.entries];
+    const messages = [...ready.sendNow];
+    assert.equal(messages.length, voters.length - 1);
+    assert.equal(raft.propose([normal('b')]), 'accepted');
+    assert.equal(raft.readIndex(1), 'accepted');
+    assert.deepEqual(ready.entries, entries);
+    assert.deepEqual(ready.sendNow, messages);
+    log.append(ready.entries, ready.hardState, ready.mustSync);
+    raft.advance(ready);
+    assert.deepEqual(
+      drain()[0]!.entries.map(({ data }) => `${Buffer.from(data)}`),
+      ['b'],
+    );
+  });
+}
 
 test("a leader's own log counts only when it is on disk", () => {
   const { raft, log, drain } = createLeader([1n, 2n, 3n]);
