@@ -59,7 +59,8 @@ const TESTS = MODULES.filter(isTest).map(path => ({
   path,
   name: path.replace(/\/(long-|system-)?(random-)?/g, '/').slice('test/'.length, -'.test.ts'.length),
 }));
-const IMPORTERS = readImporters();
+/** @type {Map<string, string[]> | undefined} */
+let importersByPath;
 
 /** @param {string} path */
 export function isTest(path) {
@@ -90,7 +91,7 @@ export function findTests(path) {
     folder = posix.dirname(folder);
   }
   // A file without a test of its own may also be tested in another folder.
-  return [...new Set([...found, ...(IMPORTERS.get(path) ?? []).filter(isTest)])];
+  return [...new Set([...found, ...listImporters(path).filter(isTest)])];
 }
 
 /**
@@ -113,8 +114,17 @@ function listScopeTests(scope) {
  */
 function listUsers(helper) {
   const reached = new Set([helper]);
-  for (const path of reached) for (const importer of IMPORTERS.get(path) ?? []) reached.add(importer);
+  for (const path of reached) for (const importer of listImporters(path)) reached.add(importer);
   return [...reached].filter(isTest);
+}
+
+/**
+ * Returns the modules in test/ that name a file. The first call reads all modules, which most searches do not need.
+ * @param {string} path
+ */
+function listImporters(path) {
+  importersByPath ??= readImporters();
+  return importersByPath.get(path) ?? [];
 }
 
 /** Maps each file to the modules in test/ that name it by a relative path, as an import or as a program to run. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { inheritedVariables, readOutput } from './support/command.js';
+import { inOwnRepository, readOutput } from './support/command.js';
 import { temporaryDirectory } from './support/directory.js';
 import { packageRoot } from './support/package-root.js';
 import { requirePeer } from './support/peers.js';
@@ -13,10 +13,8 @@ test('with core.autocrlf, as in Git for Windows, only batch files are checked ou
   const files = ['src/index.ts', 'image/etcd', 'README.md', 'exec.cmd'];
   const cwd = temporaryDirectory(t);
   for (const file of ['.gitattributes', ...files]) cpSync(join(packageRoot, file), join(cwd, file));
-  // A Git hook that runs the tests sets variables that point to the real repository.
-  const env = Object.fromEntries(Object.entries(inheritedVariables()).filter(([name]) => !name.startsWith('GIT_')));
   for (const args of ['init', 'add .', 'checkout-index --all --prefix=clone/']) {
-    await readOutput('git', ['-c', 'core.autocrlf=true', ...args.split(' ')], { cwd, env, inheritsEnv: false });
+    await readOutput('git', ['-c', 'core.autocrlf=true', ...args.split(' ')], inOwnRepository(cwd));
   }
   const withCrlf = files.filter(file => readFileSync(join(cwd, 'clone', file), 'utf8').includes('\r'));
   assert.deepEqual(withCrlf, ['exec.cmd']);

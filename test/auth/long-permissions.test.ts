@@ -218,14 +218,12 @@ async function verify(t: TestContext, workload: Workload, administrator: Adminis
   const everything = { key: Buffer.from([0]), range_end: Buffer.from([0]), keys_only: true };
   const { kvs, header } = await administrator.send('Range', everything);
   const stored = new Set((kvs as readonly Message[]).map(({ key }) => String(key)));
-  for (const [key, expected] of workload.keys) {
-    if (expected !== undefined)
-      assert.equal(stored.has(key), expected, `${key} ${expected ? 'was lost' : 'was rejected but stored'}`);
-  }
-
   const events = requireEvents(t, ['writes served', 'writes rejected']);
-  for (const isServed of workload.keys.values())
-    if (isServed !== undefined) events.count(isServed ? 'writes served' : 'writes rejected');
+  for (const [key, expected] of workload.keys) {
+    if (expected === undefined) continue;
+    assert.equal(stored.has(key), expected, `${key} ${expected ? 'was lost' : 'was rejected but stored'}`);
+    events.count(expected ? 'writes served' : 'writes rejected');
+  }
   const { revision } = header as Message;
   const hashes: unknown[] = [];
   for (const endpoint of workload.endpoints) {

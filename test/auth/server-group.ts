@@ -25,7 +25,7 @@ export class ServerGroup implements AsyncDisposable {
   /** One entry for each unexplained difference. */
   readonly differences: string[] = [];
   /** How often each known difference occurred. */
-  readonly known = new Map<string, number>();
+  readonly known = new EventCounts();
   /** How often the reference server returned each result, keyed by `status text`. */
   readonly responses = new EventCounts();
   requestCount = 0;
@@ -101,7 +101,7 @@ export class ServerGroup implements AsyncDisposable {
     if (path === undefined) return;
     const known = await this.#explain(identity, { method, request, etcd, kvorum });
     if (known !== undefined) {
-      this.known.set(known, (this.known.get(known) ?? 0) + 1);
+      this.known.count(known);
       return;
     }
     const label = `${this.requestCount}. ${identity || 'anonymous'}: ${method} ${describeMessage(request)}`;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { inheritedVariables, readOutput, runCommand } from '../support/command.js';
+import { inOwnRepository, readOutput, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { link } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
@@ -12,9 +12,7 @@ import { requirePeer } from '../support/peers.js';
 test('test:file --changed selects the tests of uncommitted changes, or of all changes since a commit', async t => {
   if (requirePeer(t, 'git') === undefined) return;
   const cwd = temporaryDirectory(t);
-  // A Git hook that runs the tests sets variables that point to the real repository.
-  const env = Object.fromEntries(Object.entries(inheritedVariables()).filter(([name]) => !name.startsWith('GIT_')));
-  const options = { cwd, env, inheritsEnv: false };
+  const options = inOwnRepository(cwd);
   const git = (line: string) =>
     readOutput('git', ['-c', 'user.name=t', '-c', 'user.email=t@example.test', ...line.split(' ')], options);
   const run = (...flags: string[]) => runCommand(process.execPath, ['scripts/test-file.js', ...flags], options);

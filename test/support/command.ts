@@ -202,3 +202,10 @@ export function runKvorum(args: readonly string[], options?: CommandOptions): Pr
 export function inheritedVariables(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !UNINHERITED_VARIABLES.test(name)));
 }
+
+/** Returns the options of a command in a test's own Git repository. */
+export function inOwnRepository(cwd: string): CommandOptions {
+  // A Git hook that runs the tests sets variables that point to the real repository.
+  const env = Object.fromEntries(Object.entries(inheritedVariables()).filter(([name]) => !name.startsWith('GIT_')));
+  return { cwd, env, inheritsEnv: false };
+}
