@@ -73,6 +73,7 @@ export class SimulatedCluster {
   readonly #hostCell = new Int32Array(this.#hostBell.memory);
   readonly #seeds: Prng;
   readonly #durations: Prng;
+  readonly #requestIds: Prng;
   #hostBusyMs = 0;
   turns = 0;
   /** Number of ticks after which a member was idle. */
@@ -90,6 +91,7 @@ export class SimulatedCluster {
     this.settings = { ...MEMBER_DEFAULTS, ...settings };
     this.#seeds = new Prng(seed);
     this.#durations = new Prng(seed + 1_000_003);
+    this.#requestIds = new Prng(seed + 9_000_003);
     this.time = new VirtualTime(seed + 2_000_003);
     for (let at = 0; at < (options.members ?? 3); at += 1) {
       const name = `m${at + 1}`;
@@ -148,7 +150,7 @@ export class SimulatedCluster {
       session: 1n,
       incarnation: member.incarnation,
       clockOffset: this.clockOffset.buffer,
-      startTimeMs: this.time.clock.wallMs(),
+      requestIdSeed: (BigInt(this.#requestIds.nextUint32()) << 32n) | BigInt(this.#requestIds.nextUint32()),
       seed: this.#seeds.nextUint32(),
       doorbell: member.bell,
       hostDoorbell: this.#hostBell,

@@ -63,7 +63,7 @@ function bootOf({ clusterId, id, name, directory }: StoredMember): MemberBoot {
     settings: MEMBER_DEFAULTS,
     session: 0n,
     incarnation: 1,
-    startTimeMs: 0,
+    requestIdSeed: 0n,
     seed: 0,
     doorbell: createDoorbell(),
     hostDoorbell: createDoorbell(),

@@ -146,8 +146,8 @@ export interface MemberBoot {
   readonly forcesNewCluster?: boolean;
   /** The member's election timeout does not run before `allowElections` or `campaign`. It still votes and follows. */
   readonly defersElections?: boolean;
-  /** The Unix time of the start in milliseconds. Request IDs are counted from it. */
-  readonly startTimeMs: number;
+  /** 64 random bits, from which the request IDs of this start are counted. */
+  readonly requestIdSeed: bigint;
   readonly seed: number;
   readonly doorbell: DoorbellBuffer;
   readonly hostDoorbell: DoorbellBuffer;

@@ -5,8 +5,8 @@
  *   a2 06 len {...} [aa 51 len ClusterMemberAttrSetRequest]                             requests 1000 and up: after it
  *
  * Exactly one request field is set in addition to the header (field 100). The client's request bytes are copied once
- * and not decoded. A request id has 64 bits: 16 bits of the proposing member's id, then a 48-bit counter. Both parts
- * are numbers, so the write path allocates no bigint.
+ * and not decoded. A request id has 64 bits: a prefix of 16 bits, then a counter of 48. Both parts are numbers, so
+ * the write path allocates no bigint.
  */
 import { allocateAligned, copyBytes } from '../base/bytes.js';
 import { ProtoReader, ProtoWriter, WireType } from '../base/proto.js';
@@ -60,8 +60,8 @@ export interface InternalRequest {
   field: number;
   bodyStart: number;
   bodyEnd: number;
-  /** Upper 16 bits of the request id: the low 16 bits of the proposing member's id. */
-  idMember: number;
+  /** Upper 16 bits of the request id. */
+  idPrefix: number;
   /** Lower 48 bits of the request id. */
   idCounter: number;
   username: string;
@@ -74,12 +74,12 @@ const TWO_TO_32 = 4_294_967_296;
 /**
  * Wraps a client's request bytes into an entry's data.
  *
- * `idMember` has 16 bits and `idCounter` 48. The caller owns the result, which is a view of a slab (see ProtoWriter).
+ * `idPrefix` has 16 bits and `idCounter` 48. The caller owns the result, which is a view of a slab (see ProtoWriter).
  */
 export function encodeInternalRequest(
   field: InternalField,
   body: Uint8Array,
-  idMember: number,
+  idPrefix: number,
   idCounter: number,
   identity?: RequestIdentity,
 ): Uint8Array {
@@ -88,12 +88,12 @@ export function encodeInternalRequest(
     writer.tag(field, WireType.Bytes);
     writer.varint(body.length);
     const bodyAt = writer.length;
-    writeHeader(writer, idMember, idCounter, identity);
+    writeHeader(writer, idPrefix, idCounter, identity);
     return spliceBody(body, writer.view(), bodyAt);
   }
-  if (field > HEADER_FIELD) writeHeader(writer, idMember, idCounter, identity);
+  if (field > HEADER_FIELD) writeHeader(writer, idPrefix, idCounter, identity);
   writer.messageField(field, body);
-  if (field < HEADER_FIELD) writeHeader(writer, idMember, idCounter, identity);
+  if (field < HEADER_FIELD) writeHeader(writer, idPrefix, idCounter, identity);
   return writer.finish();
 }
 
@@ -112,14 +112,14 @@ function spliceBody(body: Uint8Array, frame: Uint8Array, bodyAt: number): Uint8A
 
 function writeHeader(
   writer: ProtoWriter,
-  idMember: number,
+  idPrefix: number,
   idCounter: number,
   identity: RequestIdentity | undefined,
 ): void {
   const start = writer.open(HEADER_FIELD);
-  if (idMember !== 0 || idCounter !== 0) {
+  if (idPrefix !== 0 || idCounter !== 0) {
     writer.tag(1, WireType.Varint);
-    writer.varint64(idMember * 65_536 + Math.floor(idCounter / TWO_TO_32), idCounter >>> 0);
+    writer.varint64(idPrefix * 65_536 + Math.floor(idCounter / TWO_TO_32), idCounter >>> 0);
   }
   if (identity !== undefined) {
     writer.stringField(2, identity.username);
@@ -130,7 +130,7 @@ function writeHeader(
 
 /** Creates a reusable target for decodeInternalRequest. */
 export function newInternalRequest(): InternalRequest {
-  return { field: 0, bodyStart: 0, bodyEnd: 0, idMember: 0, idCounter: 0, username: '', authRevision: 0 };
+  return { field: 0, bodyStart: 0, bodyEnd: 0, idPrefix: 0, idCounter: 0, username: '', authRevision: 0 };
 }
 
 /**
@@ -143,7 +143,7 @@ export function decodeInternalRequest(source: Uint8Array, target: InternalReques
   target.field = 0;
   target.bodyStart = 0;
   target.bodyEnd = 0;
-  target.idMember = 0;
+  target.idPrefix = 0;
   target.idCounter = 0;
   target.username = '';
   target.authRevision = 0;
@@ -181,6 +181,6 @@ function readHeader(reader: ProtoReader, target: InternalRequest): void {
 function readId(reader: ProtoReader, target: InternalRequest): void {
   reader.varint();
   const high = reader.highHalf;
-  target.idMember = high >>> 16;
+  target.idPrefix = high >>> 16;
   target.idCounter = (high & 0xffff) * TWO_TO_32 + reader.lowHalf;
 }

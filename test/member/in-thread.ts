@@ -74,7 +74,7 @@ export function createBoot(directory: string, isAlone = false, isRemote = false)
     mayBootstrap: true,
     settings: { ...MEMBER_DEFAULTS, durable: false },
     incarnation: 1,
-    startTimeMs: 1,
+    requestIdSeed: 1n,
     seed: 1,
     doorbell: bell,
     hostDoorbell: host.bell,

@@ -33,14 +33,14 @@ test('an encoded internal request round-trips through both codecs', () => {
   for (let round = 0; round < 500; round++) {
     const field = fields[prng.nextBelow(fields.length)]!;
     const body = randomBytes(prng, round % 50 === 0 ? 40_000 : 300);
-    const idMember = prng.nextBelow(65_536);
+    const idPrefix = prng.nextBelow(65_536);
     const idCounter = prng.nextBelow(65_536) * 2 ** 32 + prng.nextUint32();
     const identity = prng.nextBelow(2) === 0 ? undefined : { username: 'Jürgen', authRevision: prng.nextBelow(1000) };
-    const data = encodeInternalRequest(field, body, idMember, idCounter, identity);
+    const data = encodeInternalRequest(field, body, idPrefix, idCounter, identity);
     decodeInternalRequest(data, decoded);
     assert.equal(decoded.field, field);
     assert.deepEqual(data.slice(decoded.bodyStart, decoded.bodyEnd), body);
-    assert.deepEqual([decoded.idMember, decoded.idCounter], [idMember, idCounter]);
+    assert.deepEqual([decoded.idPrefix, decoded.idCounter], [idPrefix, idCounter]);
     assert.deepEqual([decoded.username, decoded.authRevision], [identity?.username ?? '', identity?.authRevision ?? 0]);
   }
   const grant = encode('etcdserverpb.LeaseGrantRequest', { TTL: 60, ID: 5 });

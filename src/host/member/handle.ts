@@ -7,6 +7,8 @@
  * The cluster starts and stops members with it, and endpoints find the member's port here. The thread handles stop and
  * crash between two turns. A running member can be paused and resumed; stop and crash end a pause.
  */
+
+import { randomBytes } from 'node:crypto';
 import { assert } from '../../base/assert.js';
 import { realClock } from '../../runtime/real-clock.js';
 import {
@@ -33,7 +35,7 @@ export interface BootConfig
     MemberBoot,
     | 'defersElections'
     | 'incarnation'
-    | 'startTimeMs'
+    | 'requestIdSeed'
     | 'cells'
     | 'diskFaults'
     | 'metrics'
@@ -172,7 +174,7 @@ export class MemberHandle {
       peers: config.peers(),
       startNumber,
       incarnation: this.#incarnation,
-      startTimeMs: realClock.wallMs(),
+      requestIdSeed: randomBytes(8).readBigUInt64BE(),
       seed: (realClock.random() * 2 ** 32) >>> 0,
       cells: this.cells.buffer,
       diskFaults: this.diskFaults.buffer,

@@ -16,21 +16,19 @@ import { encodeInternalRequest, InternalField } from '../../wire/internal.js';
 import { encode } from '../../wire/schema.js';
 import { ROOT } from '../auth/auth-store.js';
 import type { OpenMember } from '../open.js';
-import type { Proposals } from '../pending/proposals.js';
+import type { RequestIds } from '../pending/request-ids.js';
 import { type Entry, EntryType } from '../raft/types.js';
 
 export class LeaseExpiry {
   readonly #open: OpenMember;
-  readonly #proposals: Proposals;
-  readonly #idMember: number;
+  readonly #requestIds: RequestIds;
   readonly #extendMs: number;
   readonly #checkpointIntervalMs: number;
   #turnMs = Number.POSITIVE_INFINITY;
 
-  constructor(open: OpenMember, proposals: Proposals, idMember: number) {
+  constructor(open: OpenMember, requestIds: RequestIds) {
     this.#open = open;
-    this.#proposals = proposals;
-    this.#idMember = idMember;
+    this.#requestIds = requestIds;
     this.#extendMs = open.boot.settings.electionTimeoutMs;
     this.#checkpointIntervalMs = open.boot.settings.leaseCheckpointIntervalMs;
   }
@@ -89,7 +87,13 @@ export class LeaseExpiry {
     const { enabled, revision } = this.#open.state.applier.auth;
     // The revocation also deletes keys that other users own. As in etcd, the leader does that as root.
     const identity = enabled ? { username: ROOT, authRevision: revision } : undefined;
-    const data = encodeInternalRequest(field, request, this.#idMember, this.#proposals.nextCounter(), identity);
+    const data = encodeInternalRequest(
+      field,
+      request,
+      this.#requestIds.prefix,
+      this.#requestIds.nextCounter(),
+      identity,
+    );
     return { type: EntryType.Normal, data };
   }
 

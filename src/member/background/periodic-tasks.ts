@@ -21,6 +21,7 @@ import type { Waiter } from '../pending/open-calls.js';
 import type { PeerCalls } from '../pending/peer-calls.js';
 import type { Proposals } from '../pending/proposals.js';
 import type { Reads } from '../pending/reads.js';
+import type { RequestIds } from '../pending/request-ids.js';
 import { EntryType, type MemberId } from '../raft/types.js';
 import { AutoCompaction } from './auto-compaction.js';
 import { CompactHashCheck } from './compact-hash-check.js';
@@ -31,9 +32,9 @@ interface PeriodicTasksContext {
   readonly host: HostLink;
   readonly calls: PeerCalls;
   readonly proposals: Proposals;
+  readonly requestIds: RequestIds;
   readonly reads: Reads;
   readonly open: OpenMember;
-  readonly idMember: number;
   readonly requestTimeoutMs: number;
 }
 
@@ -108,7 +109,7 @@ export class PeriodicTasks {
 
   /** Auto-compaction. Its proposals are never queued or forwarded, so a deposed leader cannot compact. */
   #compact(nowMs: number): void {
-    const { open, idMember, proposals } = this.#context;
+    const { open, requestIds } = this.#context;
     const { raft, state, boot } = open;
     if (boot.settings.autoCompaction.retention <= 0) return;
     const { currentRevision, compactRevision } = state.applier.mvcc;
@@ -123,7 +124,7 @@ export class PeriodicTasks {
     this.#proposed = { revision, atMs: this.#nowMs };
     this.#logAutoCompaction('starting', { revision });
     const request = encode('kvorumpb.AutoCompaction', { revision, restores: state.checkpoints.stateEpoch });
-    const data = encodeInternalRequest(InternalField.Compaction, request, idMember, proposals.nextCounter());
+    const data = encodeInternalRequest(InternalField.Compaction, request, requestIds.prefix, requestIds.nextCounter());
     raft.propose([{ type: EntryType.Normal, data }]);
   }
 
@@ -148,10 +149,10 @@ export class PeriodicTasks {
   }
 
   #raiseCorrupt(memberID: MemberId): void {
-    const { idMember, open, proposals } = this.#context;
+    const { requestIds, open, proposals } = this.#context;
     const restores = open.state.checkpoints.stateEpoch;
-    const counter = proposals.nextCounter();
+    const counter = requestIds.nextCounter();
     const body = encodeAlarmRequest(memberID, AlarmType.Corrupt, restores);
-    proposals.add(counter, encodeInternalRequest(InternalField.Alarm, body, idMember, counter), this.#nowMs);
+    proposals.add(counter, encodeInternalRequest(InternalField.Alarm, body, requestIds.prefix, counter), this.#nowMs);
   }
 }

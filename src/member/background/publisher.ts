@@ -13,6 +13,7 @@ import { encode } from '../../wire/schema.js';
 import type { Members } from '../membership/members.js';
 import type { OpenState } from '../open.js';
 import type { Proposals } from '../pending/proposals.js';
+import type { RequestIds } from '../pending/request-ids.js';
 
 /** A proposal that is not applied after this time may have been lost with its leader and is retried. */
 const RETRY_DELAY_MS = 1_000;
@@ -29,6 +30,7 @@ export class Publisher {
   readonly #identity: MemberIdentity;
   readonly #session: bigint;
   readonly #proposals: Proposals;
+  readonly #requestIds: RequestIds;
   readonly #attributes: PendingPublish = { wanted: true, proposedMs: Number.NEGATIVE_INFINITY };
   readonly #version: PendingPublish = { wanted: false, proposedMs: Number.NEGATIVE_INFINITY };
   readonly #alarm: PendingPublish = { wanted: false, proposedMs: Number.NEGATIVE_INFINITY };
@@ -38,10 +40,15 @@ export class Publisher {
   #wantedVersion: string = CLUSTER_VERSION;
   #versionCheckDueMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ identity, session }: Pick<MemberBoot, 'identity' | 'session'>, proposals: Proposals) {
+  constructor(
+    { identity, session }: Pick<MemberBoot, 'identity' | 'session'>,
+    proposals: Proposals,
+    requestIds: RequestIds,
+  ) {
     this.#identity = identity;
     this.#session = session;
     this.#proposals = proposals;
+    this.#requestIds = requestIds;
   }
 
   /** Whether this start's attributes are applied. Only then is the member ready. */
@@ -104,9 +111,8 @@ export class Publisher {
   }
 
   #propose(field: InternalField, request: Uint8Array, nowMs: number): void {
-    const counter = this.#proposals.nextCounter();
-    const idMember = Number(this.#identity.id & 0xffffn);
-    const data = encodeInternalRequest(field, request, idMember, counter);
+    const counter = this.#requestIds.nextCounter();
+    const data = encodeInternalRequest(field, request, this.#requestIds.prefix, counter);
     this.#proposals.add(counter, data, nowMs);
   }
 }

@@ -25,14 +25,15 @@ import type { OpenMember } from '../open.js';
 import type { OpenCall } from '../pending/open-calls.js';
 import type { Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
+import type { RequestIds } from '../pending/request-ids.js';
 import { type MemberId, NO_MEMBER } from '../raft/types.js';
 
 interface MaintenanceContext {
   readonly host: HostLink;
   readonly proposals: Proposals;
+  readonly requestIds: RequestIds;
   readonly reads: Reads;
   readonly open: OpenMember;
-  readonly idMember: number;
   readonly requestTimeoutMs: number;
   readonly periodicTasks: PeriodicTasks;
 }
@@ -199,10 +200,10 @@ export class Maintenance {
   }
 
   #proposeDowngrade(call: OpenCall, info: { readonly enabled: boolean; readonly ver: string }): void {
-    const { idMember, proposals } = this.#context;
-    const counter = proposals.nextCounter();
+    const { requestIds, proposals } = this.#context;
+    const counter = requestIds.nextCounter();
     const body = encode('membershippb.DowngradeInfoSetRequest', info);
-    const data = encodeInternalRequest(InternalField.DowngradeInfoSet, body, idMember, counter);
+    const data = encodeInternalRequest(InternalField.DowngradeInfoSet, body, requestIds.prefix, counter);
     proposals.add(counter, data, this.#nowMs, call);
   }
 

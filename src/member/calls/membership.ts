@@ -22,7 +22,7 @@ import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import type { OpenCall, Waiter } from '../pending/open-calls.js';
 import { type PeerCalls, PeerRequest } from '../pending/peer-calls.js';
-import type { Proposals } from '../pending/proposals.js';
+import type { RequestIds } from '../pending/request-ids.js';
 import { encodeConfChange } from '../raft/conf-change-codec.js';
 import { ConfChangeType, EntryType, type MemberId, NO_MEMBER } from '../raft/types.js';
 
@@ -35,9 +35,8 @@ const RETRY_DELAY_MS = 100;
 interface MembershipContext {
   readonly peers: PeerLinks;
   readonly calls: PeerCalls;
-  readonly proposals: Proposals;
+  readonly requestIds: RequestIds;
   readonly open: OpenMember;
-  readonly idMember: number;
   /** The wall clock. The id of a new member depends on it. */
   readonly unixSeconds: () => number;
 }
@@ -60,8 +59,8 @@ interface Promotion {
 
 export class MembershipCalls {
   readonly #context: MembershipContext;
-  /** By the low 48 bits of the request id, oldest first. */
-  readonly #changes = new Map<number, Change>();
+  /** By request id, oldest first. */
+  readonly #changes = new Map<bigint, Change>();
   readonly #promotions = new Set<Promotion>();
   #nowMs = 0;
   #notBeforeMs = 0;
@@ -113,11 +112,9 @@ export class MembershipCalls {
 
   /** Responds to the call, if there is one on this member, whose configuration change was applied. */
   applied({ requestId, nodeId, error }: AppliedConfChange): void {
-    if (requestId >> 48n !== BigInt(this.#context.idMember)) return;
-    const counter = Number(requestId & 0xffff_ffff_ffffn);
-    const change = this.#changes.get(counter);
+    const change = this.#changes.get(requestId);
     if (change === undefined) return;
-    this.#changes.delete(counter);
+    this.#changes.delete(requestId);
     if (error !== undefined) change.waiter.end(error);
     else this.#respond(change, nodeId);
   }
@@ -129,16 +126,16 @@ export class MembershipCalls {
   tick(nowMs: number, timeoutMs: number): void {
     const error = this.#context.open.raft.leader === NO_MEMBER ? EtcdErrorCode.NoLeader : EtcdErrorCode.Timeout;
     for (const { call, startedMs } of this.#promotions) if (nowMs - startedMs >= timeoutMs) call.end(error);
-    for (const [counter, { waiter, sentMs }] of this.#changes) {
+    for (const [id, { waiter, sentMs }] of this.#changes) {
       const isTimedOut = sentMs !== undefined && nowMs - sentMs >= timeoutMs;
-      if (isTimedOut && waiter instanceof PeerRequest) this.#changes.delete(counter);
+      if (isTimedOut && waiter instanceof PeerRequest) this.#changes.delete(id);
     }
   }
 
   /** Drops the requests of closed calls. A change that Raft has not accepted yet is then never proposed. */
   #dropClosed(): void {
     for (const promotion of this.#promotions) if (promotion.call.closed) this.#promotions.delete(promotion);
-    for (const [counter, { waiter }] of this.#changes) if (waiter.closed) this.#changes.delete(counter);
+    for (const [id, { waiter }] of this.#changes) if (waiter.closed) this.#changes.delete(id);
   }
 
   #add(waiter: Waiter, payload: Uint8Array): EtcdErrorCode | undefined {
@@ -235,11 +232,9 @@ export class MembershipCalls {
   }
 
   #propose(waiter: Waiter, method: number, type: ConfChangeType, nodeId: MemberId, context: Uint8Array): void {
-    const { idMember, proposals } = this.#context;
-    const counter = proposals.nextCounter();
-    const id = (BigInt(idMember) << 48n) | BigInt(counter);
+    const id = this.#context.requestIds.next();
     const data = encodeConfChange({ id, type, nodeId, context });
-    this.#changes.set(counter, { waiter, method, data, sentMs: undefined });
+    this.#changes.set(id, { waiter, method, data, sentMs: undefined });
   }
 
   /** Returns whether a change is in flight. After an election timeout it may be lost, so the next one may be sent. */

@@ -40,6 +40,7 @@ import type { OpenMember } from '../open.js';
 import type { OpenCall } from '../pending/open-calls.js';
 import type { ProposalOptions, Proposals } from '../pending/proposals.js';
 import { CallRead, type Reads } from '../pending/reads.js';
+import type { RequestIds } from '../pending/request-ids.js';
 import { createAuthProposal, encodePasswordResponse, loginReply } from './auth.js';
 import { KeyReads, respond } from './key-reads.js';
 import type { LabCalls } from './lab.js';
@@ -52,9 +53,9 @@ import { findCopiedKeys, ValueCopies } from './value-copies.js';
 interface RequestContext {
   readonly host: HostLink;
   readonly proposals: Proposals;
+  readonly requestIds: RequestIds;
   readonly reads: Reads;
   readonly open: OpenMember;
-  readonly idMember: number;
   readonly settings: MemberSettings;
   readonly leases: LeaseCalls;
   readonly membership: MembershipCalls;
@@ -199,18 +200,14 @@ export class UnaryCalls {
     return this.#propose(InternalField.Txn, call, body, nowMs, options);
   }
 
-  /**
-   * Proposes a grant. If the request has no id, the member derives one from a request id, as etcd does; it is unique,
-   * and positive as an i64.
-   */
+  /** Proposes a grant. If the request has no id, the member derives one from a request id, as etcd does. */
   #leaseGrant(call: OpenCall, payload: Uint8Array, nowMs: number): EtcdErrorCode | undefined {
-    const { idMember, open, principals, proposals } = this.#context;
+    const { requestIds, open, principals } = this.#context;
     const request = decode('etcdserverpb.LeaseGrantRequest', payload);
     if (!open.state.applier.admitsLeaseGrant()) return EtcdErrorCode.NoSpace;
     const authError = principals.checkAuthenticated(call.principal);
     if (authError !== undefined) return authError;
-    let { ID } = request;
-    while (ID === 0n) ID = BigInt.asUintN(63, (BigInt(idMember) << 48n) | BigInt(proposals.nextCounter()));
+    const ID = request.ID === 0n ? requestIds.nextLeaseId() : request.ID;
     // The minimum depends on this member's settings, so it is applied before the request enters the log (S9).
     const minimum = BigInt(minimumLeaseTtlSeconds(this.#context.settings));
     const body = encode('etcdserverpb.LeaseGrantRequest', { ID, TTL: request.TTL < minimum ? minimum : request.TTL });
@@ -290,13 +287,13 @@ export class UnaryCalls {
     nowMs: number,
     options?: ProposalOptions,
   ): EtcdErrorCode | undefined {
-    const { principals, open, proposals, idMember, settings } = this.#context;
+    const { principals, open, proposals, requestIds, settings } = this.#context;
     if (open.log.isBackedUp) return EtcdErrorCode.NoSpace;
     // A login needs no identity: the host has already checked the password.
     const identity = options?.authRevision === undefined ? principals.identityOf(call.principal) : undefined;
     if (typeof identity === 'number') return identity;
-    const counter = proposals.nextCounter();
-    const data = encodeInternalRequest(field, payload, idMember, counter, identity);
+    const counter = requestIds.nextCounter();
+    const data = encodeInternalRequest(field, payload, requestIds.prefix, counter, identity);
     const isClientRequest = field !== InternalField.Lab;
     if (isClientRequest && data.length > settings.maxRequestBytes) return EtcdErrorCode.RequestTooLarge;
     proposals.add(counter, data, nowMs, call, options);

@@ -7,8 +7,7 @@
  * every turn. An accepted entry is never retried: it may already be in the log, and a second copy would be a second
  * write. Either way, a proposal that is not applied fails at the request timeout.
  *
- * Request ids are built as in etcd: the low 16 bits of the member id above a 48-bit counter that starts at the boot
- * time. This file identifies proposals by the counter alone, which is a safe integer.
+ * This file identifies a proposal by the counter in its request ID (request-ids.ts), which is a safe integer.
  *
  * Invariant (B2): every proposal is removed exactly once: when its entry is applied, at its timeout, or when its call
  * closes.
@@ -86,8 +85,6 @@ class Proposal implements CallHandler {
 
 export type { Proposal };
 
-const COUNTER_MODULUS = 2 ** 48;
-
 export class Proposals {
   /** By counter, oldest first. */
   readonly #waiting = new InFlightMap<Proposal>();
@@ -103,16 +100,13 @@ export class Proposals {
   waitsForApply = false;
   /** The counter of the last proposal with reserved bytes, if it was applied since the last tick. */
   #releasedCounter: number | undefined;
-  #counter: number;
   /** The number of proposals that timed out or whose call ended before they were applied. */
   failed = 0;
   /** Samples the latency of each stage of a write. */
   readonly #probe: Pick<WriteProbe, 'begin'> | undefined;
 
-  /** `startTimeMs` is the Unix time of this start. It keeps the request ids of successive starts distinct. */
-  constructor(startTimeMs: number, probe?: Pick<WriteProbe, 'begin'>) {
+  constructor(probe?: Pick<WriteProbe, 'begin'>) {
     this.#probe = probe;
-    this.#counter = (startTimeMs % 2 ** 40) * 256;
   }
 
   get size(): number {
@@ -127,12 +121,6 @@ export class Proposals {
   /** The total size of the proposals that are not applied yet. */
   get bytes(): number {
     return this.#bytes;
-  }
-
-  /** Returns the counter (low 48 bits) for the next request id. */
-  nextCounter(): number {
-    this.#counter = (this.#counter + 1) % COUNTER_MODULUS;
-    return this.#counter;
   }
 
   /**

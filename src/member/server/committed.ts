@@ -88,10 +88,10 @@ export class CommittedEntries {
       this.#applyRaftEntry(entry);
       return;
     }
-    const { proposals, unaryCalls, idMember } = this.#services;
+    const { proposals, unaryCalls, requestIds } = this.#services;
     const request = this.#request;
     decodeInternalRequest(entry.data, request);
-    const proposal = request.idMember === idMember ? proposals.applied(request.idCounter) : undefined;
+    const proposal = request.idPrefix === requestIds.prefix ? proposals.applied(request.idCounter) : undefined;
     const { field } = request;
     const isKv = field === InternalField.Put || field === InternalField.Txn || field === InternalField.DeleteRange;
     const reply = isKv ? this.#applyRequest(entry, request, proposal) : this.#applyOther(entry, request, proposal);
@@ -124,9 +124,9 @@ export class CommittedEntries {
 
   #applyRequest(entry: Entry, request: InternalRequest, proposal: Proposal | undefined): Reply | undefined {
     const { raft, state } = this.#open;
-    const { metrics, idMember } = this.#services;
+    const { metrics, requestIds } = this.#services;
     const reply = state.applier.apply(entry, request, raft.term, proposal?.call !== undefined);
-    const counter = request.idMember === idMember ? request.idCounter : -1;
+    const counter = request.idPrefix === requestIds.prefix ? request.idCounter : -1;
     // As in etcd, a compacted revision does not count as a failure.
     const succeeded = reply === undefined || !('error' in reply) || reply.error === EtcdErrorCode.Compacted;
     metrics.applied(request.field, succeeded, counter);

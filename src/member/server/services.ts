@@ -21,6 +21,7 @@ import { OpenCalls } from '../pending/open-calls.js';
 import { PeerCalls } from '../pending/peer-calls.js';
 import { Proposals } from '../pending/proposals.js';
 import { Reads } from '../pending/reads.js';
+import { RequestIds } from '../pending/request-ids.js';
 import { WatchHub, type WatchOptions } from '../watch/watch-hub.js';
 import { MemberMetrics } from './metrics.js';
 import { Scheduler } from './scheduler.js';
@@ -44,7 +45,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   const header = new ResponseHeaderTemplate(boot.clusterId, open.identity.id);
   const host = new HostLink(boot);
   const peers = new PeerLinks(boot, peerHandler, open.cells);
-  const proposals = new Proposals(boot.startTimeMs, metrics.probe);
+  const proposals = new Proposals(metrics.probe);
   const shared = {
     open,
     host,
@@ -54,12 +55,12 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
     calls: new PeerCalls(peers, startNumber, boot.settings.electionTimeoutMs),
     reads: new Reads(startNumber),
     principals: new Principals(() => open.state.applier),
-    idMember: Number(open.identity.id & 0xffffn),
+    requestIds: new RequestIds(open.identity.id, boot.requestIdSeed),
     requestTimeoutMs: requestTimeoutMs(boot.settings),
   };
   const indexSnapshots = new IndexSnapshotWriter(host, open);
-  const publisher = new Publisher(boot, proposals);
-  const leaseExpiry = new LeaseExpiry(open, proposals, shared.idMember);
+  const publisher = new Publisher(boot, proposals, shared.requestIds);
+  const leaseExpiry = new LeaseExpiry(open, shared.requestIds);
   const leases = new LeaseCalls({ ...shared, header, clearCheckpoint: id => leaseExpiry.clearCheckpoint(id) });
   const watchOptions: WatchOptions = {
     header,

@@ -5,7 +5,7 @@ import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { LeaseExpiry } from '../../../src/member/background/lease-expiry.js';
 import { Lessor } from '../../../src/member/lease/lessor.js';
 import type { OpenMember } from '../../../src/member/open.js';
-import { Proposals } from '../../../src/member/pending/proposals.js';
+import { RequestIds } from '../../../src/member/pending/request-ids.js';
 import { MetricCells } from '../../../src/transport/metric-cells.js';
 import { decodeInternalRequest, InternalField, newInternalRequest } from '../../../src/wire/internal.js';
 import { decode } from '../../../src/wire/schema.js';
@@ -31,7 +31,7 @@ class Fixture {
       state: { applier: { lessor: this.lessor, auth: this.auth }, checkpoints: this.checkpoints },
       boot: { settings: { electionTimeoutMs, leaseCheckpointIntervalMs } },
     };
-    this.expiry = new LeaseExpiry(open as unknown as OpenMember, new Proposals(0), 7);
+    this.expiry = new LeaseExpiry(open as unknown as OpenMember, new RequestIds(1n, 0n));
   }
 
   lead(leads: boolean): void {
@@ -60,8 +60,8 @@ class Fixture {
   #take({ data }: { data: Uint8Array }): void {
     const request = newInternalRequest();
     decodeInternalRequest(data, request);
-    const { bodyEnd, bodyStart, field, idMember } = request;
-    assert.equal(idMember, 7);
+    const { bodyEnd, bodyStart, field, idPrefix } = request;
+    assert.equal(idPrefix, 0x1000);
     this.identities.add(`${request.username}@${request.authRevision}`);
     if (field === InternalField.LeaseRevoke) {
       const { ID, restores } = decode('kvorumpb.LeaseExpiry', data, bodyStart, bodyEnd);

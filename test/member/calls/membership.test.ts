@@ -10,7 +10,7 @@ import { Members, type MembershipStore } from '../../../src/member/membership/me
 import type { OpenMember } from '../../../src/member/open.js';
 import type { PeerLinks } from '../../../src/member/peer-links.js';
 import { PeerCalls, PeerRequest } from '../../../src/member/pending/peer-calls.js';
-import { Proposals } from '../../../src/member/pending/proposals.js';
+import { RequestIds } from '../../../src/member/pending/request-ids.js';
 import type { Proposal } from '../../../src/member/raft/types.js';
 import { addedMemberId } from '../../../src/transport/derived-ids.js';
 import { EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
@@ -67,9 +67,8 @@ class Fixture {
     this.calls = new MembershipCalls({
       peers,
       calls: this.peerCalls,
-      proposals: new Proposals(0),
+      requestIds: new RequestIds(1n, 0n),
       open: open as unknown as OpenMember,
-      idMember: 1,
       unixSeconds: () => UNIX_SECONDS,
     });
   }
@@ -97,7 +96,7 @@ class Fixture {
   /** Decodes the last proposed entry. */
   lastChange() {
     const { id, type, node_id, context } = decode('raftpb.ConfChange', this.proposed.at(-1) as Uint8Array);
-    return { idMember: id >> 48n, type, node_id, context: Buffer.from(context ?? []).toString() };
+    return { idPrefix: id >> 48n, type, node_id, context: Buffer.from(context ?? []).toString() };
   }
 
   /** Delivers a promotion request from another member. */
@@ -122,7 +121,7 @@ test('adding a voter or learner, removing, updating and promoting propose the sa
   fixture.add(1, ` ${PEER_URL}`);
   fixture.calls.offer(0);
   const context = `{"id":${NEW_ID},"peerURLs":["${PEER_URL}"]}`;
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 0, node_id: NEW_ID, context });
+  assert.deepEqual(fixture.lastChange(), { idPrefix: 0x1000n, type: 0, node_id: NEW_ID, context });
   fixture.apply();
   assert.deepEqual(fixture.takeResponses(), ['1: done, 2 members']);
 
@@ -133,12 +132,12 @@ test('adding a voter or learner, removing, updating and promoting propose the sa
   );
   fixture.calls.offer(0);
   const updated = `{"id":${NEW_ID},"peerURLs":["http://b:1"]}`;
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 2, node_id: NEW_ID, context: updated });
+  assert.deepEqual(fixture.lastChange(), { idPrefix: 0x1000n, type: 2, node_id: NEW_ID, context: updated });
   fixture.apply();
 
   fixture.open(Method.MemberRemove, 3, encode('etcdserverpb.MemberRemoveRequest', { ID: NEW_ID }));
   fixture.calls.offer(0);
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 1, node_id: NEW_ID, context: '' });
+  assert.deepEqual(fixture.lastChange(), { idPrefix: 0x1000n, type: 1, node_id: NEW_ID, context: '' });
   fixture.apply();
   assert.deepEqual(fixture.takeResponses(), ['2: done, 2 members', '3: done, 1 members']);
 
@@ -146,13 +145,13 @@ test('adding a voter or learner, removing, updating and promoting propose the sa
   fixture.calls.offer(0);
   const learner = addedMemberId(['http://127.0.0.1:2'], UNIX_SECONDS);
   const learnerContext = `{"id":${learner},"peerURLs":["http://127.0.0.1:2"],"isLearner":true}`;
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 3, node_id: learner, context: learnerContext });
+  assert.deepEqual(fixture.lastChange(), { idPrefix: 0x1000n, type: 3, node_id: learner, context: learnerContext });
   fixture.apply();
   fixture.raft.status.progress.push({ id: learner, match: 90 });
   fixture.promote(5, learner);
   fixture.calls.offer(0);
   const promotionContext = `{"id":${learner},"peerURLs":null,"isPromote":true}`;
-  assert.deepEqual(fixture.lastChange(), { idMember: 1n, type: 0, node_id: learner, context: promotionContext });
+  assert.deepEqual(fixture.lastChange(), { idPrefix: 0x1000n, type: 0, node_id: learner, context: promotionContext });
   fixture.apply();
   assert.deepEqual(fixture.takeResponses(), ['4: done, 2 members', '5: done, 2 members']);
 });

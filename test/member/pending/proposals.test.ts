@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Proposals } from '../../../src/member/pending/proposals.js';
+import { RequestIds } from '../../../src/member/pending/request-ids.js';
 import type { Raft } from '../../../src/member/raft/raft.js';
 import type { ProposalResult, Proposal as RaftProposal } from '../../../src/member/raft/types.js';
 import { PROPOSED_WEIGHT_PER_TURN } from '../../../src/member/turn-limits.js';
@@ -17,28 +18,29 @@ function fakeRaft(getResult: () => ProposalResult): { raft: Raft; accepted: Uint
   return { raft: { propose } as unknown as Raft, accepted };
 }
 
+const ids = new RequestIds(1n, 0n);
 const STABLE_LEADER = { electedMs: Number.NEGATIVE_INFINITY, electionTimeoutMs: 1000 };
 const data = (byte: number): Uint8Array => new Uint8Array([byte]);
 
 test('a dropped proposal is retried, and an accepted one never is', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   let result: ProposalResult = 'dropped';
   const { raft, accepted } = fakeRaft(() => result);
-  proposals.add(proposals.nextCounter(), data(1), 0);
+  proposals.add(ids.nextCounter(), data(1), 0);
   proposals.offer(raft);
   assert.equal(accepted.length, 0);
   result = 'forwarded';
-  proposals.add(proposals.nextCounter(), data(2), 0);
+  proposals.add(ids.nextCounter(), data(2), 0);
   proposals.offer(raft);
   proposals.offer(raft);
   assert.deepEqual(accepted, [data(1), data(2)]);
 });
 
 test('a backlog of proposals is offered in order, in batches limited per turn', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const { raft, accepted } = fakeRaft(() => 'accepted');
   const sent = Array.from({ length: 6 }, (_, at) => new Uint8Array(PROPOSED_WEIGHT_PER_TURN / 2).fill(at));
-  for (const bytes of sent) proposals.add(proposals.nextCounter(), bytes, 0);
+  for (const bytes of sent) proposals.add(ids.nextCounter(), bytes, 0);
   const batchSizes: number[] = [];
   let more = true;
   while (more) {
@@ -51,10 +53,10 @@ test('a backlog of proposals is offered in order, in batches limited per turn', 
 });
 
 test('proposals beyond sentBytesMax wait until others are applied, and an oversized one is rejected', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const { raft, accepted } = fakeRaft(() => 'accepted');
   const counters = [90, 30, 40, 50].map(bytes => {
-    const counter = proposals.nextCounter();
+    const counter = ids.nextCounter();
     proposals.add(counter, new Uint8Array(bytes), 0);
     return counter;
   });
@@ -71,9 +73,9 @@ test('proposals beyond sentBytesMax wait until others are applied, and an oversi
 });
 
 test('Proposals.applied returns a proposal only once', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const call = new RecordingCalls().make(7);
-  const counter = proposals.nextCounter();
+  const counter = ids.nextCounter();
   proposals.add(counter, data(1), 0, call, { authRevision: 5 });
   const proposal = proposals.applied(counter);
   assert.deepEqual([proposal?.call, proposal?.authRevision], [call, 5]);
@@ -84,10 +86,10 @@ test('Proposals.applied returns a proposal only once', () => {
 });
 
 test('a canceled proposal is never offered, or is forgotten if Raft has already accepted it', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const calls = new RecordingCalls();
   const { raft, accepted } = fakeRaft(() => 'accepted');
-  const [first, second] = [proposals.nextCounter(), proposals.nextCounter()];
+  const [first, second] = [ids.nextCounter(), ids.nextCounter()];
   proposals.add(first, data(1), 0, calls.make(1));
   proposals.add(second, data(2), 0, calls.make(2));
   calls.cancel(1);
@@ -101,11 +103,11 @@ test('a canceled proposal is never offered, or is forgotten if Raft has already 
 });
 
 test('proposals that are canceled while Raft drops entries are not offered after the next tick', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const calls = new RecordingCalls();
   let result: ProposalResult = 'dropped';
   const { raft, accepted } = fakeRaft(() => result);
-  for (const id of [1, 2, 3]) proposals.add(proposals.nextCounter(), data(id), 0, calls.make(id));
+  for (const id of [1, 2, 3]) proposals.add(ids.nextCounter(), data(id), 0, calls.make(id));
   proposals.offer(raft);
   for (const id of [1, 3]) calls.cancel(id);
   proposals.tick(100, 7000, STABLE_LEADER);
@@ -115,16 +117,16 @@ test('proposals that are canceled while Raft drops entries are not offered after
 });
 
 test("a proposal times out with etcd's error for an accepted or an unsent entry", () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const calls = new RecordingCalls();
   let result: ProposalResult = 'accepted';
   const { raft } = fakeRaft(() => result);
-  proposals.add(proposals.nextCounter(), data(1), 100, calls.make(1));
+  proposals.add(ids.nextCounter(), data(1), 100, calls.make(1));
   proposals.offer(raft);
   result = 'dropped';
-  proposals.add(proposals.nextCounter(), data(2), 200, calls.make(2));
+  proposals.add(ids.nextCounter(), data(2), 200, calls.make(2));
   proposals.offer(raft);
-  proposals.add(proposals.nextCounter(), data(3), 5000, calls.make(3));
+  proposals.add(ids.nextCounter(), data(3), 5000, calls.make(3));
   proposals.tick(7099, 7000, STABLE_LEADER);
   assert.deepEqual(calls.told(), []);
   proposals.tick(7200, 7000, STABLE_LEADER);
@@ -133,25 +135,17 @@ test("a proposal times out with etcd's error for an accepted or an unsent entry"
 });
 
 test('a proposal made around a leader failure times out with TimeoutDueToLeaderFail', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const calls = new RecordingCalls();
   const { raft } = fakeRaft(() => 'forwarded');
-  proposals.add(proposals.nextCounter(), data(1), 100, calls.make(1));
+  proposals.add(ids.nextCounter(), data(1), 100, calls.make(1));
   proposals.offer(raft);
   proposals.tick(7200, 7000, { electedMs: 1500, electionTimeoutMs: 1000 });
   assert.deepEqual(calls.told(), ['1: TimeoutDueToLeaderFail']);
 });
 
-test('request ids of a later start begin above those of an earlier one', () => {
-  const earlier = new Proposals(1_700_000_000_000);
-  const later = new Proposals(1_700_000_000_001);
-  assert.equal(later.nextCounter() - earlier.nextCounter(), 256);
-  assert.equal(new Proposals(0).nextCounter(), 1);
-  assert.ok(Number.isSafeInteger(new Proposals(2 ** 40 - 1).nextCounter()));
-});
-
 test('reserved bytes delay later proposals until their entry is applied or the term changes', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const { raft, accepted } = fakeRaft(() => 'accepted');
   const admission = {
     reservedBytes: 10,
@@ -170,7 +164,7 @@ test('reserved bytes delay later proposals until their entry is applied or the t
 });
 
 test('applying a proposal with reserved bytes restarts the timeouts of later proposals only', () => {
-  const proposals = new Proposals(0);
+  const proposals = new Proposals();
   const admission = { reservedBytes: 10, decide: () => 'admit' as const };
   for (const counter of [1, 2, 3]) proposals.add(counter, data(counter), 0, undefined, { admission });
   proposals.offer(fakeRaft(() => 'accepted').raft);
