@@ -127,10 +127,7 @@ export class Streams {
   recheckWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
     const stream = this.#watchStream(streamId);
     if (stream?.userName === undefined) return this.checkWatch(streamId, key, rangeEnd);
-    const { userName } = stream;
-    const error = this.#context.principals.authorize(stream.principal, auth =>
-      auth.checkUserRead(userName, key, rangeEnd),
-    );
+    const error = this.#context.open.state.applier.auth.checkUserRead(stream.userName, key, rangeEnd);
     return error === undefined ? undefined : formatGrpcStatus(error);
   }
 

@@ -66,7 +66,8 @@ export class CommittedEntries {
     lab.advanceClocks(scheduler.nowMs);
     const { applier, checkpoints } = this.#open.state;
     watches.replaceStore(applier.mvcc, checkpoints.restores);
-    if (principals.changed()) watches.permissionsChanged();
+    // Checkpoints can have different permissions at the same auth revision.
+    if (principals.changed() || principals.enabled) watches.permissionsChanged();
     maintenance.stateReplaced();
     periodicTasks.stateReplaced();
     this.publishState();
