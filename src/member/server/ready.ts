@@ -78,12 +78,11 @@ export class ReadyProcessor {
       metrics.publish(this.#services);
       host.flush();
     }
-    if (ready.snapshot === undefined) this.#persist(ready, nowMs);
-    else {
-      this.#snapshots.install(ready.snapshot, ready);
+    if (ready.snapshot !== undefined) {
+      this.#snapshots.install(ready.snapshot, ready.hardState);
       publishLog(this.#outline, this.#open.log);
-      this.#acknowledge(ready);
     }
+    this.#persist(ready, nowMs);
     for (const { context, index } of ready.readStates) reads.confirm(context, index);
     if (!appliesFirst && ready.committedEntries.length > 0) applied = this.#committed.apply(ready.committedEntries);
     return applied;

@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import { createImporter, exportState, type OpenState, openReceivedState, replaceState } from '../open.js';
 import { decodeMessage } from '../raft/codec.js';
-import type { MemberId, Message, Ready, SnapshotMetadata } from '../raft/types.js';
+import type { HardState, MemberId, Message, SnapshotMetadata } from '../raft/types.js';
 import type { ImportedState } from '../transfer/importer.js';
 import { SnapshotRecipients } from '../transfer/recipients.js';
 import { SnapshotReceiver, SnapshotSender } from '../transfer/snapshots.js';
@@ -98,8 +98,8 @@ export class Snapshots {
     return { message, generation: imported.generation, state };
   }
 
-  /** Replaces the log and the state by a received snapshot, and persists the rest of the Ready. */
-  install(metadata: SnapshotMetadata, { hardState, entries }: Ready): void {
+  /** Replaces the log and the state by a received snapshot. `hardState` is that of the same Ready. */
+  install(metadata: SnapshotMetadata, hardState: HardState | undefined): void {
     const { open, streams, host } = this.#services;
     const received = this.#received;
     const { index } = metadata;
@@ -108,7 +108,6 @@ export class Snapshots {
     });
     open.cells.set(Scalar.snapshotApplyInProgress, 1);
     open.log.installSnapshot(metadata, received.generation, hardState);
-    if (entries.length > 0) open.log.append(entries, hardState, true);
     this.#committed.replaceState(() => {
       streams.abortSnapshots();
       replaceState(open, received.state);
