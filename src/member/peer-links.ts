@@ -293,14 +293,14 @@ export class PeerLinks {
 
   /** Sends a snapshot chunk. Returns false if the ring is full. */
   sendChunk(to: MemberId, transferId: number, sequence: number, payload: Uint8Array): boolean {
-    // A short chunk would overtake a long one that is queued, and the peer accepts chunks only in order.
+    // A short chunk would overtake a long one that is queued, which would then be taken for lost.
     if (this.isBackedUp(to)) return false;
-    return this.#sendUrgent(to, EnvelopeKind.SnapshotChunk, sequence & 0xffff, transferId, payload);
+    return this.#sendUrgent(to, EnvelopeKind.SnapshotChunk, sequence, transferId, payload);
   }
 
-  /** Acknowledges a snapshot chunk. If the acknowledgement is lost, the transfer times out. */
+  /** Acknowledges a snapshot chunk. If the acknowledgement is lost, the chunk is sent again. */
   sendAck(to: MemberId, transferId: number, sequence: number): void {
-    this.#sendUrgent(to, EnvelopeKind.SnapshotAck, sequence & 0xffff, transferId, EMPTY_BYTES);
+    this.#sendUrgent(to, EnvelopeKind.SnapshotAck, sequence, transferId, EMPTY_BYTES);
   }
 
   /** Sends a request to a peer (pending/peer-calls.ts). It is lost if the ring is full. */

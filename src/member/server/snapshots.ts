@@ -33,10 +33,15 @@ export class Snapshots {
     this.#services = services;
     this.#committed = committed;
     this.#recipients = new SnapshotRecipients(open.boot.settings.snapshotCatchUpEntries);
-    this.sender = new SnapshotSender(peers, open.cells, open.boot.seed, (to, ok) => {
+    this.sender = new SnapshotSender(peers, open.cells, open.boot.seed, (to, ok, { added, lost }) => {
       open.raft.reportSnapshot(to, ok);
       if (ok) this.#recipients.add(to);
-      host.log(ok ? 'info' : 'warn', 'snapshot transfer ended', { to: to.toString(16), ok });
+      host.log(ok ? 'info' : 'warn', 'snapshot transfer ended', {
+        to: to.toString(16),
+        ok,
+        chunks: added,
+        'resent-chunks': lost,
+      });
     });
     this.receiver = new SnapshotReceiver(() => createImporter(open), open.cells);
   }

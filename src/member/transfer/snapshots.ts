@@ -9,13 +9,15 @@
  *                                               <--  acknowledge each
  *     last chunk: the MsgSnap itself            -->  verify, hand MsgSnap to Raft, which installs the store
  *
- * A chunk is a kind byte followed by its payload. Chunks can be lost in a full ring or on a cut link. A transfer
- * without progress for STALL_MS is abandoned; Raft is notified and starts another. The follower removes its partial
- * store somewhat later, because there may be no other transfer to replace it.
+ * A chunk is a kind byte followed by its payload. The leader sends lost chunks again (send-window.ts), and the follower
+ * keeps the chunks after a gap until it is filled. A transfer without progress for STALL_MS is abandoned; Raft is
+ * notified and starts another. The follower removes its partial store somewhat later, because there may be no other
+ * transfer to replace it.
  *
- * Invariants: chunks are accepted strictly in order. A store becomes visible only after all chunks of one transfer.
+ * Invariants: chunks are imported strictly in order. A store becomes visible only after all chunks of one transfer.
  */
 import { assert } from '../../base/assert.js';
+import { cloneBytes } from '../../base/bytes.js';
 import { Histogram, type MetricCells, PeerHistogram, PeerScalar } from '../../transport/metric-cells.js';
 import type { PeerLinks } from '../peer-links.js';
 import { MessageEncoder } from '../raft/codec.js';
@@ -23,8 +25,8 @@ import type { MemberId, Message } from '../raft/types.js';
 import { isCorruption, isOutOfSpace } from '../store/storage-error.js';
 import type { StateExporter } from './exporter.js';
 import type { ImportedState, StateImporter } from './importer.js';
+import { SEQUENCE_MASK, SendWindow, WINDOW_CHUNKS } from './send-window.js';
 
-const WINDOW_CHUNKS = 16;
 /** Chunks sent per turn. Each costs about a millisecond, and the leader has to send heartbeats in time. */
 const CHUNKS_PER_TURN = 4;
 const STALL_MS = 5_000;
@@ -35,30 +37,25 @@ interface OutgoingTransfer {
   readonly message: Message;
   readonly transferId: number;
   readonly exporter: StateExporter;
-  /** A chunk that did not fit in the ring. */
-  unsent: Uint8Array | undefined;
-  sent: number;
-  acknowledged: number;
-  lastSent: boolean;
+  readonly window: SendWindow;
+  /** Whether the last chunk was added to the window. */
+  isExported: boolean;
   progressMs: number;
   readonly startedMs: number;
 }
+
+/** Called at the end of each transfer. `ok` means that all chunks were acknowledged. */
+type TransferListener = (to: MemberId, ok: boolean, chunks: Pick<SendWindow, 'added' | 'lost'>) => void;
 
 /** The leader's side. There is at most one transfer to a member at a time. */
 export class SnapshotSender {
   readonly #links: PeerLinks;
   readonly #cells: MetricCells;
-  readonly #finished: (to: MemberId, ok: boolean) => void;
+  readonly #finished: TransferListener;
   readonly #outgoing = new Map<MemberId, OutgoingTransfer>();
   #nextTransferId: number;
 
-  /** `finished` is called at the end of each transfer. `ok` means that all chunks were acknowledged. */
-  constructor(
-    links: PeerLinks,
-    cells: MetricCells,
-    firstTransferId: number,
-    finished: (to: MemberId, ok: boolean) => void,
-  ) {
+  constructor(links: PeerLinks, cells: MetricCells, firstTransferId: number, finished: TransferListener) {
     this.#links = links;
     this.#cells = cells;
     this.#nextTransferId = firstTransferId >>> 0;
@@ -79,24 +76,30 @@ export class SnapshotSender {
     const transferId = this.#nextTransferId;
     this.#nextTransferId = (transferId + 1) >>> 0;
     this.#count(message.to, PeerScalar.snapshotSendsInflight, 1);
-    const counters = { sent: 0, acknowledged: 0, lastSent: false, progressMs: nowMs, startedMs: nowMs };
-    this.#outgoing.set(message.to, { message, transferId, exporter, unsent: undefined, ...counters });
+    this.#outgoing.set(message.to, {
+      message,
+      transferId,
+      exporter,
+      window: new SendWindow(),
+      isExported: false,
+      progressMs: nowMs,
+      startedMs: nowMs,
+    });
   }
 
   acknowledge(from: MemberId, transferId: number, sequence: number, nowMs: number): void {
     const transfer = this.#outgoing.get(from);
     if (transfer === undefined || transfer.transferId !== transferId) return;
-    if (sequence !== (transfer.acknowledged & 0xffff)) return;
-    transfer.acknowledged += 1;
+    if (!transfer.window.acknowledge(sequence, nowMs)) return;
     transfer.progressMs = nowMs;
-    if (transfer.lastSent && transfer.acknowledged === transfer.sent) this.#end(transfer, true, nowMs);
+    if (transfer.isExported && transfer.window.isEmpty) this.#end(transfer, true, nowMs);
   }
 
   /** Sends as many chunks as the windows allow, and abandons transfers without progress. */
   pump(nowMs: number): void {
     for (const transfer of this.#outgoing.values()) {
       if (nowMs - transfer.progressMs > STALL_MS) this.#end(transfer, false, nowMs);
-      else this.#fill(transfer);
+      else this.#fill(transfer, nowMs);
     }
   }
 
@@ -110,35 +113,33 @@ export class SnapshotSender {
     this.#outgoing.clear();
   }
 
-  #fill(transfer: OutgoingTransfer): void {
-    for (let chunk = 0; chunk < CHUNKS_PER_TURN; chunk++) {
-      if (transfer.lastSent || transfer.sent - transfer.acknowledged >= WINDOW_CHUNKS) return;
-      const bytes = transfer.unsent ?? this.#nextChunk(transfer);
-      if (!this.#links.sendChunk(transfer.message.to, transfer.transferId, transfer.sent & 0xffff, bytes)) {
-        transfer.unsent = bytes;
-        return;
-      }
-      transfer.unsent = undefined;
-      transfer.sent += 1;
-      transfer.lastSent = bytes[0] === ChunkKind.message;
+  #fill(transfer: OutgoingTransfer, nowMs: number): void {
+    const { message, transferId, window } = transfer;
+    for (let count = 0; count < CHUNKS_PER_TURN; count++) {
+      const due = window.findDue(nowMs);
+      if (due === undefined && (transfer.isExported || window.isFull)) return;
+      const chunk = due ?? window.add(this.#nextChunk(transfer), nowMs);
+      if (!this.#links.sendChunk(message.to, transferId, chunk.sequence & SEQUENCE_MASK, chunk.bytes)) return;
+      window.markSent(chunk, nowMs);
     }
   }
 
   #nextChunk(transfer: OutgoingTransfer): Uint8Array {
     const frame = transfer.exporter.next();
+    transfer.isExported = frame === undefined;
     return frame === undefined
       ? withKind(ChunkKind.message, new MessageEncoder().encode(transfer.message))
       : withKind(ChunkKind.state, frame);
   }
 
-  #end({ exporter, message, startedMs }: OutgoingTransfer, ok: boolean, nowMs: number): void {
+  #end({ exporter, message, startedMs, window }: OutgoingTransfer, ok: boolean, nowMs: number): void {
     exporter.close();
     this.#outgoing.delete(message.to);
     this.#count(message.to, PeerScalar.snapshotSendsInflight, -1);
     this.#count(message.to, ok ? PeerScalar.snapshotsSent : PeerScalar.snapshotSendFailures, 1);
     const at = this.#links.cellsOf(message.to);
     if (ok && at !== undefined) this.#cells.observe(PeerHistogram.snapshotSend, (nowMs - startedMs) / 1_000, at);
-    this.#finished(message.to, ok);
+    this.#finished(message.to, ok, window);
   }
 
   #count(to: MemberId, cell: number, amount: number): void {
@@ -161,6 +162,10 @@ export class SnapshotReceiver {
   #from: MemberId = 0n;
   #transferId = 0;
   #nextSequence = 0;
+  /** The chunks that have arrived before an earlier one, by sequence number. */
+  readonly #early = new Map<number, Uint8Array>();
+  /** Whether the latest transfer has succeeded. */
+  #isComplete = false;
   #progressMs = 0;
 
   constructor(createImporter: () => StateImporter, cells: MetricCells) {
@@ -179,31 +184,25 @@ export class SnapshotReceiver {
     payload: Uint8Array,
     admit: AdmitSnapshot<Snapshot>,
   ): { acknowledge: boolean; received?: Snapshot; problem?: string } {
-    const fresh = from !== this.#from || transferId !== this.#transferId;
-    if (fresh) {
-      if (sequence !== 0 || payload[0] !== ChunkKind.state) return { acknowledge: false };
-      this.abandon();
-      this.#importer = this.#create();
-      if (this.#importer === undefined) return { acknowledge: false };
-      this.#startedMs = performance.now();
-      this.#cellsAt = this.#cells.allocatePeer(from);
-      this.#count(PeerScalar.snapshotReceivesInflight, 1);
-      this.#from = from;
-      this.#transferId = transferId;
-      this.#nextSequence = 0;
-    }
+    const isNew = from !== this.#from || transferId !== this.#transferId;
+    if (isNew && (sequence >= WINDOW_CHUNKS || !this.#begin(from, transferId))) return { acknowledge: false };
+    // A duplicate is acknowledged again, because the first acknowledgement may be lost.
     const importer = this.#importer;
-    if (importer === undefined || sequence !== (this.#nextSequence & 0xffff)) return { acknowledge: false };
-    this.#nextSequence += 1;
+    if (importer === undefined) return { acknowledge: this.#isComplete };
+    const ahead = (sequence - this.#nextSequence) & SEQUENCE_MASK;
+    if (ahead >= WINDOW_CHUNKS) return { acknowledge: ahead > SEQUENCE_MASK - WINDOW_CHUNKS };
+    this.#progressMs = performance.now();
+    if (ahead > 0) {
+      this.#early.set(this.#nextSequence + ahead, cloneBytes(payload));
+      return { acknowledge: true };
+    }
     try {
-      if (payload[0] === ChunkKind.state) {
-        importer.write(payload.subarray(1));
-        this.#progressMs = performance.now();
-        return { acknowledge: true };
-      }
+      const last = this.#importFrom(payload, importer);
+      if (last === undefined) return { acknowledge: true };
       const finishMs = performance.now();
-      const received = admit(importer.finish(), payload.subarray(1));
+      const received = admit(importer.finish(), last.subarray(1));
       this.#recordSuccess(finishMs);
+      this.#isComplete = true;
       this.#importer = undefined;
       return { acknowledge: true, received };
     } catch (error) {
@@ -221,6 +220,7 @@ export class SnapshotReceiver {
 
   /** Aborts the current transfer, if any, and removes its data. */
   abandon(): void {
+    this.#early.clear();
     if (this.#importer === undefined) return;
     this.#importer.abandon();
     this.#importer = undefined;
@@ -228,14 +228,35 @@ export class SnapshotReceiver {
     this.#count(PeerScalar.snapshotReceiveFailures, 1);
   }
 
-  /** Creates an importer. Returns undefined if the disk is full. */
-  #create(): StateImporter | undefined {
+  /** Replaces the current transfer with a new one. Returns false if the disk is full. */
+  #begin(from: MemberId, transferId: number): boolean {
+    this.abandon();
     try {
-      return this.#createImporter();
+      this.#importer = this.#createImporter();
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
-      return undefined;
+      return false;
     }
+    this.#startedMs = performance.now();
+    this.#cellsAt = this.#cells.allocatePeer(from);
+    this.#count(PeerScalar.snapshotReceivesInflight, 1);
+    this.#from = from;
+    this.#transferId = transferId;
+    this.#nextSequence = 0;
+    this.#isComplete = false;
+    return true;
+  }
+
+  /** Imports the next chunk and the early ones that follow it. Returns the last chunk of the transfer, if it is reached. */
+  #importFrom(next: Uint8Array, importer: StateImporter): Uint8Array | undefined {
+    let chunk: Uint8Array | undefined = next;
+    while (chunk?.[0] === ChunkKind.state) {
+      importer.write(chunk.subarray(1));
+      this.#nextSequence += 1;
+      chunk = this.#early.get(this.#nextSequence);
+      this.#early.delete(this.#nextSequence);
+    }
+    return chunk;
   }
 
   #recordSuccess(finishMs: number): void {
