@@ -189,8 +189,9 @@ export function applyConfChange({ log, raft, state }: OpenMember, entry: Entry):
   log.setConfState(confState, entry.index);
   state.applier.applyEmpty(entry);
   // The host stops the thread of a removed member when it learns of the removal. If this member restarted with the
-  // previous configuration, it would need the removed member's vote again. Bootstrap entries need no commit.
-  if (applied.requestId !== 0n) state.store.commit();
+  // previous configuration, it would need the removed member's vote again. Bootstrap entries need no commit. On a
+  // full disk the commit waits, and a restart relies on the commit index that the log has stored with the configuration.
+  if (applied.requestId !== 0n) state.store.tryCommit();
   return applied;
 }
 

@@ -136,7 +136,7 @@ export class Defragmentation {
     let environment: ReturnType<Defragmenter['finish']>;
     try {
       environment = defragmenter.finish();
-      log.requireSpace();
+      log.reserveSwitch();
     } catch (error) {
       this.#fail(error);
       return;

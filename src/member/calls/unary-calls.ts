@@ -157,7 +157,7 @@ export class UnaryCalls {
       case Method.MemberRemove:
       case Method.MemberUpdate:
       case Method.MemberPromote:
-        // Every member commits a membership change immediately, and one whose disk is full would have to stop.
+        // The host has to record the change on the same disk.
         if (!this.#context.open.state.store.admits(0)) return EtcdErrorCode.NoSpace;
         return this.#context.membership.open(method, call, payload, nowMs);
       case Method.Lab:

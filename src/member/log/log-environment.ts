@@ -140,12 +140,7 @@ export class LogEnvironment {
     this.#scratch.shrinkTo(SCRATCH_KEEP_BYTES);
   }
 
-  /** Throws `mapFull` or `noSpace` if a commit would. */
-  requireSpace(): void {
-    this.#environment.requireSpace(META_BYTES);
-  }
-
-  /** Like `requireSpace`, and reserves the space for a commit that appends `entries` and removes up to `removals`. */
+  /** Reserves the space for a commit that appends `entries` and removes up to `removals`. Throws `mapFull` or `noSpace`. */
   reserve(entries: readonly Proposal[], removals: number): void {
     this.#environment.reserve(META_BYTES + bytesOf(entries), removals);
   }

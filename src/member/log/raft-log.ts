@@ -104,6 +104,7 @@ export class RaftLog implements LogStorage {
   readonly #environment: LogEnvironment;
   readonly #wal: WriteAheadLog;
   readonly #moveEntriesMax: number;
+  readonly #walReserveBytes: number;
   readonly #scratch = new Scratch(SCRATCH_BYTES);
   readonly #tail: LogTail;
   readonly #freeSpace: FreeSpaceTracker;
@@ -123,6 +124,8 @@ export class RaftLog implements LogStorage {
   #presentFirst: number;
   /** LMDB has no entry from this index on. Entries between movedIndex and here were replaced. */
   #presentEnd: number;
+  /** Whether the next move must be that of a switch to another state, for which space is reserved. */
+  #isSwitchReserved = false;
   #activitySequence = 0;
   #activityMs = 0;
   #state: 'open' | 'failed' | 'closed' = 'open';
@@ -151,6 +154,7 @@ export class RaftLog implements LogStorage {
     this.#wal = wal;
     this.#freeSpace = new FreeSpaceTracker(environment);
     this.#moveEntriesMax = options.moveEntriesMax ?? MOVE_ENTRIES_MAX_DEFAULT;
+    this.#walReserveBytes = Math.min(WAL_RESERVE_BYTES, (options.walFileBytes ?? Number.POSITIVE_INFINITY) / 4);
     this.#hardState = meta.hardState;
     this.#confStates = meta.confStates;
     this.#stateGeneration = meta.stateGeneration;
@@ -251,12 +255,12 @@ export class RaftLog implements LogStorage {
    * Raft does not accept count as lost and are sent again, so a full disk never makes an append fail.
    */
   countAppendable(pending: readonly Proposal[], entries: readonly Proposal[]): number {
-    // That much free space cannot be used up before the append.
-    if (this.#freeSpace.mayGrow) return entries.length;
-    this.writeDeferred();
     const pendingBytes = recordedBytes(pending);
-    if (this.#hasSpaceFor(pending, entries, pendingBytes + recordedBytes(entries))) return entries.length;
-    let bytes = this.#wal.payloadBytesMax - WAL_RESERVE_BYTES - pendingBytes;
+    const totalBytes = pendingBytes + recordedBytes(entries);
+    if (this.#deferredBytes + totalBytes <= this.#walSpaceBytes) return entries.length;
+    this.writeDeferred();
+    if (this.#hasSpaceFor(pending, entries, totalBytes)) return entries.length;
+    let bytes = this.#walSpaceBytes - pendingBytes;
     const end = entries.findIndex(({ data }) => {
       bytes -= loggedEntryBytes(data.length);
       return data.length > 0 && bytes < 0;
@@ -404,13 +408,12 @@ export class RaftLog implements LogStorage {
   }
 
   /**
-   * Switches to a complete, synced copy of the state in `state-<stateGeneration>`. Durable and atomic. Throws
-   * StorageError `mapFull` or `noSpace`, after which nothing has changed, or a fatal error.
+   * Switches to a complete, synced copy of the state in `state-<stateGeneration>`. Durable and atomic. A StorageError is
+   * fatal, so call reserveSwitch() first.
    */
   switchState(stateGeneration: number): void {
     this.#checkUsable();
     assert(stateGeneration !== this.#stateGeneration, 'the state moves to another directory', { stateGeneration });
-    this.requireSpace();
     this.#guard(() => {
       this.#stateGeneration = stateGeneration;
       this.#move(0, 0);
@@ -437,9 +440,15 @@ export class RaftLog implements LogStorage {
     return confStateAt(this.#confStates, appliedIndex);
   }
 
-  /** Throws StorageError `mapFull` or `noSpace` if switchState() would. */
-  requireSpace(): void {
-    this.#environment.requireSpace();
+  /**
+   * Reserves the disk space for a switchState() or installSnapshot() before the next flushIfDue(). Throws StorageError
+   * `mapFull` or `noSpace`, after which the log can still be used.
+   */
+  reserveSwitch(snapshotIndex = this.#tail.movedIndex): void {
+    const garbage = Math.min(this.#presentEnd - this.#presentFirst, REMOVE_ENTRIES_MAX);
+    const replaced = this.#presentEnd - 1 - snapshotIndex;
+    this.#environment.reserve([], Math.max(0, garbage) + Math.max(0, replaced));
+    this.#isSwitchReserved = true;
   }
 
   // Maintenance.
@@ -459,6 +468,7 @@ export class RaftLog implements LogStorage {
    */
   flushIfDue(nowMs: number): boolean {
     this.#checkUsable();
+    this.#isSwitchReserved = false;
     this.#freeSpace.checkIfDue(nowMs);
     if (this.#freeSpace.areMovesBlocked) return false;
     if (this.#activitySequence !== this.#wal.nextSequence) {
@@ -554,14 +564,18 @@ export class RaftLog implements LogStorage {
    * LMDB now if necessary.
    */
   #hasSpaceFor(pending: readonly Proposal[], entries: readonly Proposal[], bytes: number): boolean {
-    const isInFile = () => this.#wal.payloadBytesMax >= bytes + WAL_RESERVE_BYTES;
     const mayMove = () => this.#tail.waiting.length > 0 || this.#wal.waitsForMove;
-    while (!isInFile()) {
-      if (this.#freeSpace.areMovesBlocked) return false;
+    while (bytes > this.#walSpaceBytes) {
+      if (this.#freeSpace.areMovesBlocked || this.#isSwitchReserved) return false;
       if (mayMove()) this.#tryMove(() => this.#moveBatch());
       else return this.#tryMove(() => this.#environment.reserve([...pending, ...entries], this.#garbage));
     }
     return true;
+  }
+
+  /** The bytes of entries that the WAL can take without a move to LMDB, and so without free disk space. */
+  get #walSpaceBytes(): number {
+    return this.#wal.payloadBytesMax - this.#walReserveBytes;
   }
 
   #makeSpace(payloadBytes: number): void {
@@ -642,6 +656,7 @@ export class RaftLog implements LogStorage {
     this.#presentFirst = allGarbageGone ? this.firstIndex() : garbage[garbage.length - 1]! + 1;
     this.#hardStateDirty = false;
     this.#compactionDirty = false;
+    this.#isSwitchReserved = false;
     this.#freeSpace.recordMove();
   }
 

@@ -32,7 +32,7 @@ import type { SyncMode } from '../../runtime/file-sync.js';
 import type { Files } from '../store/files.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
 import { checkStamp, decodeStamp, encodeStamp, STAMP_BYTES, type Stamp } from '../store/stamp.js';
-import { StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { isNoSpaceError, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { Scratch } from './log-codec.js';
 
 export const WAL_RECORDS_START = 8192;
@@ -161,11 +161,18 @@ export class WalFile {
     return this.#capacityBytes;
   }
 
-  /** Extends the file with zeros. Durable on return. */
-  grow(bytes: number): void {
-    fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes);
+  /** Extends the file with zeros. Durable on return. Returns false if the disk is full. */
+  grow(bytes: number): boolean {
+    try {
+      fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes);
+    } catch (error) {
+      if (!isNoSpaceError(error)) throw error;
+      this.#files.truncate(this.#handle, this.#capacityBytes);
+      return false;
+    }
     this.#files.datasync(this.#handle);
     this.#capacityBytes += bytes;
+    return true;
   }
 
   /**

@@ -225,8 +225,7 @@ export class WriteAheadLog {
     const missing = this.#fileBytesMax - other.capacityBytes;
     const isDue = this.fillRatio >= GROW_FROM_RATIO || this.#otherCapacityBytes < this.#rejectedBytes;
     if (missing <= 0 || !isDue) return false;
-    other.grow(Math.min(GROW_BYTES, missing));
-    return true;
+    return other.grow(Math.min(GROW_BYTES, missing));
   }
 
   /** Writes one record, which is durable on return, and returns its sequence. A disk error is fatal. */

@@ -100,6 +100,8 @@ export class Snapshots {
     if (isRemote && (state.store.appliedIndex !== index || state.store.appliedTerm !== term)) {
       throw brokenStream('its applied index differs from the one in the message');
     }
+    // Once Raft has the message, the installation cannot be postponed.
+    open.log.reserveSwitch(index);
     return { message, generation: imported.generation, state };
   }
 

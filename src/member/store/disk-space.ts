@@ -15,6 +15,7 @@
  * The margins cover what six environments and the write-ahead files of three members may write at the same time.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import { isNoSpaceError } from './storage-error.js';
 
 const MEBIBYTE = 2 ** 20;
 const AMPLE_SPACE_BYTES = 1024 * MEBIBYTE;
@@ -25,7 +26,6 @@ const WRITE_AMPLIFICATION = 16;
 const MARGIN_BYTES = 1 * MEBIBYTE;
 /** The increment by which a file is extended. */
 const STEP_BYTES = 128 * 1024;
-const NO_SPACE_CODES = new Set(['ENOSPC', 'EDQUOT']);
 
 /** The free bytes for this process on the disk of a directory. Infinity if the system does not report them. */
 function freeBytes(directory: string): number {
@@ -125,7 +125,7 @@ function writeZeros(handle: number, from: number, to: number): boolean {
     for (let at = from; at < to; ) at += writeSync(handle, zeros, 0, Math.min(zeros.length, to - at), at);
     return true;
   } catch (error) {
-    if (NO_SPACE_CODES.has((error as NodeJS.ErrnoException).code ?? '')) return false;
+    if (isNoSpaceError(error)) return false;
     throw error;
   }
 }
