@@ -333,9 +333,14 @@ export class Applier {
     return this.#background.isRemoving;
   }
 
-  /** Whether a hash is in progress. The records that it covers must not change meanwhile. */
-  get isHashing(): boolean {
-    return this.#background.isHashing;
+  /** Whether a compaction has work left that a defragmentation would not do for it. */
+  get mustCompactFirst(): boolean {
+    return this.#background.isSweeping || (this.isCompactionHeld && this.isRemoving);
+  }
+
+  /** Returns whether a hash in progress covers records that the compaction at `revision` removes. */
+  hasHashBefore(revision: number): boolean {
+    return this.#background.hasHashBefore(revision);
   }
 
   /** Reports that the store was replaced by a copy without the records that compactions up to `revision` remove. */

@@ -165,14 +165,16 @@ export class Defragmentation {
    * be copied.
    */
   #searchRetained(): boolean {
-    const { applier } = this.#open.state;
+    const { applier, store } = this.#open.state;
     const { compactRevision, finishedCompactRevision } = applier.mvcc;
     if (this.#retained === undefined) {
+      // Otherwise a series of runs would starve the compaction. On a full disk it is paused, and the run fails.
+      if (applier.mustCompactFirst && !store.waitsForSpace) return false;
       if (compactRevision <= finishedCompactRevision || applier.isCompactionHeld) return true;
-      // A hash that began before the compaction still needs the records that the compaction removes.
-      if (applier.isHashing) return false;
       this.#retained = new RetainedRevisions(applier.mvcc);
     }
+    // A hash that began before the compaction still needs the records that the compaction removes.
+    if (applier.hasHashBefore(this.#retained.revision)) return false;
     return !this.#retained.search(KEYS_PER_TURN);
   }
 

@@ -1,11 +1,13 @@
 /**
  * Runs compactions and hashes, which read all records, in slices interleaved with the member's other work.
  *
- *   step(recordsMax)   hashes first, in request order; then compactions, in schedule order
+ *   step(recordsMax)   alternates between the oldest hash and the oldest compaction
  *
- * Compactions are paused while a hash runs, because the hash needs a consistent set of records. They are also paused
- * while the store is copied: the copy omits the compacted records, so only the index has to be swept afterwards. A
- * sweep is also needed after the index was restored from a snapshot that predates a compaction.
+ * A compaction waits for the hashes that were requested before it, because they cover records that it removes. A later
+ * hash leaves those records out (hash.ts), so a series of hashes cannot starve a compaction.
+ *
+ * Compactions are paused while the store is copied: the copy omits the compacted records, so only the index has to be
+ * swept afterwards. A sweep is also needed after the index was restored from a snapshot that predates a compaction.
  */
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { CompactionJob } from './compaction.js';
@@ -34,6 +36,8 @@ export interface HashCaller {
 }
 
 interface QueuedHash {
+  /** The compact revision when the hash was requested. */
+  readonly compactRevision: number;
   readonly caller: HashCaller | undefined;
   /** Runs a slice. Returns true after the last one, when the result is delivered. */
   step(recordsMax: number): boolean;
@@ -45,6 +49,8 @@ export class Background {
   #sweep: IndexSweep | undefined;
   readonly #hashes: QueuedHash[] = [];
   readonly #cache = new HashCache();
+  /** Whether a hash has the next slice if a compaction can run too. */
+  #isHashNext = true;
   /** Compactions above this revision remove nothing yet, because a checkpoint needs their records. */
   heldAbove = Number.POSITIVE_INFINITY;
 
@@ -62,7 +68,7 @@ export class Background {
 
   /** Whether step() has something to do. */
   get busy(): boolean {
-    return this.isHashing || this.#sweep !== undefined || this.isRemoving;
+    return this.isHashing || this.isSweeping || this.isRemoving;
   }
 
   /** Whether a compaction removes records in the next steps. */
@@ -74,6 +80,16 @@ export class Background {
   /** Whether a hash is in progress. */
   get isHashing(): boolean {
     return this.#hashes.length > 0;
+  }
+
+  /** Whether the index still lists records that are gone. */
+  get isSweeping(): boolean {
+    return this.#sweep !== undefined;
+  }
+
+  /** Returns whether a hash in progress covers records that the compaction at `revision` removes. */
+  hasHashBefore(revision: number): boolean {
+    return (this.#hashes[0]?.compactRevision ?? revision) < revision;
   }
 
   /** Reports that the store was replaced by a copy without the records that compactions up to `revision` remove. */
@@ -132,7 +148,7 @@ export class Background {
       done(result);
       return true;
     };
-    this.#hashes.push({ caller, step });
+    this.#hashes.push({ compactRevision: this.#mvcc.compactRevision, caller, step });
   }
 
   /**
@@ -142,23 +158,26 @@ export class Background {
   step(recordsMax: number, compacts = true): boolean {
     while (this.#hashes[0]?.caller?.closed) this.#hashes.shift();
     const queued = this.#hashes[0];
-    if (queued !== undefined) {
+    const mayCompact =
+      compacts && (this.isSweeping || (this.isRemoving && !this.hasHashBefore(this.#compactions[0]!.job.revision)));
+    if (queued !== undefined && (this.#isHashNext || !mayCompact)) {
+      this.#isHashNext = false;
       if (queued.step(recordsMax)) this.#hashes.shift();
       return this.busy;
     }
-    if (!compacts) return false;
-    if (this.#sweep !== undefined) {
-      if (this.#sweep.step(recordsMax)) this.#sweep = undefined;
-      return this.busy;
-    }
-    const scheduled = this.#compactions[0];
-    if (scheduled === undefined || !this.isRemoving) return false;
-    const hash = scheduled.job.step(recordsMax);
-    if (hash !== undefined) {
-      this.#compactions.shift();
-      if (scheduled.hashCounts) this.#cache.add(hash);
-      if (this.#mvcc.needsSweep) this.#sweep = new IndexSweep(this.#mvcc, hash.revision);
-    }
+    if (!mayCompact) return false;
+    this.#isHashNext = true;
+    if (this.#sweep === undefined) this.#stepCompaction(recordsMax);
+    else if (this.#sweep.step(recordsMax)) this.#sweep = undefined;
     return this.busy;
+  }
+
+  #stepCompaction(recordsMax: number): void {
+    const { job, hashCounts } = this.#compactions[0]!;
+    const hash = job.step(recordsMax);
+    if (hash === undefined) return;
+    this.#compactions.shift();
+    if (hashCounts) this.#cache.add(hash);
+    if (this.#mvcc.needsSweep) this.#sweep = new IndexSweep(this.#mvcc, hash.revision);
   }
 }

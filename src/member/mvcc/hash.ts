@@ -51,7 +51,7 @@ export class RecordHasher {
 
 /**
  * A HashKV that is computed a slice at a time. Writes may continue, because their revisions are above R. Compactions
- * must not remove records until it is done.
+ * above C must not remove records until it is done.
  */
 export class HashJob {
   readonly #mvcc: Mvcc;

@@ -43,6 +43,7 @@ export interface DefragmenterOptions {
   readonly mapSizeBytes: number;
   /** Undefined if every record is copied. */
   readonly retained?: CopiedRecords | undefined;
+  readonly sliceBytes?: number | undefined;
 }
 
 /** The size of a slice. The member's other work waits for one or two slices, about 2 ms each. */
@@ -69,6 +70,8 @@ export class Defragmenter {
   #touched: Uint8Array[] = [];
   /** Number of copied records up to `retained.revision`. */
   #retainedCopied = 0;
+  /** StateStore.writtenBytes at the last slice. */
+  #writtenBytes: number;
   #state: 'open' | 'finished' | 'abandoned' = 'open';
 
   /**
@@ -78,6 +81,7 @@ export class Defragmenter {
   constructor(store: StateStore, options: DefragmenterOptions) {
     this.generation = options.generation;
     this.#store = store;
+    this.#writtenBytes = store.writtenBytes;
     this.#options = options;
     const { disk, mapSizeBytes } = options;
     this.#files = disk.files;
@@ -110,11 +114,14 @@ export class Defragmenter {
     for (const key of this.#touched.splice(0)) {
       if (compareBytes(key, this.#position) <= 0) add(key, this.#store.readTree(key));
     }
-    const { retained } = this.#options;
+    const { retained, sliceBytes: baseBytes = SLICE_BYTES } = this.#options;
+    // The slice grows with the changes since the last one, so that the copy catches up under any load.
+    const sliceBytes = bytes + baseBytes + this.#store.writtenBytes - this.#writtenBytes;
+    this.#writtenBytes = this.#store.writtenBytes;
     for (let seeks = true; seeks; ) {
       seeks = false;
       this.#store.scanTree(this.#position, (key, value) => {
-        if (bytes >= SLICE_BYTES) return false;
+        if (bytes >= sliceBytes) return false;
         this.#position = key;
         if (retained === undefined || key[0]! < RECORD_PREFIX || mainOf(key) > retained.revision) {
           add(key, value.slice());
@@ -134,7 +141,7 @@ export class Defragmenter {
       });
     }
     if (changes.length > 0) this.#commit(changes, bytes);
-    return bytes >= SLICE_BYTES;
+    return bytes >= sliceBytes;
   }
 
   /**

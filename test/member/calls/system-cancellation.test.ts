@@ -107,7 +107,7 @@ class Fixture {
     return {
       files: readdirSync(join(this.directory, 'member')).map(name => name.replace(/^state-\d+$/, 'state')),
       views: store.heldViews,
-      isHashing: applier.isHashing,
+      isHashing: applier.hasHashBefore(Number.POSITIVE_INFINITY),
       isCompacted: applier.mvcc.finishedCompactRevision === applier.mvcc.compactRevision,
       defragmentations: this.#metrics.get(Scalar.defragmentationsInflight),
       isSettled: this.member.isSettled(),
@@ -164,7 +164,7 @@ test('canceled hashes are dropped in one turn, and do not affect other hashes', 
   fixture.turn();
   for (const id of canceled) fixture.cancel(id);
   fixture.turn();
-  assert.equal(fixture.member.state.applier.isHashing, false);
+  assert.equal(fixture.member.state.applier.hasHashBefore(Number.POSITIVE_INFINITY), false);
   const ids = openHashes();
   fixture.turn();
   for (const id of ids.slice(0, 2)) fixture.cancel(id);
