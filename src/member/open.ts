@@ -68,6 +68,10 @@ export interface MemberLimits
   readonly standbyLagMs?: number;
   readonly groupCommitDelayMs?: number;
   readonly deferMs?: number;
+  readonly backgroundRecordsPerTurn?: number;
+  readonly outputBytesPerTurn?: number;
+  readonly defragmentationSliceBytes?: number;
+  readonly snapshotFrameBytes?: number;
 }
 
 export interface OpenMember {
@@ -302,12 +306,13 @@ export function createDefragmenter(open: OpenMember, retained?: CopiedRecords): 
     stamp: open.stamp,
     mapSizeBytes: mapSizeBytes(open.boot),
     retained,
+    sliceBytes: open.limits.defragmentationSliceBytes,
   });
 }
 
 /** Commits the state and exports it for another member, with its index, term and configuration. */
 export function exportState(open: OpenMember): { exporter: StateExporter; metadata: SnapshotMetadata } {
-  const exporter = StateExporter.start(open.state.store);
+  const exporter = StateExporter.start(open.state.store, open.limits.snapshotFrameBytes);
   return { exporter, metadata: open.log.metadataAt(exporter.appliedIndex) };
 }
 

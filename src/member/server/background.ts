@@ -11,9 +11,10 @@ import type { Snapshots } from './snapshots.js';
 import { StorageMaintenance } from './storage-maintenance.js';
 
 /** Maximum number of records that a compaction, a hash or an unsynced watcher processes in one turn. */
-export const BACKGROUND_RECORDS_PER_TURN = 1_000;
+const BACKGROUND_RECORDS_PER_TURN = 1_000;
 
 export class BackgroundTasks {
+  readonly recordsPerTurn: number;
   readonly #services: Services;
   readonly #leadership: Leadership;
   readonly #snapshots: Snapshots;
@@ -24,6 +25,7 @@ export class BackgroundTasks {
   #hasAnnouncedReady = false;
 
   constructor(services: Services, leadership: Leadership, snapshots: Snapshots) {
+    this.recordsPerTurn = services.open.limits.backgroundRecordsPerTurn ?? BACKGROUND_RECORDS_PER_TURN;
     this.#services = services;
     this.#leadership = leadership;
     this.#snapshots = snapshots;
@@ -66,7 +68,7 @@ export class BackgroundTasks {
     scheduler.countBackgroundTurn();
     this.#snapshots.advance(nowMs);
     // Compactions pause during a defragmentation, which omits the records that they would remove.
-    let more = unaryCalls.background(BACKGROUND_RECORDS_PER_TURN, !periodicTasks.defragmentation.isRunning, nowMs);
+    let more = unaryCalls.background(this.recordsPerTurn, !periodicTasks.defragmentation.isRunning, nowMs);
     maintenance.turn(nowMs);
     more = periodicTasks.turn(nowMs, lab.nowMs) || more;
     more = lab.turn() || more;

@@ -37,7 +37,7 @@ export class CommittedEntries {
 
   /** Whether the entries of this turn have produced as much as a turn may. */
   get isTurnFull(): boolean {
-    return this.#outputBytes >= OUTPUT_PER_TURN;
+    return this.#outputBytes >= (this.#open.limits.outputBytesPerTurn ?? OUTPUT_PER_TURN);
   }
 
   beginTurn(): void {

@@ -33,7 +33,7 @@ import { PeerRequest } from '../pending/peer-calls.js';
 import { type Message, MessageType } from '../raft/types.js';
 import type { Disk } from '../store/disk.js';
 import { WEIGHT_PER_TURN } from '../turn-limits.js';
-import { BACKGROUND_RECORDS_PER_TURN, BackgroundTasks } from './background.js';
+import { BackgroundTasks } from './background.js';
 import { CommittedEntries } from './committed.js';
 import { checkReadable, lastEntries, lastRevisions } from './inspection.js';
 import { Leadership } from './leadership.js';
@@ -151,7 +151,7 @@ export class Member implements LoopMember, PeerHandler {
     this.metrics.published();
     peers.flush(ticked);
     this.#batcher.standby.wakeIfDue(nowMs);
-    const more = hasClients && watches.step(nowMs, BACKGROUND_RECORDS_PER_TURN);
+    const more = hasClients && watches.step(nowMs, this.#background.recordsPerTurn);
     host.flush();
     this.#batcher.flushIfDue(nowMs);
     return more;

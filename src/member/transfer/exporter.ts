@@ -20,6 +20,7 @@ export class StateExporter {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly #view: View;
+  readonly #frameBytes: number;
   #state: 'data' | 'end' | 'over' = 'data';
   #sequence = 0;
   #tuples = 0;
@@ -30,27 +31,28 @@ export class StateExporter {
   #rest: Uint8Array = NO_BYTES;
   #closed = false;
 
-  private constructor(store: StateStore) {
+  private constructor(store: StateStore, frameBytes: number) {
+    this.#frameBytes = frameBytes;
     this.appliedIndex = store.appliedIndex;
     this.appliedTerm = store.appliedTerm;
     this.#view = store.holdView();
   }
 
   /** Commits the store and opens a view of it. Throws StorageError as commit() does. */
-  static start(store: StateStore): StateExporter {
+  static start(store: StateStore, frameBytes = FRAME_BYTES_MAX): StateExporter {
     store.commit();
-    return new StateExporter(store);
+    return new StateExporter(store, frameBytes);
   }
 
   /**
-   * Returns the next frame, or undefined after the last one. Reads at most one frame of data. The frame may be `buffer`,
-   * which must have FRAME_BYTES_MAX bytes.
+   * Returns the next frame, or undefined after the last one. Reads at most one frame of data. The frame may be a view of
+   * `buffer`, which must have FRAME_BYTES_MAX bytes.
    */
   next(buffer?: Uint8Array): Uint8Array | undefined {
     assert(!this.#closed, 'state exporter used after close');
     if (this.#state === 'over') return undefined;
     if (this.#state === 'data') {
-      const payload = this.#fill(buffer ?? new Uint8Array(FRAME_BYTES_MAX));
+      const payload = this.#fill(buffer?.subarray(0, this.#frameBytes) ?? new Uint8Array(this.#frameBytes));
       if (payload !== undefined) return payload;
     }
     this.#state = 'over';
@@ -70,7 +72,7 @@ export class StateExporter {
     let used = this.#take(frame, FRAME_HEADER_BYTES, this.#rest);
     // The scan includes the last key of the previous frame, which is skipped. Keys ascend.
     let previous = this.#lastKey;
-    if (used < FRAME_BYTES_MAX) {
+    if (used < frame.length) {
       this.#view.scan(previous, END_KEY, (key, value) => {
         if (previous.length > 0 && compareBytes(key, previous) <= 0) return true;
         previous = NO_BYTES;
@@ -78,7 +80,7 @@ export class StateExporter {
         this.#lastKey = key;
         this.#tuples += 1;
         const end = used + TUPLE_HEADER_BYTES + key.length + value.length;
-        if (end <= FRAME_BYTES_MAX) {
+        if (end <= frame.length) {
           writeTuple(frame, used, key, value);
           used = end;
         } else {
@@ -86,13 +88,13 @@ export class StateExporter {
           writeTuple(tuple, 0, key, value);
           used = this.#take(frame, used, tuple);
         }
-        return used < FRAME_BYTES_MAX;
+        return used < frame.length;
       });
     }
     if (used === FRAME_HEADER_BYTES) return undefined;
     const payload = frame.subarray(FRAME_HEADER_BYTES, used);
     assert(payload.length <= PAYLOAD_BYTES_MAX, 'frame is too long');
-    const whole = used === FRAME_BYTES_MAX ? frame : frame.slice(0, used);
+    const whole = used === frame.length ? frame : frame.slice(0, used);
     sealFrame(whole, this.#sequence, FrameKind.Data);
     this.#checksum = streamChecksum(whole, this.#checksum);
     this.#sequence += 1;
@@ -101,7 +103,7 @@ export class StateExporter {
 
   /** Copies what fits and keeps the rest for the next frame. Returns the new end of the frame. */
   #take(frame: Uint8Array, used: number, bytes: Uint8Array): number {
-    const fitting = Math.min(bytes.length, FRAME_BYTES_MAX - used);
+    const fitting = Math.min(bytes.length, frame.length - used);
     frame.set(bytes.subarray(0, fitting), used);
     this.#rest = bytes.subarray(fitting);
     return used + fitting;
