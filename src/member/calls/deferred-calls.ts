@@ -1,18 +1,10 @@
 /**
- * Calls whose token is newer than this member's state. They are deferred until this member has applied the login that
- * issued the token.
- *
- *     log in at one member ─> token `prefix.index` ─> call a member that lags behind ─> wait ─> resume
- *
- * A token contains the log index of its login, so the member knows what to wait for. If that index is not applied in
- * time, the call resumes and is rejected because the token is unknown. Any client can forge such a token, so the memory
- * of deferred calls is bounded.
+ * Calls that wait before they are opened, because this member's state is too old to authorize them (inbox.ts). Their
+ * clients are not authenticated yet, so the memory of deferred calls is bounded.
  *
  * Invariant: while a call is deferred, a DeferredCall is its handler. It buffers what the client sends and later
  * replays it in order.
  */
-import type { Principal } from '../../transport/principal.js';
-import { parseLoginIndex } from '../auth/simple-tokens.js';
 import type { CallHandler, OpenCall } from '../pending/open-calls.js';
 
 /** Total memory that deferred calls may use: as much as the host buffers for a member with a full ring. */
@@ -23,17 +15,15 @@ const RECORD_OVERHEAD_BYTES = 128;
 class DeferredCall implements CallHandler {
   readonly #owner: DeferredCalls;
   readonly #call: OpenCall;
-  readonly index: number;
-  readonly sinceMs: number;
+  readonly mustWait: () => boolean;
   /** The buffered actions in order: first opening the call, then everything that the client sent afterward. */
   readonly #steps: ((nowMs: number) => void)[] = [];
   bytes = 0;
 
-  constructor(owner: DeferredCalls, call: OpenCall, index: number, sinceMs: number) {
+  constructor(owner: DeferredCalls, call: OpenCall, mustWait: () => boolean) {
     this.#owner = owner;
     this.#call = call;
-    this.index = index;
-    this.sinceMs = sinceMs;
+    this.mustWait = mustWait;
   }
 
   /** Buffers a step. `payloadBytes` is the memory that it retains. */
@@ -82,30 +72,28 @@ export class DeferredCalls {
     return this.#waiting.size;
   }
 
-  /** Whether the principal's login has an index above `appliedIndex` and there is memory left to wait for it. */
-  mustWait(principal: Principal | undefined, appliedIndex: number): boolean {
-    if (principal?.kind !== 'token' || this.#bytes >= DEFERRED_BYTES_MAX) return false;
-    return (parseLoginIndex(principal.text) ?? 0) > appliedIndex;
+  /** Whether there is memory left for another call. */
+  get hasSpace(): boolean {
+    return this.#bytes < DEFERRED_BYTES_MAX;
   }
 
-  /** Adds a new call. `open` opens it later and holds `requestBytes` of memory until then. */
-  add(call: OpenCall, requestBytes: number, nowMs: number, open: () => void): void {
-    const deferred = new DeferredCall(this, call, parseLoginIndex(call.principal?.text ?? '') ?? 0, nowMs);
+  /** Adds a new call. `open` opens it once `mustWait` returns false, and holds `requestBytes` of memory until then. */
+  add(call: OpenCall, requestBytes: number, mustWait: () => boolean, open: () => void): void {
+    const deferred = new DeferredCall(this, call, mustWait);
     this.#waiting.add(deferred);
     call.handler = deferred;
     deferred.buffer(requestBytes, open);
   }
 
-  /**
-   * Called after entries were applied. Opens the calls whose login is applied, and those that have waited for
-   * `timeoutMs`.
-   */
-  applied(appliedIndex: number, nowMs: number, timeoutMs: number): void {
+  /** Opens the calls that no longer have to wait. Returns whether there were any. */
+  resume(nowMs: number): boolean {
+    const { size } = this;
     for (const deferred of this.#waiting) {
-      if (deferred.index > appliedIndex && nowMs - deferred.sinceMs < timeoutMs) continue;
+      if (deferred.mustWait()) continue;
       this.remove(deferred);
       deferred.resume(nowMs);
     }
+    return this.size < size;
   }
 
   /** Removes a call. Outside this class, used only by DeferredCall. */

@@ -3,7 +3,7 @@
  * point: at the start of each turn it reads the host's records from the ring and dispatches them.
  *
  *     record ─┬─ Open ─> identify ─┬─> learner and leader checks ─> Streams | UnaryCalls
- *             │                    `─ login not applied here yet ─> deferred (deferred-calls.ts)
+ *             │                    `─ state too old to authorize it ─> deferred (deferred-calls.ts)
  *             ├─ Message, HalfClose, Credit ─> the handler of the open call
  *             ├─ Cancel ─> closes the call
  *             └─ Control ─> a member's thread has exited; pause or resume the reads of a client
@@ -22,11 +22,13 @@ import {
 import { decodePrincipal, type Principal, principalBytes, SERVER_PRINCIPAL } from '../../transport/principal.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
+import { parseLoginIndex } from '../auth/simple-tokens.js';
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { OpenCall, OpenCalls } from '../pending/open-calls.js';
 import { DeferredCalls } from './deferred-calls.js';
 import type { Principals } from './principals.js';
+import type { StartupBarrier } from './startup-barrier.js';
 import type { Streams } from './streams.js';
 import { isServedByLearner, type UnaryCalls } from './unary-calls.js';
 
@@ -37,6 +39,8 @@ interface HostInboxContext {
   readonly principals: Principals;
   readonly unaryCalls: UnaryCalls;
   readonly streams: Streams;
+  readonly barrier: StartupBarrier;
+  readonly requestTimeoutMs: number;
   readonly isLearner: () => boolean;
   /** Whether there is a leader, for clients that require one. */
   readonly hasLeader: () => boolean;
@@ -61,13 +65,13 @@ export class HostInbox {
     return this.#context.host.drain(this.#onRecord);
   }
 
-  /**
-   * Called after entries were applied. Opens the calls that waited for a login, and those that have waited for
-   * `timeoutMs`.
-   */
-  applied(timeoutMs: number): void {
-    if (this.#deferred.size === 0) return;
-    this.#deferred.applied(this.#context.open.state.store.appliedIndex, this.#nowMs, timeoutMs);
+  /** Called after entries were applied. Opens the deferred calls whose wait is over, and returns whether there were any. */
+  resumeDeferred(nowMs: number): boolean {
+    if (this.#deferred.size === 0) return false;
+    this.#nowMs = nowMs;
+    const hasResumed = this.#deferred.resume(nowMs);
+    if (hasResumed) this.#context.onNonKeyRecord();
+    return hasResumed;
   }
 
   readonly #onRecord = (kind: number, aux: number, id: number, payload: Uint8Array, flags: number): void => {
@@ -100,31 +104,41 @@ export class HostInbox {
   }
 
   #identify(aux: number, id: number, payload: Uint8Array, flags: number): void {
-    const { principals, open, openCalls } = this.#context;
-    const source = sourceOf(aux);
-    if ((flags & FLAG_PRINCIPAL) === 0 || (flags & FLAG_INTERNAL) !== 0) {
-      const principal = (flags & FLAG_INTERNAL) === 0 ? undefined : SERVER_PRINCIPAL;
-      this.#open(openCalls.open(id, principal, source, this.#nowMs), methodOf(aux), payload, flags);
-      return;
-    }
-    const principal = decodePrincipal(payload);
-    const call = openCalls.open(id, principal, source, this.#nowMs);
-    const request = payload.subarray(principalBytes(payload));
-    if (principals.enabled && this.#deferred.mustWait(principal, open.state.store.appliedIndex)) {
-      const copy = Buffer.from(request);
-      this.#deferred.add(call, copy.length, this.#nowMs, () => this.#open(call, methodOf(aux), copy, flags));
-    } else {
-      this.#open(call, methodOf(aux), request, flags);
-    }
+    const hasPrincipal = (flags & (FLAG_PRINCIPAL | FLAG_INTERNAL)) === FLAG_PRINCIPAL;
+    const implicitPrincipal = (flags & FLAG_INTERNAL) === 0 ? undefined : SERVER_PRINCIPAL;
+    const principal = hasPrincipal ? decodePrincipal(payload) : implicitPrincipal;
+    const call = this.#context.openCalls.open(id, principal, sourceOf(aux), this.#nowMs);
+    const request = hasPrincipal ? payload.subarray(principalBytes(payload)) : payload;
+    const method = methodOf(aux);
+    if (this.#mustWait(call, method, flags) && this.#deferred.hasSpace) this.#defer(call, method, request, flags);
+    else this.#open(call, method, request, flags);
+  }
+
+  #defer(call: OpenCall, method: number, request: Uint8Array, flags: number): void {
+    const copy = Buffer.from(request);
+    const mustWait = (): boolean => this.#mustWait(call, method, flags);
+    this.#deferred.add(call, copy.length, mustWait, () => this.#open(call, method, copy, flags));
+  }
+
+  #mustWait({ principal, startedMs }: OpenCall, method: number, flags: number): boolean {
+    const { barrier, principals, open, requestTimeoutMs } = this.#context;
+    // As in etcd, a login waits without a timeout. etcd's client would end its watches after a failed one.
+    if (principal === SERVER_PRINCIPAL) return method === Method.AuthPassword && !barrier.hasJoinedQuorum;
+    if (this.#nowMs - startedMs >= requestTimeoutMs) return false;
+    if (!barrier.mayAuthorize) return (flags & FLAG_REQUIRE_LEADER) === 0 || this.#context.hasLeader();
+    // A simple token contains the log index of its login, which a lagging member may not have applied yet.
+    if (principal?.kind !== 'token' || !principals.enabled) return false;
+    return (parseLoginIndex(principal.text) ?? 0) > open.state.store.appliedIndex;
   }
 
   #open(call: OpenCall, method: number, payload: Uint8Array, flags: number): void {
-    const { unaryCalls, streams } = this.#context;
+    const { unaryCalls, streams, barrier } = this.#context;
     const requiresLeader = (flags & FLAG_REQUIRE_LEADER) !== 0;
     const isUnary = (flags & FLAG_END) !== 0;
     if (this.#isRejectedByLearner(call.principal, method, isUnary ? payload : undefined)) {
       call.end(EtcdErrorCode.NotSupportedForLearner);
     } else if (requiresLeader && !this.#context.hasLeader()) call.end(EtcdErrorCode.NoLeader);
+    else if (!barrier.mayAuthorize && call.principal !== SERVER_PRINCIPAL) call.end(EtcdErrorCode.Timeout);
     else if (isUnary) unaryCalls.open(method, call, payload, this.#nowMs);
     else streams.open(method, call, requiresLeader);
   }

@@ -11,7 +11,7 @@ import type { Snapshots } from './snapshots.js';
 import { StorageMaintenance } from './storage-maintenance.js';
 
 /** Maximum number of records that a compaction, a hash or an unsynced watcher processes in one turn. */
-const BACKGROUND_RECORDS_PER_TURN = 1_000;
+export const BACKGROUND_RECORDS_PER_TURN = 1_000;
 
 export class BackgroundTasks {
   readonly recordsPerTurn: number;

@@ -7,6 +7,7 @@ import { decode, encode, type Message, type MessageInput } from '../../wire/sche
 import { type AlarmMember, AlarmType, alarmName } from '../apply/alarms.js';
 import { isAuthField } from '../apply/auth-requests.js';
 import type { Reply } from '../apply/reply.js';
+import { mayChangeAuth } from '../calls/startup-barrier.js';
 import { confChangeFields, memberMessage } from '../membership/members.js';
 import { applyConfChange, holdCompactions, type OpenMember, rollBackState } from '../open.js';
 import type { Proposal } from '../pending/proposals.js';
@@ -75,7 +76,7 @@ export class CommittedEntries {
 
   /** Publishes everything that the host reads of the applied state. */
   publishState(): void {
-    publishApplied(this.#services.status, this.#open, this.#services.host);
+    publishApplied(this.#services);
     this.#publishMembers();
   }
 
@@ -139,8 +140,10 @@ export class CommittedEntries {
   #applyOther(entry: Entry, request: InternalRequest, proposal: Proposal | undefined): Reply | undefined {
     const { field, bodyStart, bodyEnd } = request;
     const { applier } = this.#open.state;
-    const { scheduler, publisher, status, host, principals, watches } = this.#services;
+    const { scheduler, publisher, host, principals, watches } = this.#services;
     scheduler.scheduleBackground();
+    // A follower outside the quorum applies entries before it writes them, but a restart must find this one (A1).
+    if (mayChangeAuth(entry.data, request)) this.#open.log.writeDeferred();
     if (field === InternalField.Lab) {
       applier.applyEmpty(entry);
       const outcome = this.#applyCheckpoint(decode('kvorumpb.LabRequest', entry.data, bodyStart, bodyEnd));
@@ -158,8 +161,8 @@ export class CommittedEntries {
     if (alarmsBefore !== undefined) this.#logAlarmChange(alarmsBefore, applier.alarms());
     publisher.applied(field, proposal !== undefined);
     const isPublic = field === InternalField.Alarm || field === InternalField.ClusterVersionSet || isAuthField(field);
-    if (isPublic) publishApplied(status, this.#open, host);
-    if (field === InternalField.ClusterMemberAttrSet) this.#publishMembers();
+    if (isPublic) publishApplied(this.#services);
+    if (field === InternalField.ClusterMemberAttrSet) this.publishState();
     if (isAuthField(field) && principals.changed()) watches.permissionsChanged();
     return reply;
   }

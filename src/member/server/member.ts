@@ -137,13 +137,11 @@ export class Member implements LoopMember, PeerHandler {
     return more;
   }
 
-  /** Serves reads, sends responses and peer messages, and delivers watch events. Returns whether events are left. */
+  /** Serves reads, sends responses and peer messages, and delivers watch events. Returns whether work is left. */
   #respond(nowMs: number, ticked: boolean, hasClients: boolean): boolean {
-    const { inbox, keyReads, scheduler, status, host, peers, watches, requestTimeoutMs } = this.#services;
-    if (hasClients) {
-      inbox.applied(requestTimeoutMs);
-      keyReads.turn();
-    }
+    const { inbox, keyReads, scheduler, status, host, peers, watches } = this.#services;
+    const hasResumed = hasClients && inbox.resumeDeferred(nowMs);
+    if (hasClients) keyReads.turn();
     if (scheduler.runsBackground) publishRaft(status, this.#open, peers);
     this.metrics.publish(this.#services);
     // Responses are sent before watch events and background tasks, which may take milliseconds.
@@ -154,7 +152,7 @@ export class Member implements LoopMember, PeerHandler {
     const more = hasClients && watches.step(nowMs, this.#background.recordsPerTurn);
     host.flush();
     this.#batcher.flushIfDue(nowMs);
-    return more;
+    return more || hasResumed;
   }
 
   /** Returns how long the thread may sleep, in milliseconds. */
@@ -283,8 +281,9 @@ export class Member implements LoopMember, PeerHandler {
     return this.#services.watches.slowest(limit);
   }
 
-  readable(principal: Uint8Array | undefined, spans: readonly KeySpan[]): ReadableSpans {
-    return checkReadable(this.#services.principals, principal, spans);
+  readable(principal: Uint8Array | undefined, spans: readonly KeySpan[]): ReadableSpans | undefined {
+    const { barrier, principals } = this.#services;
+    return barrier.mayAuthorize ? checkReadable(principals, principal, spans) : undefined;
   }
 
   /** The replicated state, for the simulator's checks. */

@@ -12,6 +12,7 @@ import { LeaseCalls } from '../calls/lease.js';
 import { Maintenance } from '../calls/maintenance.js';
 import { MembershipCalls } from '../calls/membership.js';
 import { Principals } from '../calls/principals.js';
+import { StartupBarrier } from '../calls/startup-barrier.js';
 import { Streams } from '../calls/streams.js';
 import { UnaryCalls } from '../calls/unary-calls.js';
 import { HostLink } from '../host-link.js';
@@ -83,7 +84,17 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   const lab = new LabCalls({ ...shared, leases, periodicTasks, indexSnapshots });
   const unaryCalls = new UnaryCalls({ ...shared, lab, settings: boot.settings, leases, membership, maintenance });
   const onNonKeyRecord = (): void => scheduler.scheduleBackground();
-  const inbox = new HostInbox({ ...shared, unaryCalls, streams, isLearner, hasLeader, peerGone, onNonKeyRecord });
+  const barrier = new StartupBarrier(open, publisher);
+  const inbox = new HostInbox({
+    ...shared,
+    barrier,
+    unaryCalls,
+    streams,
+    isLearner,
+    hasLeader,
+    peerGone,
+    onNonKeyRecord,
+  });
   return {
     ...shared,
     status: new StatusCells(boot.cells),
@@ -103,5 +114,6 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
     lab,
     unaryCalls,
     inbox,
+    barrier,
   };
 }

@@ -4,11 +4,11 @@
 import { alarmBit, Cell, type StatusCells } from '../../transport/control.js';
 import type { LogSummary, Run } from '../../transport/log-summary.js';
 import { AlarmType } from '../apply/alarms.js';
-import type { HostLink } from '../host-link.js';
 import { HELD_COMPACTION_ADVICE } from '../lab/checkpoints.js';
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import type { LogStorage } from '../raft/types.js';
+import type { Services } from './services.js';
 
 /** Called at the end of every turn. */
 export function publishRaft(cells: StatusCells, { raft }: OpenMember, peers: PeerLinks): void {
@@ -19,12 +19,14 @@ export function publishRaft(cells: StatusCells, { raft }: OpenMember, peers: Pee
 }
 
 /** Publishes what only changes with certain requests, or when the state is replaced. */
-export function publishApplied(cells: StatusCells, { state, cells: metrics }: OpenMember, host: HostLink): void {
+export function publishApplied({ status: cells, open, host, barrier }: Services): void {
+  const { state, cells: metrics } = open;
   const { applier, members, checkpoints } = state;
   host.restores(checkpoints.restores);
   const [major = 0, minor = 0] = (members.clusterVersion ?? '').split('.').map(Number);
   cells.set(Cell.clusterVersion, major * 1000 + minor);
-  cells.set(Cell.authEnabled, applier.auth.enabled ? 1 : 0);
+  // The cell outlives a restart, and the lab shows keys without a login while it is 0.
+  if (applier.auth.enabled || barrier.mayAuthorize) cells.set(Cell.authEnabled, applier.auth.enabled ? 1 : 0);
   metrics.setAlarms(applier.alarms());
   const types = applier.alarmTypes();
   const alarms = types.reduce((mask, type) => mask | alarmBit(type), 0);
