@@ -53,6 +53,16 @@ export async function exportMember(task: ExportTask): Promise<TaskOutcome<Export
   return await StoreGate.ofThisThread().inside(() => save(task));
 }
 
+export async function prepareMigration(task: StoredMember): Promise<TaskOutcome<string | undefined>> {
+  const { prepareMigration: prepare } = await import('../src/tasks/migrate-member.js');
+  return await StoreGate.ofThisThread().inside(async () => prepare(task));
+}
+
+export async function commitMigration(task: StoredMember): Promise<TaskOutcome<undefined>> {
+  const { commitMigration: commit } = await import('../src/tasks/migrate-member.js');
+  return await StoreGate.ofThisThread().inside(async () => commit(task));
+}
+
 export async function issueCertificates(task: CertificateTask): Promise<TaskOutcome<IssuedCertificates>> {
   return { value: await (await import('../src/tasks/certificates.js')).issueCertificates(task) };
 }

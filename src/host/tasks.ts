@@ -42,6 +42,8 @@ interface Tasks {
   readonly rebuildMembers: readonly [RebuildTask, undefined];
   readonly verifyMember: readonly [StoredMember, string | undefined];
   readonly exportMember: readonly [ExportTask, ExportedMember | DamagedMember];
+  readonly prepareMigration: readonly [StoredMember, string | undefined];
+  readonly commitMigration: readonly [StoredMember, undefined];
 }
 
 const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
@@ -52,6 +54,8 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
   rebuildMembers: 'KVORUM_FILE_ACCESS',
   verifyMember: 'KVORUM_NO_SPACE',
   exportMember: 'KVORUM_SNAPSHOT_FAILED',
+  prepareMigration: 'KVORUM_FILE_ACCESS',
+  commitMigration: 'KVORUM_FILE_ACCESS',
 };
 
 /** The jobs that open a store. */
@@ -61,6 +65,8 @@ const STORE_JOBS: readonly (keyof Tasks)[] = [
   'rebuildMembers',
   'verifyMember',
   'exportMember',
+  'prepareMigration',
+  'commitMigration',
 ];
 
 let pool: Promise<Piscina> | undefined;

@@ -15,7 +15,8 @@ import { stateDirectory } from './store/state-directory.js';
 import { StateStore } from './store/state-store.js';
 import { TABLES } from './store/tables.js';
 
-const COMMIT_BYTES_MAX = 16 << 20;
+/** A commit needs twice its size of free space, which must fit into the margin of host/data/migration-space.ts. */
+const COMMIT_BYTES_MAX = 2 << 20;
 
 /** Writes the member's files in `from` to `to`, as a Migration does. */
 export function migrateToFormat2(disk: Disk, from: string, to: string, oldStamp: Stamp): void {

@@ -5,8 +5,8 @@
  *     m1/  --migration-->  m1/unfinished/  --rename-->  m1/format-2/  -->  the older files in m1/ are removed
  *
  * The rename is the commit point. After a kill before it, the next start finds the old files complete and starts over.
- * After it the new files are complete, and the next start removes the old ones. Both exist for a while, so the host
- * first checks that the disk has enough free space for both (host/data/migration-space.ts).
+ * After it the new files are complete, and the next start removes the old ones. Before a start, the host prepares the
+ * new files of all its members, and renames them only if that has succeeded (host/data/migration.ts).
  *
  * For a new format, raise FORMAT_VERSION (base/format.ts), add the step from the previous format to the end of the
  * list, and keep the tests of all older formats.
@@ -43,26 +43,50 @@ export function migrateDirectory(
   expected: Stamp,
   steps: readonly Migration[] = MIGRATIONS,
 ): string {
+  while (prepareMigration(disk, directory, expected, steps)) commitMigration(disk.files, directory);
+  return findCurrent(disk.files, directory);
+}
+
+/**
+ * Writes the member's files in the next format, and leaves the present ones current. Returns false if those have the
+ * expected format. Throws like migrateDirectory, and then leaves no new files.
+ */
+export function prepareMigration(disk: Disk, directory: string, expected: Stamp, steps = MIGRATIONS): boolean {
   const { files } = disk;
   const unfinished = join(directory, UNFINISHED_FOLDER);
-  let current = join(directory, currentFolder(files.list(directory)));
-  let stamp = inspectStamp(files, current);
+  const current = findCurrent(files, directory);
+  const stamp = inspectStamp(files, current);
   if (stamp !== undefined) checkOwner(expected, stamp, current);
   removeLeftovers(directory, current, files);
-  while (stamp !== undefined && stamp.formatVersion < expected.formatVersion) {
-    const next: Stamp = { ...stamp, formatVersion: stamp.formatVersion + 1 };
-    const migrate = steps[stamp.formatVersion - 1];
-    assert(migrate !== undefined, 'no migration exists for this format', { format: stamp.formatVersion });
-    files.makeDirectory(unfinished);
+  if (stamp === undefined || stamp.formatVersion === expected.formatVersion) return false;
+  const migrate = steps[stamp.formatVersion - 1];
+  assert(migrate !== undefined, 'no migration exists for this format', { format: stamp.formatVersion });
+  files.makeDirectory(unfinished);
+  try {
     migrate(disk, current, unfinished, stamp);
-    const made = inspectStamp(files, unfinished);
-    assert(made?.formatVersion === next.formatVersion, 'a migration leaves a complete directory');
-    current = join(directory, formatFolder(next.formatVersion));
-    files.rename(unfinished, current);
-    removeLeftovers(directory, current, files);
-    stamp = next;
+  } catch (error) {
+    files.remove(unfinished);
+    throw error;
   }
-  return current;
+  assert(
+    inspectStamp(files, unfinished)?.formatVersion === stamp.formatVersion + 1,
+    'a migration writes the next format',
+  );
+  return true;
+}
+
+/** Makes the files of prepareMigration current, and removes the previous ones. */
+export function commitMigration(files: Files, directory: string): void {
+  const unfinished = join(directory, UNFINISHED_FOLDER);
+  const stamp = inspectStamp(files, unfinished);
+  assert(stamp !== undefined, 'a migration leaves a complete directory');
+  const current = join(directory, formatFolder(stamp.formatVersion));
+  files.rename(unfinished, current);
+  removeLeftovers(directory, current, files);
+}
+
+function findCurrent(files: Files, directory: string): string {
+  return join(directory, currentFolder(files.list(directory)));
 }
 
 /** Removes the leftovers of a finished or unfinished migration. */

@@ -117,11 +117,12 @@ async function rebuildStopped(
     throw new StartError('KVORUM_FILE_ACCESS', `${dataDirs.join(', ')} does not exist; name the cluster's --data-dir`);
   }
   const directories: DataDirectory[] = [];
+  const log = (message: string): void => print.error(`${message}\n`);
   try {
     for (const path of dataDirs) directories.push(DataDirectory.open(resolve(path), { ephemeral: false }));
     const { rebuilt, warnings } = await reportWait(
       'the members to be checked and rebuilt',
-      rebuild(new StoppedCluster(directories)),
+      rebuild(new StoppedCluster(directories, { info: log, warn: log })),
     );
     for (const member of rebuilt) printRebuilt(member, print);
     for (const warning of warnings) print.error(`warning: ${warning}\n`);

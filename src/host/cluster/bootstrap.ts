@@ -6,8 +6,10 @@ import type { MemberIdentity } from '../../transport/control.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
 import { type ListenAddress, parseClientUrl } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
-import { type ClusterDescription, hasRemoteMembers } from '../data/description.js';
+import { type ClusterDescription, currentMembers, hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
+import { migrateMembers, NOT_MIGRATED } from '../data/migration.js';
+import { RESTORE_REMEDY, recoverCommand } from '../data/stopped-cluster.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { BootConfig } from '../member/handle.js';
 import { addedMetricsAddresses, type ResolvedOptions } from '../resolve-options.js';
@@ -97,12 +99,38 @@ function asWholeCluster(directory: DataDirectory, found: ClusterDescription): Cl
   return (standsFor ?? restored) === undefined ? found : description;
 }
 
-/** Writes the description of a new cluster, or checks an existing one against the options. Throws StartError. */
-export function bootstrapOrReopen(
+/** Migrates older files, unless the cluster could not start because too many of its members are damaged. */
+async function migrateCluster(directory: DataDirectory, description: ClusterDescription, log: Logger): Promise<void> {
+  const members = currentMembers(description).map(member => directory.storedMember(description.clusterId, member));
+  await migrateMembers({
+    directories: [directory],
+    members,
+    log,
+    checkDamage: damaged => {
+      // A damaged member that was added may be a learner.
+      const voters = damaged.filter(({ id }) => description.members.some(initial => initial.id === id.toString(16)));
+      const intact = members.length - damaged.length;
+      if (intact > voters.length) return;
+      const causes = damaged.map(({ name, damage }) => `member ${name} is damaged: ${damage}`).join('; ');
+      const remedy =
+        intact === 0
+          ? RESTORE_REMEDY
+          : `to keep only the data of the other members, run: ${recoverCommand([], [directory.path])}`;
+      throw new StartError(
+        'KVORUM_DATA_DIR_CORRUPT',
+        `the cluster has no quorum: ${causes}; ${NOT_MIGRATED}; ${remedy}`,
+      );
+    },
+  });
+}
+
+/** Writes the description of a new cluster, or checks and migrates an existing one. Rejects with StartError. */
+export async function bootstrapOrReopen(
   directory: DataDirectory,
   resolved: ResolvedOptions,
   endpoints: readonly Endpoint[],
-): BootstrapResult {
+  logger: Logger,
+): Promise<BootstrapResult> {
   const found = directory.describe();
   const existing = found && asWholeCluster(directory, found);
   const initial = resolved.initialMembers.map((initialMember, at) => existing?.members[at] ?? initialMember);
@@ -146,8 +174,9 @@ export function bootstrapOrReopen(
         `not ${ids.clusterId.toString(16)} (token ${resolved.token}); choose another ${nameOf('dataDir')}`,
     );
   } else {
+    await migrateCluster(directory, existing, logger);
     if (existing !== found) directory.record(existing);
-    else directory.upgradeFormatVersion(existing);
+    else directory.upgradeFormatVersion();
   }
   const { added = [], removed = [] } = description;
   const remaining = identities.filter(({ id }) => !removed.includes(id.toString(16)));

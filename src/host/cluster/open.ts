@@ -108,7 +108,7 @@ export async function openCluster<Result>(
     const loadInitialKeys = prepareInitialKeys(keys, { options, resolved, directory, endpoints, logger });
     const bootstrap = remote
       ? await remote.bootstrap(directory, resolved, endpoints[0] as Endpoint, logger)
-      : bootstrapOrReopen(directory, resolved, endpoints);
+      : await bootstrapOrReopen(directory, resolved, endpoints, logger);
     const parts = { directory, options, resolved, auth, bootstrap, tls, log, threads, remote, loadInitialKeys, closed };
     return await start(parts);
   } catch (error) {

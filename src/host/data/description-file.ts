@@ -106,8 +106,9 @@ export function writeDescription(
   dataDir: string,
   current: Omit<ClusterDescription, 'formatVersion'>,
   durable: boolean,
+  formatVersion = FORMAT_VERSION,
 ): void {
-  const description = { ...current, formatVersion: FORMAT_VERSION };
+  const description = { ...current, formatVersion };
   const write = (name: string, value: object, flush: boolean): void => {
     const temporary = join(dataDir, `${DESCRIPTION_FILE}.new`);
     writeFileSync(temporary, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600, flush });

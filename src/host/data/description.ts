@@ -16,7 +16,6 @@ import {
   writeDescription,
 } from './description-file.js';
 import { findMemberFile, isSetAside, setAside } from './member-directory.js';
-import { checkMigrationSpace } from './migration-space.js';
 
 export { type ClusterDescription, type DescribedMember, writeDescription } from './description-file.js';
 
@@ -65,10 +64,12 @@ export function repairDescription(
           `names, peer URLs and ${nameOf('token')} with which the cluster was created`;
     throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${path} ${problem}; ${remedy}`);
   }
-  const repaired = description ?? { ...initial, formatVersion: FORMAT_VERSION };
+  // A repair keeps the format, because the migration after it may fail.
+  const formatVersion = Math.min(FORMAT_VERSION, ...stores.flatMap(({ stamp }) => stamp?.formatVersion ?? []));
+  const repaired = description ?? { ...initial, formatVersion };
   checkMembers(dataDir, repaired);
   const previous = setAside(path);
-  writeDescription(dataDir, repaired, durable);
+  writeDescription(dataDir, repaired, durable, repaired.formatVersion);
   const source = description === undefined ? "the options and the members' data" : COPY_FILE;
   return `${path} ${problem}; restored it from ${source}${previous === undefined ? '' : `, and kept it as ${previous}`}`;
 }
@@ -78,7 +79,7 @@ function refreshCopy(dataDir: string, description: ClusterDescription, durable: 
   const copy = statSync(join(dataDir, COPY_FILE), { throwIfNoEntry: false });
   if (copy?.isFile() !== true || isDeepStrictEqual(readCopy(dataDir), description)) return;
   checkMembers(dataDir, description);
-  writeDescription(dataDir, description, durable);
+  writeDescription(dataDir, description, durable, description.formatVersion);
 }
 
 /** Chooses between `cluster.json` and its copy. Throws StartError for a newer format. */
@@ -207,7 +208,6 @@ export function originOf({ imported, restored, joined }: Omit<ClusterDescription
 
 function checkMembers(dataDir: string, description: ClusterDescription): void {
   const { clusterId } = description;
-  const older: string[] = [];
   for (const { id, name } of currentMembers(description)) {
     const expected = { clusterId: fromHex(clusterId), memberId: fromHex(id), formatVersion: FORMAT_VERSION };
     const directory = join(dataDir, memberFolderName(name));
@@ -216,10 +216,7 @@ function checkMembers(dataDir: string, description: ClusterDescription): void {
     const fault = stampFault(expected, found, directory);
     // Any other fault only keeps this member down; the member reports it.
     if (fault?.fault === 'format') throw new StartError('KVORUM_DATA_DIR_MISMATCH', fault.text);
-    if (fault === undefined && found.formatVersion < FORMAT_VERSION) older.push(directory);
   }
-  const noSpaceReason = checkMigrationSpace(dataDir, older);
-  if (noSpaceReason !== undefined) throw new StartError('KVORUM_NO_SPACE', noSpaceReason);
 }
 
 /** Returns the number of initial members in a data directory; undefined if it has no readable description. */
@@ -248,7 +245,7 @@ export function memberFolderName(name: string): string {
 }
 
 /** Reads the identity header of a member's files; undefined if it is missing or damaged. */
-function readMemberStamp(directory: string): Stamp | undefined {
+export function readMemberStamp(directory: string): Stamp | undefined {
   try {
     const file = findMemberFile(directory, STAMP_FILE);
     const stamp = decodeStamp(readFileSync(file), file);

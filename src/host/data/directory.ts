@@ -25,9 +25,11 @@ import { StartError } from '../../base/start-error.js';
 import { syncDirectory, syncFile } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { renamePath } from '../../runtime/rename.js';
+import type { StoredMember } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
 import {
   type ClusterDescription,
+  type DescribedMember,
   memberFolderName,
   readDescription,
   repairDescription,
@@ -126,6 +128,11 @@ export class DataDirectory {
     return join(this.path, memberFolderName(name));
   }
 
+  /** Returns the files of a member, for a task. `clusterId` is hexadecimal. */
+  storedMember(clusterId: string, { id, name }: Pick<DescribedMember, 'id' | 'name'>): StoredMember {
+    return { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), name, directory: this.memberDirectory(name) };
+  }
+
   /** Throws StartError if the folder of a new member holds files of the user, which its removal would delete. */
   checkMemberDirectory(name: string): void {
     const path = this.memberDirectory(name);
@@ -147,8 +154,7 @@ export class DataDirectory {
 
   /**
    * Returns the description of the cluster; undefined for a new directory. Throws StartError, before anything is
-   * written, if the description or a member's files have a newer format or do not belong together, or if there is not
-   * enough free space to migrate an older format.
+   * written, if the description or a member's files have a newer format or do not belong together.
    */
   describe(): ClusterDescription | undefined {
     return readDescription(this.path);
@@ -162,12 +168,10 @@ export class DataDirectory {
     return repairDescription(this.path, initial, !this.#isEphemeral);
   }
 
-  /**
-   * Records the current format version before members open, and thereby migrate, older files. From then on, releases
-   * that only support the older format reject the directory.
-   */
-  upgradeFormatVersion(description: ClusterDescription): void {
-    if (description.formatVersion < FORMAT_VERSION) this.record(description);
+  /** Records the current format. From then on, releases that only support an older one reject the directory. */
+  upgradeFormatVersion(): void {
+    const description = this.describe();
+    if (description !== undefined && description.formatVersion < FORMAT_VERSION) this.record(description);
   }
 
   /** Writes the description durably and atomically: before any initial member is created, and again when all are. */

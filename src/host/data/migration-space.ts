@@ -1,46 +1,61 @@
-/**
- * Checks whether the disk has enough free space to migrate members' files to a newer format. All members write new
- * files next to the old ones at the same time.
- */
+/** The disk space of a format migration, in which the old and the new files of all members exist at the same time. */
 import { lstatSync, readdirSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
-import { currentFolder, UNFINISHED_FOLDER } from '../../base/format.js';
-import { LOST_AND_FOUND } from './files.js';
+import { UNFINISHED_FOLDER } from '../../base/format.js';
+import { StartError } from '../../base/start-error.js';
+import { findMemberFile } from './member-directory.js';
 
 const MIB = 2 ** 20;
-/** With less free space than this, members would reject writes. */
+/** Covers the commits in progress. With much less free space, members would also reject writes. */
 const MARGIN_BYTES = 16 * MIB;
 /** The unit of `blocks` in the result of `stat`. */
 const BLOCK_BYTES = 512;
 
-/** Returns a one-line message if there is not enough space to migrate these member directories in `path`. */
-export function checkMigrationSpace(path: string, members: readonly string[]): string | undefined {
-  if (members.length === 0) return undefined;
+/** Throws StartError if there is not enough space to migrate these member directories in `path`. */
+export function checkMigrationSpace(path: string, members: readonly string[]): void {
   const { bavail, blocks, bsize } = statfsSync(path);
-  if (blocks === 0) return undefined; // the file system does not report its size
+  if (blocks === 0) return; // the file system does not report its size
   const freeBytes = bavail * bsize;
   const neededBytes = members.reduce((sum, member) => sum + migrationBytes(member), MARGIN_BYTES);
-  if (freeBytes >= neededBytes) return undefined;
-  const [needed, free] = [neededBytes, freeBytes].map(bytes => `${(bytes / MIB).toFixed(1)} MiB`);
-  return (
-    `data directory ${path} has an older format, and its migration needs ${needed} of temporary space on a disk ` +
-    `where ${free} are free; free some space (nothing was changed)`
+  if (freeBytes >= neededBytes) return;
+  throw new StartError(
+    'KVORUM_NO_SPACE',
+    `data directory ${path} has an older format, and its migration needs ${formatMib(neededBytes)} of temporary space ` +
+      `on a disk where ${formatMib(freeBytes)} are free; free some space (nothing was changed)`,
   );
+}
+
+/** Compares the new files in these member directories with the old ones, which may also have free pages. */
+export function describeMigrationProgress(members: readonly string[]): string {
+  const writtenBytes = members.reduce((sum, member) => sum + diskUsage(join(member, UNFINISHED_FOLDER)), 0);
+  const totalBytes = members.reduce((sum, member) => sum + currentBytes(member), 0);
+  return `${formatMib(writtenBytes)} of about ${formatMib(totalBytes)} written`;
+}
+
+function formatMib(bytes: number): string {
+  return `${(bytes / MIB).toFixed(1)} MiB`;
 }
 
 /**
  * Returns the size of a member's files, without the leftovers of a killed migration, which the next one removes first.
  */
 function migrationBytes(member: string): number {
-  const unfinished = join(member, UNFINISHED_FOLDER);
-  return diskUsage(join(member, currentFolder(readdirSync(member))), unfinished) - diskUsage(unfinished);
+  return currentBytes(member) - diskUsage(join(member, UNFINISHED_FOLDER));
+}
+
+function currentBytes(member: string): number {
+  return diskUsage(findMemberFile(member, ''), join(member, UNFINISHED_FOLDER));
 }
 
 /** Returns the disk usage of a file or directory, without `except`. */
 function diskUsage(path: string, except?: string): number {
-  const found = path === except ? undefined : lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return 0;
-  if (!found.isDirectory()) return found.blocks * BLOCK_BYTES;
-  const names = readdirSync(path).filter(name => name !== LOST_AND_FOUND);
-  return names.reduce((sum, name) => sum + diskUsage(join(path, name), except), 0);
+  if (path === except) return 0;
+  try {
+    const found = lstatSync(path);
+    if (!found.isDirectory()) return found.blocks * BLOCK_BYTES;
+    return readdirSync(path).reduce((sum, name) => sum + diskUsage(join(path, name), except), 0);
+  } catch {
+    // The path is missing, was just removed, or is unreadable, as lost+found is.
+    return 0;
+  }
 }

@@ -13,6 +13,7 @@ import { shellQuote } from './files.js';
 import { describeLostChange, findLostChanges } from './lost-membership.js';
 import { copyMemberFiles } from './member-copy.js';
 import { clearStaging, installStaging } from './member-directory.js';
+import { type MigrationLog, migrateMembers, needsMigration } from './migration.js';
 
 /** A member and the path of its files. */
 interface LocatedMember {
@@ -47,9 +48,10 @@ export class StoppedCluster {
   readonly members: readonly LocatedMember[];
   #description: ClusterDescription;
   readonly #directories: readonly DataDirectory[];
+  readonly #log: MigrationLog;
 
   /** `directories` are locked: the cluster's directory, or one for each `kvorum-etcd` process. Throws StartError. */
-  constructor(directories: readonly DataDirectory[]) {
+  constructor(directories: readonly DataDirectory[], log: MigrationLog) {
     const described = directories.map(directory => ({ directory, description: directory.describe() }));
     const [description] = described
       .flatMap(({ description: each }) => each ?? [])
@@ -74,6 +76,7 @@ export class StoppedCluster {
     });
     this.#description = description;
     this.#directories = directories;
+    this.#log = log;
   }
 
   /** Rebuilds one member. Rejects with StartError unless the others are a majority, so that no write can be lost. */
@@ -138,6 +141,9 @@ export class StoppedCluster {
 
   /** Like `#inspect`, but a member that would die after its start counts as damaged. Its copies would die too. */
   async #verify(members: readonly LocatedMember[]): Promise<Inspection[]> {
+    const older = members.map(member => this.#toStoredMember(member)).filter(needsMigration);
+    await migrateMembers({ directories: this.#directories, members: older, log: this.#log });
+    if (older.length > 0) this.#inheritOwners();
     const found: Inspection[] = [];
     for (const each of await this.#inspect(members)) found.push('damage' in each ? each : await this.#replayCopy(each));
     return found;
@@ -226,13 +232,16 @@ export class StoppedCluster {
       }));
     } finally {
       for (const { directory } of stored) clearStaging(directory);
-      for (const member of this.members) inheritOwner(this.#toStoredMember(member).directory);
+      this.#inheritOwners();
     }
   }
 
-  #toStoredMember({ id, name, directory }: LocatedMember): StoredMember {
-    const clusterId = BigInt(`0x${this.#description.clusterId}`);
-    return { clusterId, id: BigInt(`0x${id}`), name, directory: directory.memberDirectory(name) };
+  #inheritOwners(): void {
+    for (const member of this.members) inheritOwner(this.#toStoredMember(member).directory);
+  }
+
+  #toStoredMember(member: LocatedMember): StoredMember {
+    return member.directory.storedMember(this.#description.clusterId, member);
   }
 }
 

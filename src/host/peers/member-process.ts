@@ -26,6 +26,7 @@ import type { PeerOptions } from './options.js';
 import { listedMembers, PeerTable } from './peer-table.js';
 import { PeerPort } from './port/port.js';
 import { countStart } from './start-counter.js';
+import { upgradeMember } from './upgrade.js';
 
 /** etcd's text. */
 const REMOVED_MESSAGE = 'the member has been permanently removed from the cluster';
@@ -85,7 +86,10 @@ export class MemberProcess implements RemoteMembers {
     this.#isForcing = forcesNewCluster && existing !== undefined;
     await this.#listenAtStart(port, logger, listed.length > 1);
     if (existing === undefined) directory.checkMemberDirectory(name);
-    if (existing === description) directory.upgradeFormatVersion(existing);
+    const peerUrls = this.#isForcing ? [] : listed.flatMap(other => (other.id === self.id ? [] : other.peerUrls));
+    const member = directory.storedMember(description.clusterId, self);
+    await upgradeMember({ directory, member, peerUrls, port, log: logger });
+    if (existing === description) directory.upgradeFormatVersion();
     else directory.record(description);
     const clientUrls = initialMembers[0]?.advertise ?? endpoint.advertisedUrls;
     const identityOf = (member: DescribedMember) => ({ ...member, id: BigInt(`0x${member.id}`), clientUrls: [] });

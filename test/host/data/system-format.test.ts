@@ -99,13 +99,13 @@ test('the identity header of another member keeps only that member down', async 
   assert.match(cluster.member('m3').damage ?? '', /m3 belongs to member 5, not to member 628170c800dbcee/);
 });
 
-test('upgradeFormatVersion records the current format before older files are migrated', () => {
+test('upgradeFormatVersion records the current format', () => {
   const file = join(directory, 'cluster.json');
   writeFileSync(file, readFileSync(file, 'utf8').replace('"formatVersion": 2', '"formatVersion": 1'));
   const opened = DataDirectory.open(directory, { ephemeral: false });
   const description = opened.describe();
   assert.equal(description?.formatVersion, 1);
-  opened.upgradeFormatVersion(description);
+  opened.upgradeFormatVersion();
   assert.deepEqual(opened.describe(), { ...description, formatVersion: 2 });
   opened.close();
 });

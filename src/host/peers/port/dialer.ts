@@ -27,6 +27,8 @@ export interface DialFailure {
   readonly failure: 'unreachable' | 'rejected' | 'removed';
   /** One line that names the URL. */
   readonly reason: string;
+  /** The version of kvorum that has rejected the request. */
+  readonly version?: string;
 }
 
 /**
@@ -37,7 +39,8 @@ export type ConnectTls = (address: ListenAddress, onHandshake: (rejection?: stri
 
 interface Response {
   readonly status: number;
-  readonly isKvorum: boolean;
+  /** The server's version of kvorum; undefined for another program. */
+  readonly version: string | undefined;
   readonly body: string;
   /** The paused connection, if it was upgraded. */
   readonly socket?: Socket;
@@ -60,7 +63,7 @@ export class Dialer {
     const headers = { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL, [GREETING_HEADER]: encodeGreeting(greeting) };
     try {
       const response = await this.#get(url, PEER_PATH, headers);
-      if (response.socket !== undefined && response.isKvorum) return response.socket;
+      if (response.socket !== undefined && response.version !== undefined) return response.socket;
       return await this.#explain(url, response);
     } catch (error) {
       return unreachable(url, error);
@@ -71,7 +74,7 @@ export class Dialer {
   async queryMembers(url: string): Promise<MemberTable | DialFailure> {
     try {
       const response = await this.#get(url, MEMBERS_PATH);
-      if (response.status !== Status.ok || !response.isKvorum) return await this.#explain(url, response);
+      if (response.status !== Status.ok || response.version === undefined) return await this.#explain(url, response);
       return parseMemberTable(response.body) ?? { failure: 'rejected', reason: `${url} sent an invalid member table` };
     } catch (error) {
       return unreachable(url, error);
@@ -91,18 +94,18 @@ export class Dialer {
     for (const socket of this.#inFlight.keys()) socket.destroy();
   }
 
-  async #explain(url: string, { status, isKvorum, body, socket }: Response): Promise<DialFailure> {
+  async #explain(url: string, { status, version, body, socket }: Response): Promise<DialFailure> {
     socket?.destroy();
-    if (isKvorum && status === Status.unavailable) return unreachable(url, new Error(body));
-    if (isKvorum) {
+    if (version !== undefined) {
+      if (status === Status.unavailable) return unreachable(url, new Error(body));
       const failure = status === Status.removed ? 'removed' : 'rejected';
-      return { failure, reason: `${url} rejects this member: ${printable(body)}` };
+      return { failure, reason: `${url} rejects this member: ${printable(body)}`, version: printable(version) };
     }
-    const version = parseEtcdVersion((await this.#get(url, '/version')).body);
+    const etcdVersion = parseEtcdVersion((await this.#get(url, '/version')).body);
     const reason =
-      version === undefined
+      etcdVersion === undefined
         ? `${url} is not a peer URL of kvorum: it responds with HTTP status ${status}`
-        : `${url} is etcd ${version}, or a client URL; ${NO_MIXED_CLUSTERS}`;
+        : `${url} is etcd ${etcdVersion}, or a client URL; ${NO_MIXED_CLUSTERS}`;
     return { failure: 'rejected', reason };
   }
 
@@ -151,7 +154,7 @@ function connectPlain({ host, port, path }: ListenAddress, onConnect: () => void
 }
 
 function headOf({ statusCode = 0, headers }: IncomingMessage) {
-  return { status: statusCode, isKvorum: VERSION_HEADER in headers };
+  return { status: statusCode, version: headers[VERSION_HEADER]?.toString() };
 }
 
 async function readResponse(response: IncomingMessage): Promise<Response> {

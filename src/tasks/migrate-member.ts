@@ -1,0 +1,29 @@
+/** The two steps of a format migration, for a member that is not running (host/data/migration.ts). */
+import { FORMAT_VERSION } from '../base/format.js';
+import * as migration from '../member/migration.js';
+import { classifyOpenFailure } from '../member/store/damage.js';
+import { lmdbDisk } from '../member/store/lmdb-disk.js';
+import { isDamagedFilesError } from '../transport/damaged-files.js';
+import type { StoredMember, TaskOutcome } from '../transport/tasks.js';
+import { formatProblem } from './problems.js';
+
+/** Writes the new files next to the old ones. Returns the damage of the old files, if that prevents it. */
+export function prepareMigration({ clusterId, id, directory }: StoredMember): TaskOutcome<string | undefined> {
+  try {
+    migration.prepareMigration(lmdbDisk, directory, { clusterId, memberId: id, formatVersion: FORMAT_VERSION });
+    return { value: undefined };
+  } catch (error) {
+    const problem = formatProblem(error);
+    return isDamagedFilesError(classifyOpenFailure(error)) ? { value: problem } : { problem };
+  }
+}
+
+/** Replaces the old files with the new ones. */
+export function commitMigration({ directory }: StoredMember): TaskOutcome<undefined> {
+  try {
+    migration.commitMigration(lmdbDisk.files, directory);
+    return { value: undefined };
+  } catch (error) {
+    return { problem: formatProblem(error) };
+  }
+}
