@@ -5,9 +5,9 @@
  *
  * Retries start for `connectTimeoutMs`, and each attempt may wait that long for its connection.
  */
-import { type Clock, sleep } from '../../runtime/clock.js';
+import { type Clock, sleep, type Timer } from '../../runtime/clock.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { type Method, methodByNumber } from '../../wire/methods.js';
+import { Method, methodByNumber } from '../../wire/methods.js';
 import { invalidArgument } from '../arguments.js';
 import { EtcdError } from '../channel.js';
 import { ClosedError, errorFromCode, errorFromStatus } from '../errors.js';
@@ -35,6 +35,9 @@ const RECONNECT_MS_MIN = 500;
 const SETUP_SHARE_MAX = 0.1;
 /** A server may send this message with the code Unknown. */
 const DEADLINE_EXCEEDED = etcdError(EtcdErrorCode.ContextDeadlineExceeded).message;
+
+/** A starting server holds a login until it has a quorum. This is longer than a running server takes to fail one. */
+const LOGIN_FAILOVER_MS = 10_000;
 
 export class RemoteCall extends Attempts {
   readonly scope: Scope;
@@ -122,6 +125,13 @@ export class RemoteCall extends Attempts {
     return methodPath(this.#method).startsWith('/etcdserverpb.')
       ? errorFromStatus(code, message)
       : new EtcdError(code, message);
+  }
+
+  /** Calls `fail` when a login should try the next endpoint. The last one has no limit, because logins can be slow. */
+  limitLogin(fail: (status: Status) => void): Timer | undefined {
+    if (this.#method !== Method.Authenticate || this.failures + 1 >= this.endpointCount) return undefined;
+    const status = { code: GrpcCode.Unavailable, message: 'no response to the login' };
+    return this.clock.setTimeout(() => fail(status), LOGIN_FAILOVER_MS);
   }
 
   end(): void {

@@ -101,18 +101,21 @@ async function callUnary(
 function exchange(call: RemoteCall, connection: Connection, headers: CallHeaders, frame: Buffer): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     let response: Buffer | undefined;
+    const timer = call.limitLogin(status => grpcCall.finish(status));
     const grpcCall = connection.startCall(headers, {
       message: message => {
         if (response === undefined) response = message;
         else grpcCall.finish({ code: GrpcCode.Unimplemented, message: 'Too many responses received' });
       },
       end: status => {
+        timer?.close();
         if (status.code !== GrpcCode.Ok) reject(call.toError(status));
         else if (response === undefined) reject(new EtcdError(GrpcCode.Unimplemented, 'No message received'));
         else resolve(response);
       },
     });
     call.scope.onAbort = reason => {
+      timer?.close();
       grpcCall.cancel();
       reject(reason);
     };
