@@ -536,7 +536,8 @@ export class EtcdClient {
 
   /**
    * Downloads a snapshot of the connected member, in the file format that etcd restores. Ending the iteration early
-   * cancels the call.
+   * cancels the call. As in etcd, a member that lags or has no quorum sends its stale state without an error; a
+   * linearizable read at the same member just before the download rules that out.
    *
    * @param options - Abort signal and timeout.
    * @returns The chunks of the file, in order. The last chunk is the SHA-256 digest of all earlier ones.

@@ -8,6 +8,7 @@ import { EtcdClient, EtcdError } from '../../client/client.js';
 import type { ConnectOptions } from '../../client/connect.js';
 import { peekDescription } from '../../host/data/description.js';
 import { DirectoryLock } from '../../host/data/lock.js';
+import { openSnapshotSource, type SnapshotSource } from '../../host/data/snapshot-source.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
@@ -44,11 +45,14 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   });
   const path = requireOneFile('save', words);
   const dataDirs = given['data-dir'];
-  const values = { ...given, 'data-dir': dataDirs.at(-1) };
-  const isRemote = hasEndpoints(values, process.env) || Boolean(values['discovery-srv']);
-  if (!isRemote && (await saveIfStopped(dataDirs, path, print))) return 0;
+  const isRemote =
+    hasEndpoints({ ...given, 'data-dir': dataDirs.at(-1) }, process.env) || Boolean(given['discovery-srv']);
+  const hasFiles = !isRemote && !dataDirs.includes('') && dataDirs.some(dataDir => peekDescription(dataDir));
+  const serving = hasFiles ? await findServing(dataDirs) : undefined;
+  if (hasFiles && serving === undefined && (await saveFromFiles(dataDirs, path, print))) return 0;
+  const values = { ...given, 'data-dir': serving ?? dataDirs.at(-1) };
   const server = await findEtcdctlServer(values, DEFAULT_ENDPOINT);
-  // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; the first member that responds is used.
+  // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; a member with a quorum is preferred.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
     const named = server.endpoints.join(' ');
     throw invalidOption(
@@ -57,15 +61,18 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   }
   await checkSnapshotPath(path);
   const timeoutMs = values['command-timeout'];
-  const version = await saveSnapshot(path, { ...server, ...(timeoutMs && { timeoutMs }) }, print);
+  const source = await openSource(path, { ...server, ...(timeoutMs && { timeoutMs }) });
+  using _client = source.client;
+  // The other directories may have writes that the running member lacks.
+  const prefersFiles = source.warning !== undefined && hasFiles && dataDirs.length > 1;
+  if (prefersFiles && (await saveFromFiles(dataDirs, path, print))) return 0;
+  const version = await download(path, source, print);
   print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
   return 0;
 }
 
-/** Saves the snapshot from the members' files. Returns false if there are none, or if their cluster runs or starts. */
-async function saveIfStopped(dataDirs: readonly string[], path: string, print: Printer): Promise<boolean> {
-  if (dataDirs.includes('') || !dataDirs.some(dataDir => peekDescription(dataDir))) return false;
-  for (const dataDir of dataDirs) if (await isServing(dataDir)) return false;
+/** Saves the snapshot from the members' files. Returns false if they have changed while they were read. */
+async function saveFromFiles(dataDirs: readonly string[], path: string, print: Printer): Promise<boolean> {
   await checkSnapshotPath(path);
   const { saveOfflineSnapshot } = await import('../../host/data/offline-snapshot.js');
   const saved = await reportWait("the members' files to be read", saveOfflineSnapshot(dataDirs, path)).catch(
@@ -84,10 +91,12 @@ async function saveIfStopped(dataDirs: readonly string[], path: string, print: P
   return true;
 }
 
-/** Whether a process uses the directory, unless all its members are down. */
-async function isServing(dataDir: string): Promise<boolean> {
-  if (!DirectoryLock.isHeld(dataDir)) return false;
-  return (await findRunningCluster(dataDir))?.members.some(({ isListening }) => isListening) ?? true;
+/** Returns the last directory that a process uses, unless all members of that process are down. */
+async function findServing(dataDirs: readonly string[]): Promise<string | undefined> {
+  for (const dataDir of dataDirs.filter(each => DirectoryLock.isHeld(each)).reverse()) {
+    if ((await findRunningCluster(dataDir))?.members.some(({ isListening }) => isListening) ?? true) return dataDir;
+  }
+  return undefined;
 }
 
 /**
@@ -100,34 +109,57 @@ export async function saveSnapshot(
   print: Printer,
   check?: (partPath: string) => void,
 ): Promise<string> {
+  const source = await openSource(path, server);
+  using _client = source.client;
+  return await download(path, source, print, check);
+}
+
+/** A member to download from, and the timeout of the download. */
+type Source = SnapshotSource & { readonly timeoutMs: number | undefined };
+
+async function openSource(path: string, server: ConnectOptions): Promise<Source> {
+  try {
+    const source = await openSnapshotSource(server, options => new EtcdClient(new ReportingChannel(options)));
+    return { ...source, timeoutMs: server.timeoutMs };
+  } catch (error) {
+    throw explainFailure(path, error);
+  }
+}
+
+async function download(
+  path: string,
+  { client, warning, timeoutMs }: Source,
+  print: Printer,
+  check?: (partPath: string) => void,
+): Promise<string> {
   const file = newFile(path);
   try {
-    const { timeoutMs } = server;
-    const client = new EtcdClient(new ReportingChannel(server));
     let version = '';
     let position = 0;
     const progress = new ProgressLine(print, `saving ${path}`);
-    try {
-      for await (const chunk of client.snapshot(timeoutMs === undefined ? {} : { timeoutMs })) {
-        file.write(chunk.bytes, position);
-        position += chunk.bytes.length;
-        version = chunk.version;
-        progress.report(position, position + chunk.remainingBytes);
-      }
-    } finally {
-      client.close();
+    for await (const chunk of client.snapshot(timeoutMs === undefined ? {} : { timeoutMs })) {
+      file.write(chunk.bytes, position);
+      position += chunk.bytes.length;
+      version = chunk.version;
+      progress.report(position, position + chunk.remainingBytes);
     }
+
     verifyDownload(file.partPath);
     check?.(file.partPath);
     file.commit();
+    if (warning !== undefined) print.error(`warning: ${warning}\n`);
     return version;
   } catch (error) {
     file.abandon();
-    const isExpected = error instanceof EtcdError || error instanceof SnapshotError || error instanceof TypeError;
-    if (isExpected || isSystemError(error))
-      throw new StartError('KVORUM_SNAPSHOT_FAILED', `cannot save ${path}: ${(error as Error).message}`);
-    throw error;
+    throw explainFailure(path, error);
   }
+}
+
+/** Returns a StartError for a failure of the server, the endpoints or the disk, and any other error unchanged. */
+function explainFailure(path: string, error: unknown): unknown {
+  const isExpected = error instanceof EtcdError || error instanceof SnapshotError || error instanceof TypeError;
+  if (!isExpected && !isSystemError(error)) return error;
+  return new StartError('KVORUM_SNAPSHOT_FAILED', `cannot save ${path}: ${(error as Error).message}`);
 }
 
 /** Throws SnapshotError if the download was truncated or corrupted. */

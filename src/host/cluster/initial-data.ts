@@ -52,7 +52,7 @@ export async function prepareInitialData(
   if (from === undefined || peekDescription(dataDir) !== undefined) return undefined;
   const { downloadSnapshot } = await import('../data/from-server.js');
   return await restore(
-    { file: path => downloadSnapshot(from, path), awaitsInitialKeys },
+    { file: path => downloadSnapshot(from, path, logger), awaitsInitialKeys },
     resolved,
     dataDir,
     ofProcesses,
