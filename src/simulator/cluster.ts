@@ -7,14 +7,14 @@
  * Each purpose has a separate random stream derived from the seed, so a change to one does not shift the others. Faults
  * are separate timers, never part of a turn or a drain.
  */
-import { assert } from '../base/assert.js';
+import { assert, fail } from '../base/assert.js';
 import { KvorumError } from '../base/errors.js';
 import { Prng } from '../base/prng.js';
 import { MEMBER_DEFAULTS } from '../host/config/defaults.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
 import { Ticker } from '../member/server/ticker.js';
-import { isOutOfSpace, StorageError } from '../member/store/storage-error.js';
+import { isNoSpaceError, isOutOfSpace, StorageError } from '../member/store/storage-error.js';
 import { ClockOffset } from '../transport/clock-offset.js';
 import {
   Cell,
@@ -44,6 +44,10 @@ export interface ClusterOptions {
   readonly seed: number;
   /** Default 3. */
   readonly members?: number;
+  /** The difference between the IDs of the initial members; default 1. */
+  readonly memberIdStep?: number;
+  /** Whether members treat each other as peers in other processes, whose messages they check. */
+  readonly hasRemotePeers?: boolean;
   readonly settings?: Partial<MemberSettings>;
   readonly limits?: SimulatedLimits;
   /** Receives a human-readable line for each event. */
@@ -82,6 +86,10 @@ export class SimulatedCluster {
   onStart: (member: SimulatedMember) => void = () => {};
   /** Called when a member has crashed, because of a power cut or a kill during a disk call, or a disk error. */
   onEnd: (member: SimulatedMember, cause: Error) => void = () => {};
+  /** Called after each turn that has not thrown. */
+  onTurn: (member: SimulatedMember) => void = () => {};
+  /** Called when a member has stopped gracefully. */
+  onStop: (member: SimulatedMember) => void = () => {};
   /** Called after the host has drained the members' rings. */
   onDrained: () => void = () => {};
 
@@ -95,7 +103,8 @@ export class SimulatedCluster {
     this.time = new VirtualTime(seed + 2_000_003);
     for (let at = 0; at < (options.members ?? 3); at += 1) {
       const name = `m${at + 1}`;
-      this.#createMember({ id: BigInt(0x1001 + at), name, peerUrls: [`http://${name}:2380`], clientUrls: [] }, false);
+      const id = BigInt(0x1001 + at * (options.memberIdStep ?? 1));
+      this.#createMember({ id, name, peerUrls: [`http://${name}:2380`], clientUrls: [] }, false);
     }
   }
 
@@ -137,6 +146,7 @@ export class SimulatedCluster {
     member.incarnation += 1;
     member.metrics = new MetricCells();
     member.isReady = false;
+    member.isStopping = false;
     const [fromHost, toHost] = [this.#createLink(), this.#createLink()];
     const initialMembers = this.members.filter(({ joins }) => !joins).map(({ identity }) => identity);
     const boot: MemberBoot = {
@@ -191,6 +201,14 @@ export class SimulatedCluster {
     if (!member.isUp) return;
     this.log(`${member.identity.name} is killed`);
     this.#takeDown(member, 'process');
+  }
+
+  /** Stops a member gracefully. A leader first transfers its leadership. */
+  stop(member: SimulatedMember): void {
+    this.log(`${member.identity.name} is asked to stop`);
+    member.isStopping = true;
+    member.running?.end('hand-over');
+    this.ring(member);
   }
 
   /** Pauses a member for `forMs`. As in a real cluster, this ends the idle time of all members. */
@@ -276,6 +294,7 @@ export class SimulatedCluster {
       },
       this.time.clock,
     );
+    member.port.onPeerRejected = (peer, reason) => fail('a member accepts the messages of its peers', { peer, reason });
     for (const other of this.members) {
       for (const [from, to] of [
         [position, other.position],
@@ -296,7 +315,15 @@ export class SimulatedCluster {
 
   #connection({ position: own }: SimulatedMember, { position, identity, bell }: SimulatedMember): PeerConnection {
     const fromPeer = this.#links.get(`${position}>${own}`)!;
-    return { position, id: identity.id, doorbell: bell, fromPeer, toPeer: this.#links.get(`${own}>${position}`)! };
+    const toPeer = this.#links.get(`${own}>${position}`)!;
+    return {
+      position,
+      id: identity.id,
+      doorbell: bell,
+      fromPeer,
+      toPeer,
+      isRemote: this.#options.hasRemotePeers === true,
+    };
   }
 
   #step(untilMs: number): boolean {
@@ -336,6 +363,7 @@ export class SimulatedCluster {
       // A member recovers from lost entries, which would hide the bug that lost them.
       const hasLostEntries = running.uncertainTerm !== uncertainTerm;
       assert(!hasLostEntries || member.disk.isCorrupted, 'I10: an intact disk keeps acknowledged entries');
+      if (running.ending) running.finish();
     } catch (error) {
       this.#handleCrash(member, error as Error);
       return;
@@ -351,6 +379,10 @@ export class SimulatedCluster {
     this.trace.add(Math.floor(nowMs * 1_000));
     this.trace.add(member.cells.get(Cell.term) * 4 + member.cells.get(Cell.role));
     for (const tail of this.#tails) this.trace.add(tail[CELL_TAIL]!);
+    this.onTurn(member);
+    if (member.running?.ending !== true) return;
+    this.#takeDown(member, 'process');
+    this.onStop(member);
   }
 
   #drainHost(): void {
@@ -368,9 +400,11 @@ export class SimulatedCluster {
     const cause = findRootCause(error);
     const isCut = cause instanceof PowerCut;
     this.log(`${member.identity.name} crashes: ${error.message}`);
+    // A full disk may prevent a start, but a running member must survive it.
+    const isFull = isOutOfSpace(error) || isNoSpaceError(cause);
     // Not `code`: failed assertions and Node's own TypeErrors have one, too.
-    const isDiskError = 'syscall' in cause || isOutOfSpace(error);
-    const isDetectedCorruption = member.disk.isCorrupted && error instanceof StorageError;
+    const isDiskError = isFull ? !member.isUp : 'syscall' in cause;
+    const isDetectedCorruption = member.disk.isCorrupted && !isFull && error instanceof StorageError;
     if (!isCut && !(cause instanceof ProcessKill) && !isDiskError && !isDetectedCorruption) {
       throw new MemberFailure(`${member.identity.name}: ${error.message}`, { cause: error });
     }

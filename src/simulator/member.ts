@@ -27,6 +27,8 @@ export class SimulatedMember {
   ticker: Ticker | undefined;
   /** Whether the member has a leader and has published its attributes. */
   isReady = false;
+  /** Whether the member was asked to stop gracefully since its start. */
+  isStopping = false;
   /** Whether the member has ever started successfully. From then on, an empty disk means data loss. */
   wasBootstrapped = false;
   /** Whether the member was removed from the cluster. It never starts again. */

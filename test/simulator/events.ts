@@ -1,5 +1,6 @@
 /** The events that the simulator's runs must reach. A fault may have no effect; these events have happened. */
 import type { EventCounts } from '../support/required-events.js';
+import { FINAL_CHECKS, TRIGGERS } from './plan.js';
 
 /** The events inside members, each with the message that a member logs for it. */
 const LOGGED_EVENTS = [
@@ -41,6 +42,23 @@ export const EVENTS = [
   'starts refused after damage',
   'kills during a write',
   'idle ticks',
+  ...TRIGGERS.map(trigger => `faults at ${trigger}` as const),
+  ...FINAL_CHECKS.map(check => `checks of ${check}` as const),
+  'Raft snapshots of several frames',
+  'Raft snapshots with entries',
+  'Raft snapshots ignored',
+  'partly applied Readys',
+  'further slices of compactions',
+  'further slices of hashes',
+  'further slices of defragmentations',
+  'commits delayed by a full disk',
+  'learners added',
+  'learners promoted',
+  'members updated',
+  'runs with one initial member',
+  'runs with two initial members',
+  'graceful stops',
+  'messages of remote peers',
 ] as const;
 export type EventName = (typeof EVENTS)[number];
 

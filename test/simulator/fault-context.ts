@@ -3,9 +3,13 @@ import { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import type { Faults as LinkFault } from '../../src/transport/faults.js';
+import { Method } from '../../src/wire/methods.js';
+import { encodeMessage } from '../support/messages.js';
 import type { EventCounts } from '../support/required-events.js';
 import type { Caller } from './caller.js';
 import type { EventName } from './events.js';
+import type { Trigger } from './plan.js';
+import { Probes } from './probes.js';
 import type { Requests } from './requests.js';
 
 export class FaultContext {
@@ -17,15 +21,20 @@ export class FaultContext {
   /** Whether fault injection has stopped. */
   isOver = false;
   readonly events: EventCounts<EventName>;
+  readonly probes: Probes;
+  /** The member that the beginning fault must hit, because its trigger has happened there. */
+  target: SimulatedMember | undefined;
 
   constructor(cluster: SimulatedCluster, caller: Caller, requests: Requests, events: EventCounts<EventName>) {
     this.cluster = cluster;
     this.caller = caller;
     this.#requests = requests;
     this.events = events;
+    this.probes = new Probes(cluster, events);
   }
 
   pickMember(): SimulatedMember | undefined {
+    if (this.target?.isUp) return this.target;
     const { up, leader } = this.cluster;
     // Faults of the leader find more bugs.
     if (leader !== undefined && this.prng.nextBelow(3) === 0) return leader;
@@ -35,6 +44,13 @@ export class FaultContext {
   later(delayMs: number, action: () => void): void {
     this.cluster.time.after(delayMs, () => {
       if (!this.isOver) action();
+    });
+  }
+
+  /** Calls `action` when the event next happens, unless fault injection has stopped by then. */
+  on(trigger: Trigger, action: (member: SimulatedMember) => void): void {
+    this.probes.once(trigger, member => {
+      if (!this.isOver) action(member);
     });
   }
 
@@ -91,6 +107,23 @@ export class FaultContext {
       if (leader !== undefined && leader !== previous) action(leader);
       else if (pollsLeft > 0) this.onNewLeader(previous, action, pollsLeft - 1);
     });
+  }
+
+  moveLeader(transferee: SimulatedMember | undefined): void {
+    const { leader } = this.cluster;
+    if (leader === undefined || transferee === undefined) return;
+    this.caller.send(
+      leader,
+      Method.MoveLeader,
+      encodeMessage('MoveLeaderRequest', { targetID: transferee.identity.id }),
+    );
+  }
+
+  /** Returns a running member that is not the leader, if there is one. */
+  pickFollower(): SimulatedMember | undefined {
+    const { up, leader } = this.cluster;
+    const followers = up.filter(member => member !== leader);
+    return followers[this.prng.nextBelow(Math.max(1, followers.length))];
   }
 
   campaign(member: SimulatedMember): void {

@@ -14,14 +14,16 @@ import { MajorityProgress, type WriteFault } from './majority-progress.js';
 import { FAULT_KINDS, type Fault, type FaultKind } from './plan.js';
 import { Replacements } from './replacements.js';
 import { campaignStaleMember, churnLeaders, delayHeartbeats, divergeLogs, raceCandidates } from './targeted-faults.js';
+import { changeLeaderAfterSnapshot, PROVOCATIONS, updateMember } from './transitions.js';
 import { hasUnreadableRecord, WalDamage } from './wal-damage.js';
 import type { Watchers } from './watchers.js';
 
-const LOSSY = { dropPermille: 50, delayMsMin: 0, delayMsMax: 20, duplicatePermille: 50, reorderPermille: 100 };
+export const LOSSY = { dropPermille: 50, delayMsMin: 0, delayMsMax: 20, duplicatePermille: 50, reorderPermille: 100 };
 /** Members are idle four election timeouts after the last fault, and leases keep the leader awake for longer. */
 const IDLE_MS = { min: 5_000, spread: 8_000 } as const;
 /** The faults that a storm or an idle time may start. */
 const NESTED_KINDS = FAULT_KINDS.filter(kind => kind !== 'storm' && !kind.endsWith('replacement'));
+const MEMBERS_MAX = 5;
 const PAGE_DAMAGES = [
   ['missing entries', 'pages with missing entries'],
   ['unreadable page', 'unreadable pages'],
@@ -55,6 +57,10 @@ export class Faults {
       else if (cause instanceof ProcessKill) this.#restartKilled(member);
       else this.#context.restart(member, 3_000);
     };
+    cluster.onStop = member => {
+      context.events.count('graceful stops');
+      context.restart(member, 1_000);
+    };
   }
 
   /** Whether no member replacement is pending. */
@@ -62,10 +68,21 @@ export class Faults {
     return this.#replacements.areDone;
   }
 
-  begin({ kind, seed }: Fault): void {
+  begin({ kind, seed, at }: Fault): void {
     const context = this.#context;
     if (context.isOver || this.#progress?.isRunning) return;
     context.prng = new Prng(seed);
+    if (at !== undefined) {
+      context.on(at, member => {
+        if (this.#progress?.isRunning) return;
+        context.events.count(`faults at ${at}`);
+        context.target = member;
+        this.begin({ kind, seed, after: 0 });
+        context.target = undefined;
+      });
+      PROVOCATIONS[at](context);
+      return;
+    }
     this.#cluster.log(`fault: ${kind}`);
     this.counts.count(kind);
     this.#kinds[kind](context.prng);
@@ -134,12 +151,20 @@ export class Faults {
       context.later(20, () => this.#cluster.start(member));
       context.later(20 + prng.nextBelow(500), () => context.cutPowerAndRestart(member, 100));
     },
-    'full disk': prng => {
-      const member = this.#context.pickMember();
-      if (member === undefined) return;
-      member.disk.fill(prng.nextBelow(300 << 10));
-      this.#context.later(3_000, () => member.disk.heal());
+    'full disk': prng => this.#fillDisk(this.#context.pickMember(), prng.nextBelow(2) * prng.nextBelow(300 << 10)),
+    'full disk in a membership change': () => {
+      this.#fillDisk(this.#context.pickFollower(), 0);
+      updateMember(this.#context);
     },
+    'member update': () => updateMember(this.#context),
+    'new learner': () => {
+      if (this.#isWhole && this.#cluster.present.length < MEMBERS_MAX) this.#replacements.addLearner();
+    },
+    'graceful stop': () => {
+      const member = this.#context.pickMember();
+      if (member !== undefined) this.#cluster.stop(member);
+    },
+    'leader change after a snapshot': () => changeLeaderAfterSnapshot(this.#context),
     'ignored fsync': prng => {
       const member = this.#pickForDataLoss();
       if (member === undefined) return;
@@ -186,13 +211,7 @@ export class Faults {
     'divergent logs': () => divergeLogs(this.#context),
     'stale candidate': () => campaignStaleMember(this.#context),
     'delayed heartbeats': () => delayHeartbeats(this.#context),
-    'leader transfer': () => {
-      const { leader } = this.#cluster;
-      const transferee = this.#context.pickMember();
-      if (leader === undefined || transferee === undefined) return;
-      const request = encodeMessage('MoveLeaderRequest', { targetID: transferee.identity.id });
-      this.#caller.send(leader, Method.MoveLeader, request);
-    },
+    'leader transfer': () => this.#context.moveLeader(this.#context.pickMember()),
     defragmentation: prng => {
       const member = this.#context.pickMember();
       if (member === undefined) return;
@@ -214,10 +233,10 @@ export class Faults {
       this.#caller.send(member, Method.KvCompact, encodeMessage('CompactionRequest', request), { onResponse });
     },
     replacement: prng => {
-      const { leader, present, up } = this.#cluster;
+      const { leader, present } = this.#cluster;
       const others = present.filter(member => member !== leader);
       const old = others[prng.nextBelow(Math.max(1, others.length))];
-      if (old !== undefined && up.length === present.length && this.areOver) this.#replacements.replace(old);
+      if (old !== undefined && this.#isWhole) this.#replacements.replace(old);
     },
     'power in a replacement': prng => {
       this.#kinds.replacement(prng);
@@ -233,6 +252,16 @@ export class Faults {
       this.#context.later(prng.nextBelow(4_000), () => this.#checkMajorityProgress(prng));
     },
   };
+
+  /** Whether all members run, and none is being added or replaced. */
+  get #isWhole(): boolean {
+    return this.#cluster.up.length === this.#cluster.present.length && this.areOver;
+  }
+
+  #fillDisk(member: SimulatedMember | undefined, freeBytes: number): void {
+    member?.disk.fill(freeBytes);
+    this.#context.later(3_000, () => member?.disk.heal());
+  }
 
   #beginOneOf(kinds: readonly FaultKind[], prng: Prng): void {
     this.begin({ kind: kinds[prng.nextBelow(kinds.length)]!, after: 0, seed: prng.nextUint32() });

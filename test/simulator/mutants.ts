@@ -4,7 +4,7 @@
  *
  * A mutant replaces one fragment of a compiled file. A test checks that each fragment occurs exactly once.
  */
-import type { Fault, FaultKind, Plan } from './plan.js';
+import type { Fault, FaultKind, FinalCheck, Plan } from './plan.js';
 
 export interface Mutant {
   /** Path relative to dist/src/member, without the extension. */
@@ -81,6 +81,13 @@ const LOGINS: Partial<Plan> = { logins: true, clients: 1, thinkTimeMs: 200, faul
 function repeated(kind: FaultKind): Partial<Plan> {
   return { members: 3, thinkTimeMs: 200, faults: [10, 50, 90, 130, 170].map(after => ({ kind, after, seed: after })) };
 }
+
+/** A short plan without faults that ends with one check. */
+function onlyCheck(check: FinalCheck): Partial<Plan> {
+  return { members: 3, calls: 50, faults: [], finalChecks: [check] };
+}
+
+const SHORT_LOG = { snapshotCount: 5, snapshotCatchUpEntries: 1 };
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   'a vote is not written to disk': {
@@ -559,6 +566,70 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['hashes'],
     plan: repeated('twin checkpoints'),
+    seed: 1,
+  },
+  'a snapshot stores the commit index of the entries after it': {
+    file: 'log/raft-log',
+    from: 'vote, commit: index }',
+    to: 'vote, commit: Math.max(state.commit, index) }',
+    by: ['invariant', 'disk'],
+    plan: { ...repeated('leader change after a snapshot'), settings: SHORT_LOG },
+    seed: 1,
+  },
+  'request IDs derive from 16 bits of the member ID and the time': {
+    file: 'server/services',
+    from: 'boot.requestIdSeed',
+    to: '((open.identity.id & 0xffffn) << 48n) | BigInt((Date.now() % 2 ** 40) * 256)',
+    by: [...ANY_READ, 'events'],
+    plan: { members: 3, clients: 6, thinkTimeMs: 1, memberIdStep: 2 ** 32, faults: [] },
+    seed: 1,
+  },
+  'a restarted member ignores the auth changes in its log': {
+    file: 'calls/startup-barrier',
+    from: 'required = index;',
+    to: ';',
+    by: ['logins'],
+    plan: { ...onlyCheck('a lone restart'), logins: true },
+    seed: 1,
+  },
+  'an auth change is acknowledged before it is in the log': {
+    file: 'server/committed',
+    from: 'this.#open.log.writeDeferred();',
+    to: ';',
+    by: ['logins'],
+    plan: { ...onlyCheck('a lone restart'), logins: true, limits: { burstWrites: 1, burstGapMs: 200, deferMs: 300 } },
+    seed: 1,
+  },
+  'a lost chunk of a snapshot is not sent again': {
+    file: 'transfer/send-window',
+    from: 'chunk.sentWith = undefined;',
+    to: '',
+    by: ['progress'],
+    plan: { ...onlyCheck('a snapshot over lossy links'), settings: SHORT_LOG, limits: { snapshotFrameBytes: 100 } },
+    seed: 1,
+  },
+  'a membership change does not expect a full disk': {
+    file: 'open',
+    from: 'state.store.tryCommit();',
+    to: 'state.store.commit();',
+    by: ['disk'],
+    plan: repeated('full disk in a membership change'),
+    seed: 1,
+  },
+  'hashes starve a compaction': {
+    file: 'mvcc/background',
+    from: 'this.#isHashNext || !mayCompact',
+    to: 'true',
+    by: ['progress'],
+    plan: { ...onlyCheck('competing background jobs'), limits: { backgroundRecordsPerTurn: 10 } },
+    seed: 1,
+  },
+  'defragmentations starve a compaction': {
+    file: 'background/defragmentation',
+    from: 'applier.mustCompactFirst &&',
+    to: 'false &&',
+    by: ['progress'],
+    plan: { ...onlyCheck('competing background jobs'), limits: { backgroundRecordsPerTurn: 2 } },
     seed: 1,
   },
 };

@@ -47,13 +47,50 @@ const DAMAGE_FAULTS = [
   'torn write in a bare majority',
   'killed write in a bare majority',
 ] as const;
-export const FAULT_KINDS = [...COMMON_FAULTS, ...LAB_FAULTS, ...DAMAGE_FAULTS];
+const TRANSITION_FAULTS = [
+  'graceful stop',
+  'new learner',
+  'member update',
+  'full disk in a membership change',
+  'leader change after a snapshot',
+] as const;
+export const FAULT_KINDS = [...COMMON_FAULTS, ...LAB_FAULTS, ...DAMAGE_FAULTS, ...TRANSITION_FAULTS];
 export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** The protocol events for which a fault can wait. */
+export const TRIGGERS = [
+  'the last chunk of a snapshot',
+  'a membership change',
+  'an election',
+  'a commit of the store',
+] as const;
+export type Trigger = (typeof TRIGGERS)[number];
+/** The faults that hit one member at once. */
+const TRIGGERED_FAULTS: readonly FaultKind[] = [
+  'power',
+  'power in a call',
+  'kill',
+  'graceful stop',
+  'hang',
+  'isolated',
+  'outbound cut',
+  'failing disk',
+  'full disk',
+  'leader transfer',
+  'defragmentation',
+  'compaction',
+];
+
+/** Checks that need a cluster without other faults (final-checks.ts). */
+export const FINAL_CHECKS = ['a snapshot over lossy links', 'competing background jobs', 'a lone restart'] as const;
+export type FinalCheck = (typeof FINAL_CHECKS)[number];
 
 export interface Fault {
   readonly kind: FaultKind;
   /** The fault begins when this many calls have completed. */
   readonly after: number;
+  /** If set, the run then provokes this event, and the fault hits the member in which it happens. */
+  readonly at?: Trigger;
   /** Seed of the fault's own random choices. */
   readonly seed: number;
 }
@@ -71,6 +108,9 @@ export interface Plan {
   readonly faults: readonly Fault[];
   readonly settings: Partial<MemberSettings>;
   readonly limits: SimulatedLimits;
+  readonly memberIdStep: number;
+  readonly hasRemotePeers: boolean;
+  readonly finalChecks: readonly FinalCheck[];
 }
 
 /** Generates the plan for a seed: by default, 200 calls and a few faults. */
@@ -85,7 +125,7 @@ export function generatePlan(seed: number, calls = 200): Plan {
       seed: prng.nextUint32(),
     }));
   const faults = draw(2 + prng.nextBelow(Math.ceil(calls / 25)), COMMON_FAULTS);
-  const plan: Plan = {
+  const plan = {
     seed,
     members: oneOf(3, 3, 3, 5),
     calls,
@@ -130,9 +170,28 @@ export function generatePlan(seed: number, calls = 200): Plan {
   const labFaults = draw(prng.nextBelow(2 + Math.ceil(calls / 100)), LAB_FAULTS);
   const damageFaults = draw(prng.nextBelow(2 + Math.floor(calls / 100)), DAMAGE_FAULTS);
   const lateCommits = { lateCommitBytesMax: oneOf(0, 0, 1 << 10, 256 << 10), lateCommitIntervalMs: oneOf(500, 5_000) };
+  const standbyLagMs = oneOf(1, 100, 300);
+  const sizes = {
+    backgroundRecordsPerTurn: oneOf(2, 20, 1_000),
+    outputBytesPerTurn: oneOf(1, 1 << 10, 4 << 20),
+    defragmentationSliceBytes: oneOf(64, 2 << 10, 256 << 10),
+    snapshotFrameBytes: oneOf(300, 4 << 10, 256 << 10),
+  };
+  const transitionFaults = draw(prng.nextBelow(2 + Math.floor(calls / 100)), TRANSITION_FAULTS);
+  const triggered = draw(prng.nextBelow(2 + Math.floor(calls / 100)), TRIGGERED_FAULTS).map(fault => ({
+    ...fault,
+    at: oneOf(...TRIGGERS),
+  }));
   return {
     ...plan,
-    limits: isSmall ? { ...plan.limits, ...lateCommits, standbyLagMs: oneOf(1, 100, 300) } : {},
-    faults: [...faults, ...labFaults, ...damageFaults].sort((a, b) => a.after - b.after),
+    members: prng.nextBelow(8) === 0 ? oneOf(1, 2) : plan.members,
+    // With the larger step, all IDs have the same lower half.
+    memberIdStep: oneOf(1, 2 ** 32),
+    hasRemotePeers: prng.nextBelow(4) === 0,
+    finalChecks: FINAL_CHECKS.filter(check => (check === 'a lone restart' ? plan.logins : prng.nextBelow(6) === 0)),
+    limits: isSmall ? { ...plan.limits, ...lateCommits, ...sizes, standbyLagMs } : {},
+    faults: [...faults, ...labFaults, ...damageFaults, ...transitionFaults, ...triggered].sort(
+      (a, b) => a.after - b.after,
+    ),
   };
 }

@@ -1,6 +1,7 @@
 /**
  * Replaces members by new ones with empty disks, either at random or because a disk lost synced data. A member with
- * such a disk must not rejoin: it could contradict votes and acknowledgments that it has forgotten.
+ * such a disk must not rejoin: it could contradict votes and acknowledgments that it has forgotten. Also adds
+ * learners, and promotes them.
  */
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { EtcdErrorCode } from '../../src/wire/errors.js';
@@ -27,9 +28,10 @@ export class Replacements {
     return this.#joining === 0 && [...this.#leaving].every(({ isRemoved }) => isRemoved);
   }
 
-  /** Whether any one member may lose its data: all members are up, and none may lack what it has acknowledged. */
+  /** Whether any one member may lose its data: the others are a quorum, and all are up with complete logs. */
   get mayLoseMember(): boolean {
-    return this.areDone && this.#context.cluster.present.every(({ running }) => running?.uncertain === false);
+    const { present } = this.#context.cluster;
+    return this.areDone && present.length >= 3 && present.every(({ running }) => running?.uncertain === false);
   }
 
   /** Marks a member whose disk is unreliable. It must eventually be replaced. */
@@ -43,6 +45,11 @@ export class Replacements {
     this.#leaving.add(old);
     this.#begun.add(old);
     this.#remove(old);
+  }
+
+  /** Adds a learner, and promotes it once it has caught up. */
+  addLearner(): void {
+    this.#beginAddition(true);
   }
 
   /** Starts all pending replacements. */
@@ -71,10 +78,8 @@ export class Replacements {
       return;
     }
     const removed = (): void => {
-      this.#joining += 1;
-      this.#allowTornWrites(false);
       cluster.leave(old);
-      this.#add(`m${cluster.members.length + 1}`);
+      this.#beginAddition(false);
     };
     const onError = (code: number): void => {
       cluster.log(`${old.identity.name} could not be removed: error ${code}`);
@@ -85,20 +90,48 @@ export class Replacements {
     caller.send(target, Method.MemberRemove, request, { onResponse: removed, onError, timeoutMs: TIMEOUT_MS });
   }
 
+  #beginAddition(isLearner: boolean): void {
+    this.#joining += 1;
+    this.#allowTornWrites(false);
+    this.#add(`m${this.#context.cluster.members.length + 1}`, isLearner);
+  }
+
+  #endAddition(): void {
+    this.#joining -= 1;
+    this.#allowTornWrites(this.areDone);
+  }
+
+  /** Promotes a learner through any member, which forwards the request to the leader. */
+  #promote(id: bigint): void {
+    const { cluster, caller, events } = this.#context;
+    const member = this.#context.pickMember();
+    const retry = (): void => void cluster.time.after(500, () => this.#promote(id));
+    const onResponse = (): void => {
+      events.count('learners promoted');
+      this.#endAddition();
+    };
+    const onError = (code: number): void => (code === EtcdErrorCode.MemberNotLearner ? onResponse() : retry());
+    const request = encodeMessage('MemberPromoteRequest', { ID: id });
+    if (member === undefined) retry();
+    else caller.send(member, Method.MemberPromote, request, { onResponse, onError, timeoutMs: TIMEOUT_MS });
+  }
+
   /** Adds a member. If the outcome is unknown, the member list shows whether it was added. */
-  #add(name: string): void {
+  #add(name: string, isLearner: boolean): void {
     const { cluster, caller } = this.#context;
     const peerUrls = [`http://${name}:2380`];
     const { leader } = cluster;
-    const retry = (): void => void cluster.time.after(500, () => this.#add(name));
+    const retry = (): void => void cluster.time.after(500, () => this.#add(name, isLearner));
     if (leader === undefined) {
       retry();
       return;
     }
     const join = (id: bigint): void => {
-      this.#joining -= 1;
       cluster.start(cluster.join({ id, name, peerUrls, clientUrls: [] }));
-      this.#allowTornWrites(this.areDone);
+      if (isLearner) {
+        this.#context.events.count('learners added');
+        this.#promote(id);
+      } else this.#endAddition();
     };
     const onResponse = (reply: Uint8Array): void =>
       join((decodeMessage('MemberAddResponse', reply).member as Message).ID as bigint);
@@ -112,7 +145,7 @@ export class Replacements {
       const list = encodeMessage('MemberListRequest', { linearizable: true });
       caller.send(leader, Method.MemberList, list, { onResponse: listed, onError: retry, timeoutMs: TIMEOUT_MS });
     };
-    caller.send(leader, Method.MemberAdd, encodeMessage('MemberAddRequest', { peerURLs: peerUrls }), {
+    caller.send(leader, Method.MemberAdd, encodeMessage('MemberAddRequest', { peerURLs: peerUrls, isLearner }), {
       onResponse,
       onError,
       timeoutMs: TIMEOUT_MS,

@@ -33,6 +33,9 @@ function* simplify(plan: Plan): Generator<Plan> {
     }
   }
   if (plan.members > 3) yield { ...plan, members: 3 };
+  if (plan.finalChecks.length > 0) yield { ...plan, finalChecks: [] };
+  if (plan.hasRemotePeers) yield { ...plan, hasRemotePeers: false };
+  if (plan.memberIdStep > 1) yield { ...plan, memberIdStep: 1 };
   if (plan.logins) yield { ...plan, logins: false };
   if (plan.clients > 1) yield { ...plan, clients: plan.clients - 1 };
   if (plan.keys > 1) yield { ...plan, keys: 1 };

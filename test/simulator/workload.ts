@@ -1,8 +1,8 @@
 /**
  * Runs a plan against a simulated cluster and checks the result:
  *
- *   bootstrap ─> client calls and faults ─> heal ─> a write succeeds, hashes are equal ─> checkers
- *             ─> the clients disconnect, and the members release all their resources
+ *   bootstrap ─> client calls and faults ─> heal ─> final checks ─> a write succeeds, hashes are equal
+ *             ─> checkers ─> the clients disconnect, and the members release all their resources
  */
 import { Prng } from '../../src/base/prng.js';
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
@@ -17,6 +17,7 @@ import { checkLogs, findLeak } from './checkers/members.js';
 import { countLoggedEvent, type EventName } from './events.js';
 import { FaultContext } from './fault-context.js';
 import { Faults } from './faults.js';
+import { FinalChecks } from './final-checks.js';
 import { revisionOf, Violation } from './history.js';
 import { Lab } from './lab.js';
 import { LeaseClients } from './lease-clients.js';
@@ -90,6 +91,10 @@ class Workload {
   }
 
   run(): Outcome {
+    return this.#context.probes.during(() => this.#run());
+  }
+
+  #run(): Outcome {
     const cluster = this.#cluster;
     const { calls, clients, logins } = this.#plan;
     cluster.onStart = checkKeyIndex;
@@ -106,9 +111,12 @@ class Workload {
     this.#logins.end();
     this.#faults.heal();
     this.#until(120_000, 'checkpoint operations or clock jumps do not end', () => this.#lab.isIdle);
-    const isHealthy = () => this.#faults.areOver && cluster.present.every(({ isUp, isReady }) => isUp && isReady);
+    const isHealthy = () =>
+      this.#faults.areOver && cluster.present.every(({ isUp, isReady, isStopping }) => isUp && isReady && !isStopping);
     this.#until(60_000, 'not all members are ready although everything is healed', isHealthy);
     this.#until(60_000, 'a change of users or roles does not succeed', () => this.#logins.isIdle);
+    const finalChecks = new FinalChecks(this.#context, (...args) => this.#until(...args));
+    for (const check of this.#plan.finalChecks) finalChecks.run(check);
     const last = this.#settle();
     const isComplete = this.#check(last);
     checkLogs(cluster.present);
@@ -137,6 +145,8 @@ class Workload {
       events.count(`responses to ${method}`);
       if (method === 'Put' && request.lease !== 0n) events.count('keys put with a lease');
     }
+    if (this.#plan.members === 1) events.count('runs with one initial member');
+    if (this.#plan.members === 2) events.count('runs with two initial members');
     if (isComplete) events.count('histories checked completely');
     for (const { response } of this.#watchers.watched.flatMap(({ messages }) => messages))
       events.count('watch events', (response.events as Message[]).length);

@@ -501,15 +501,19 @@ export class RaftLog implements LogStorage {
     return this.#freeSpace.mustRejectWrites(this.#wal.waitsForMove);
   }
 
-  /** Moves everything to LMDB, as far as it fits, and closes the log. After a failure it is only closed. */
+  /** Moves everything to LMDB, as far as it fits, and shrinks the WAL files. A StorageError is fatal. */
+  flush(): void {
+    this.writeDeferred();
+    while (this.#tail.waiting.length > 0 || this.#hardStateDirty) {
+      if (!this.#tryMove(() => this.#moveBatch())) break;
+    }
+    this.#guard(() => this.#wal.shrink());
+  }
+
+  /** Flushes and closes the log. After a failure it is only closed. */
   async close(): Promise<void> {
-    if (this.#state === 'closed') return;
     try {
-      if (this.#state === 'open') this.writeDeferred();
-      while (this.#state === 'open' && (this.#tail.waiting.length > 0 || this.#hardStateDirty)) {
-        if (!this.#tryMove(() => this.#moveBatch())) break;
-      }
-      if (this.#state === 'open') this.#guard(() => this.#wal.shrink());
+      if (this.#state === 'open') this.flush();
     } finally {
       await this.abandon();
     }

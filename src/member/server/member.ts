@@ -335,10 +335,8 @@ export class Member implements LoopMember, PeerHandler {
     this.#services.host.flush();
   }
 
-  /**
-   * Called after the loop. Fails the open calls, and commits and closes the store. After a crash nothing is written.
-   */
-  async close(): Promise<void> {
+  /** Called after the loop. Fails the open calls, and makes the last writes. After a crash nothing is written. */
+  finish(): void {
     const { streams, openCalls, host, indexSnapshots } = this.#services;
     // Also after a crash: a read transaction that outlives its thread would pin its pages until the process exits.
     streams.abortSnapshots();
@@ -348,6 +346,13 @@ export class Member implements LoopMember, PeerHandler {
     host.flush();
     this.#open.state.store.tryCommit();
     indexSnapshots.close();
+    this.#open.log.flush();
+  }
+
+  /** Calls `finish`, and closes the files unless the member has crashed. */
+  async close(): Promise<void> {
+    this.finish();
+    if (this.#ending === 'crash') return;
     await this.#open.state.store.close();
     await this.#open.log.close();
   }

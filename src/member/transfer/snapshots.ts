@@ -31,7 +31,7 @@ import { SEQUENCE_MASK, SendWindow, WINDOW_CHUNKS } from './send-window.js';
 const CHUNKS_PER_TURN = 4;
 const STALL_MS = 5_000;
 
-const ChunkKind = { state: 0, message: 1 } as const;
+export const ChunkKind = { state: 0, message: 1 } as const;
 
 interface OutgoingTransfer {
   readonly message: Message;

@@ -1,0 +1,141 @@
+/** Checks that run after the faults have ended, because any other fault would excuse their failure. */
+import type { SimulatedMember } from '../../src/simulator/member.js';
+import { encodeCommonNamePrincipal } from '../../src/transport/principal.js';
+import { Method } from '../../src/wire/methods.js';
+import { encodeMessage } from '../support/messages.js';
+import type { FaultContext } from './fault-context.js';
+import { LOSSY } from './faults.js';
+import { Violation } from './history.js';
+import type { FinalCheck } from './plan.js';
+import { leaveFollowerBehind } from './transitions.js';
+
+/** Runs the cluster until `done` returns true, or throws a Violation with the text `failure`. */
+type Until = (timeoutMs: number, failure: string, done: () => boolean) => void;
+
+const EMPTY = new Uint8Array();
+const TIMEOUT_MS = 60_000;
+/** A compaction that has not finished after this many runs of another job is starved. */
+const OVERTAKING_JOBS_MAX = 200;
+
+export class FinalChecks {
+  readonly #context: FaultContext;
+  readonly #until: Until;
+
+  constructor(context: FaultContext, until: Until) {
+    this.#context = context;
+    this.#until = until;
+  }
+
+  run(check: FinalCheck): void {
+    const { cluster, events } = this.#context;
+    cluster.log(`check: ${check}`);
+    // A pause or an election may still be in progress.
+    for (const member of cluster.present) this.#succeed(member, Method.Alarm);
+    if (this.#checks[check]()) events.count(`checks of ${check}`);
+  }
+
+  /** Each returns false if it does not apply to this cluster. */
+  readonly #checks: Record<FinalCheck, () => boolean> = {
+    'a snapshot over lossy links': () => this.#catchUpOverLossyLinks(),
+    'competing background jobs': () => this.#compactAmongOtherJobs(),
+    'a lone restart': () => this.#restartAfterAuthEnable(),
+  };
+
+  #catchUpOverLossyLinks(): boolean {
+    const { cluster } = this.#context;
+    let isBehind = false;
+    const follower = leaveFollowerBehind(this.#context, () => {
+      isBehind = true;
+    });
+    if (follower === undefined) return false;
+    this.#until(TIMEOUT_MS, 'the leader does not respond', () => isBehind);
+    const stateOf = (member: SimulatedMember) => member.running!.state.store;
+    const before = stateOf(follower);
+    const index = Math.max(...cluster.up.map(member => stateOf(member).appliedIndex));
+    cluster.setLinkFaults((from, to) => (from === follower.position || to === follower.position ? LOSSY : {}));
+    this.#until(
+      TIMEOUT_MS,
+      'a follower does not catch up over lossy links',
+      () => stateOf(follower).appliedIndex >= index,
+    );
+    cluster.setLinkFaults(() => ({}));
+    return stateOf(follower) !== before;
+  }
+
+  /** A physical compaction and a defragmentation finish, while clients keep requesting hashes or defragmentations. */
+  #compactAmongOtherJobs(): boolean {
+    const { caller, prng } = this.#context;
+    const member = this.#context.pickMember()!;
+    const methods = [
+      Method.HashKv,
+      Method.HashKv,
+      Method.Hash,
+      ...(prng.nextBelow(2) === 0 ? [] : [Method.Defragment, Method.Defragment]),
+    ];
+    const { revision } = caller;
+    if (revision <= caller.compaction) return false;
+    caller.compaction = revision;
+    let pending = 2;
+    let overtakingJobs = 0;
+    const repeat = (method: Method): void => {
+      if (pending === 0) return;
+      const { compactRevision } = member.running!.state.applier.mvcc;
+      if (compactRevision >= revision) overtakingJobs += 1;
+      if (overtakingJobs > OVERTAKING_JOBS_MAX) throw new Violation('progress', 'a background job is starved');
+      caller.send(member, method, EMPTY, { onResponse: () => repeat(method) });
+    };
+    methods.forEach(repeat);
+    const ended = (): void => {
+      pending -= 1;
+    };
+    const options = { onResponse: ended, onError: ended };
+    caller.send(member, Method.KvCompact, encodeMessage('CompactionRequest', { revision, physical: true }), options);
+    caller.send(member, Method.Defragment, EMPTY, options);
+    this.#until(TIMEOUT_MS, 'a background job does not finish', () => pending === 0);
+    return true;
+  }
+
+  /** Checks invariant A1: all members go down right after AuthEnable, and only the one that acknowledged it returns. */
+  #restartAfterAuthEnable(): boolean {
+    const { cluster, caller } = this.#context;
+    const member = this.#context.pickMember()!;
+    if (!member.running!.state.applier.auth.enabled) return false;
+    this.#succeed(member, Method.AuthDisable);
+    this.#succeed(member, Method.AuthEnable);
+    for (const each of cluster.up) cluster.kill(each);
+    cluster.start(member);
+    let hasEnded = false;
+    const onResponse = (): void => {
+      throw new Violation('logins', `${member.identity.name} serves an unknown user after its restart`);
+    };
+    const onError = (): void => {
+      hasEnded = true;
+    };
+    // After the replay of the entries that are known to be committed.
+    cluster.run(cluster.time.nowMs + 500, () => false);
+    const read = encodeMessage('RangeRequest', { key: Buffer.from('key'), serializable: true });
+    caller.send(
+      member,
+      Method.KvRange,
+      read,
+      { onResponse, onError, timeoutMs: 200 },
+      encodeCommonNamePrincipal('unknown'),
+    );
+    this.#until(TIMEOUT_MS, 'a read does not end', () => hasEnded);
+    for (const each of cluster.present) cluster.start(each);
+    return true;
+  }
+
+  /** Repeats a request without arguments until it succeeds. */
+  #succeed(member: SimulatedMember, method: Method): void {
+    const { cluster, caller } = this.#context;
+    let isDone = false;
+    const onResponse = (): void => {
+      isDone = true;
+    };
+    const send = (): void =>
+      caller.send(member, method, EMPTY, { onResponse, onError: () => cluster.time.after(100, send) });
+    send();
+    this.#until(TIMEOUT_MS, `a call of method ${method} does not succeed`, () => isDone);
+  }
+}
