@@ -31,6 +31,21 @@ test('a watch that is created after advance() has expired the token logs in agai
   for (const watch of [first, second]) assert.equal((await nextEvent(watch))?.kv.value, '1');
 });
 
+test('a watch whose token has expired continues when another user is added', async t => {
+  const cluster = await startTestCluster(t, { members: 1, bcryptCost: 4 });
+  const admin = cluster.client();
+  await admin.user.add('root', 'secret');
+  await admin.user.grantRole('root', 'root');
+  await admin.auth.enable();
+  // This client cannot log in again.
+  const watch = cluster.client({ token: await admin.auth.authenticate('root', 'secret') }).watch('k');
+  await watch.created;
+  await cluster.advance({ seconds: 3_600 });
+  await admin.user.add('other', 'secret');
+  await admin.put('k', '1');
+  assert.equal((await nextEvent(watch))?.kv.value, '1');
+});
+
 test('restoring a checkpoint fails a slow watch on a shared stream, even if the revision catches up', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const client = connectTestClient(t, cluster.endpoints);

@@ -9,7 +9,7 @@
  * A stream opened with the metadata `hasleader` ends with "no leader" when three checks in a row find none. The checks
  * are an election timeout apart (etcd: monitorLeader, W14).
  */
-import { EMPTY_BYTES } from '../../base/bytes.js';
+import { compareBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import type { Principal } from '../../transport/principal.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
@@ -40,6 +40,8 @@ class WatchStream implements CallHandler {
   readonly principal: Principal | undefined;
   /** The user's name when the client last created a watcher; undefined before that and while auth is off. */
   userName: string | undefined;
+  /** That user's password hash at the time. */
+  passwordHash: Uint8Array = EMPTY_BYTES;
 
   constructor(watches: WatchHub, call: OpenCall) {
     this.#watches = watches;
@@ -114,7 +116,10 @@ export class Streams {
     if (!principals.enabled) return undefined;
     const stream = this.#watchStream(streamId);
     const error = principals.authorize(stream?.principal, (auth, _permissions, identity) => {
-      if (stream !== undefined && identity.username !== '') stream.userName = identity.username;
+      if (stream !== undefined && identity.username !== '') {
+        stream.userName = identity.username;
+        stream.passwordHash = auth.user(identity.username)?.password ?? EMPTY_BYTES;
+      }
       return auth.checkRead(identity, key, rangeEnd);
     });
     return error === undefined ? undefined : formatGrpcStatus(error);
@@ -127,7 +132,11 @@ export class Streams {
   recheckWatch(streamId: number, key: Uint8Array, rangeEnd: Uint8Array): string | undefined {
     const stream = this.#watchStream(streamId);
     if (stream?.userName === undefined) return this.checkWatch(streamId, key, rangeEnd);
-    const error = this.#context.open.state.applier.auth.checkUserRead(stream.userName, key, rangeEnd);
+    const { auth } = this.#context.open.state.applier;
+    // A new password, or the deletion of the user, revokes a simple token together with its watches.
+    const passwordHash = auth.user(stream.userName)?.password ?? EMPTY_BYTES;
+    const isRevoked = stream.principal?.kind === 'token' && compareBytes(passwordHash, stream.passwordHash) !== 0;
+    const error = isRevoked ? EtcdErrorCode.InvalidAuthToken : auth.checkUserRead(stream.userName, key, rangeEnd);
     return error === undefined ? undefined : formatGrpcStatus(error);
   }
 
