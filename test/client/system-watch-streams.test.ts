@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { CompactedError } from 'kvorum';
+import { connectInternally } from '../../src/client/connect.js';
 import { followerOf, leaderOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { startRelay } from '../support/relay.js';
 import { connectTestClient, nextEvent } from './servers.js';
@@ -37,8 +38,10 @@ test('a watch whose token has expired continues when another user is added', asy
   await admin.user.add('root', 'secret');
   await admin.user.grantRole('root', 'root');
   await admin.auth.enable();
-  // This client cannot log in again.
-  const watch = cluster.client({ token: await admin.auth.authenticate('root', 'secret') }).watch('k');
+  // With a fixed token, the client cannot log in again and resume a canceled watch.
+  const options = { endpoints: cluster.endpoints, authToken: await admin.auth.authenticate('root', 'secret') };
+  using client = connectInternally(options);
+  const watch = client.watch('k');
   await watch.created;
   await cluster.advance({ seconds: 3_600 });
   await admin.user.add('other', 'secret');

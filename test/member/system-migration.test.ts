@@ -10,9 +10,11 @@ import { lmdbDiskUnsynced } from '../../src/member/store/lmdb-disk.js';
 import { encodeStamp, type Stamp } from '../../src/member/store/stamp.js';
 import { stateDirectory } from '../../src/member/store/state-directory.js';
 import { StateStore } from '../../src/member/store/state-store.js';
+import { StorageError, StorageErrorKind } from '../../src/member/store/storage-error.js';
 import { encodeSmallValue, smallKey } from '../../src/member/store/tables.js';
 import { CrashPoints } from '../support/crash-points.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { watchedDisk } from '../support/watched-disk.js';
 import { CONF_STATE, contentOf, entries, hardState } from './log/support.js';
 
 const first: Stamp = { clusterId: 0xc1n, memberId: 0xa1n, formatVersion: 1 };
@@ -126,6 +128,18 @@ for (const isBootstrapped of [false, true]) {
     assert.deepEqual(after, before);
   });
 }
+
+test('a migration that runs out of space removes its files, and can be repeated', async t => {
+  const directory = temporaryDirectory(t);
+  await createFormat1Directory(directory);
+  const before = readdirSync(directory);
+  const full = watchedDisk(disk, what => {
+    if (what === 'state') throw new StorageError(StorageErrorKind.NoSpace, 'injected');
+  });
+  assert.throws(() => migrateDirectory(full, directory, second), { kind: 'noSpace' });
+  assert.deepEqual(readdirSync(directory), before);
+  assert.deepEqual(await contentAsFormat2(migrateDirectory(disk, directory, second)), expected);
+});
 
 test('migrations run in sequence, and a directory in the current format is left unchanged', async t => {
   const directory = temporaryDirectory(t);

@@ -4,6 +4,7 @@ import { Prng } from '../../src/base/prng.js';
 import { type ClusterOptions, SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Histogram } from '../../src/transport/metric-cells.js';
+import type { Method } from '../../src/wire/methods.js';
 import type { Message } from '../support/messages.js';
 import { Caller } from './caller.js';
 import { type Call, revisionOf } from './history.js';
@@ -68,6 +69,21 @@ export class LoadFixture {
     this.#caller.call(member, method, request, { onResponse: response => responses.push(response) });
     this.until(() => responses.length > 0);
     return revisionOf(responses[0]!);
+  }
+
+  /** Sends a request with all permissions, or those of `principal`. The result gets an `outcome` when the call ends. */
+  send(member: SimulatedMember, method: Method, request: Uint8Array = new Uint8Array(), principal?: Uint8Array) {
+    const result: { outcome?: number | 'ok' } = {};
+    const end = (outcome: number | 'ok'): void => void Object.assign(result, { outcome });
+    this.#caller.send(member, method, request, { onResponse: () => end('ok'), onError: end }, principal);
+    return result;
+  }
+
+  /** Like `send`, but waits for the call, and returns 'ok' or its error code. */
+  request(...args: Parameters<LoadFixture['send']>): number | 'ok' | undefined {
+    const result = this.send(...args);
+    this.until(() => result.outcome !== undefined);
+    return result.outcome;
   }
 
   /** Makes `count` sequential puts at the leader, each after `pauseMs`. Returns the last revision. */

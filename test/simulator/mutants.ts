@@ -125,7 +125,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (granted >= needed ||',
     to: 'if (granted >= needed - 1 ||',
     by: ['invariant', ...ANY_READ],
-    seed: 7,
+    seed: 8,
   },
   'one acknowledgment commits an entry': {
     file: 'raft/quorum',
@@ -140,7 +140,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'return respond(core, from, context, core.log.committed);',
     // Lease renewals are confirmed in the same way as reads.
     by: [...ANY_READ, 'leases'],
-    seed: 36,
+    seed: 44,
   },
   'reads are served before the leader commits in its term': {
     file: 'raft/reads',
@@ -155,14 +155,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'core.reads.newestPosition()',
     by: ANY_READ,
     plan: repeated('delayed heartbeats'),
-    seed: 1,
+    seed: 8,
   },
   'entries are acknowledged before they are persisted': {
     file: 'server/ready',
     from: 'this.#send(ready.sendNow, ready);',
     to: 'this.#send(ready.sendNow, ready); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
-    seed: 6,
+    seed: 15,
   },
   'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
@@ -170,7 +170,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
-    seed: 25,
+    seed: 27,
   },
   'the state is committed before the deferred entries': {
     file: 'open',
@@ -178,7 +178,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['disk'],
     plan: { clients: 6, limits: { burstWrites: 1, deferMs: 300 } },
-    seed: 5,
+    seed: 6,
   },
   'a follower commits entries that it has not matched': {
     file: 'raft/follower',
@@ -193,7 +193,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'response.index = matched;',
     to: 'response.index = log.lastIndex();',
     by: ANY_LOSS,
-    seed: 7,
+    seed: 11,
   },
   'conflicting entries are not truncated': {
     file: 'raft/raft-log',
@@ -243,7 +243,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     to: 'this.#hardState = { ...this.#hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     by: ANY_LOSS,
-    seed: 7,
+    seed: 9,
   },
   'the log is compacted beyond the state on disk': {
     file: 'server/storage-maintenance',
@@ -320,14 +320,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (position === -1)',
     to: 'if (position === -1 || main === this.revision)',
     by: [...ANY_LOSS, ...ANY_READ, 'watches'],
-    seed: 15,
+    seed: 19,
   },
   'a watcher that catches up skips a revision': {
     file: 'watch/catch-up',
     from: 'advance(watcher, end);',
     to: 'advance(watcher, end + 1);',
     by: ['watches', 'invariant', 'progress', 'events'],
-    seed: 9,
+    seed: 12,
   },
   'a watcher receives an event twice': {
     file: 'watch/live',
@@ -369,14 +369,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: '(remainingSeconds > 0 ? remainingSeconds : ttlSeconds) * 1_000 + extendMs',
     to: '500',
     by: ['leases'],
-    seed: 1,
+    seed: 2,
   },
   'renewals are acknowledged but not applied': {
     file: 'lease/lessor',
     from: 'this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);\n        const clearsCheckpoint',
     to: 'const clearsCheckpoint',
     by: ['leases'],
-    seed: 8,
+    seed: 10,
   },
   'a leader renews leases without confirming its leadership': {
     file: 'calls/lease',
@@ -415,7 +415,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['leaks'],
     plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
-    seed: 36,
+    seed: 38,
   },
   'a snapshot keeps its view of the store': {
     file: 'calls/snapshot',
@@ -469,7 +469,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (false)',
     by: LOST_WRITE,
     plan: repeated('damaged last record'),
-    seed: 1,
+    seed: 3,
   },
   'uncertain votes never count': {
     file: 'raft/quorum',
@@ -574,7 +574,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'vote, commit: Math.max(state.commit, index) }',
     by: ['invariant', 'disk'],
     plan: { ...repeated('leader change after a snapshot'), settings: SHORT_LOG },
-    seed: 1,
+    seed: 15,
   },
   'request IDs derive from 16 bits of the member ID and the time': {
     file: 'server/services',
@@ -582,7 +582,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '((open.identity.id & 0xffffn) << 48n) | BigInt((Date.now() % 2 ** 40) * 256)',
     by: [...ANY_READ, 'events'],
     plan: { members: 3, clients: 6, thinkTimeMs: 1, memberIdStep: 2 ** 32, faults: [] },
-    seed: 1,
+    seed: 6,
   },
   'a restarted member ignores the auth changes in its log': {
     file: 'calls/startup-barrier',
@@ -598,7 +598,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: ';',
     by: ['logins'],
     plan: { ...onlyCheck('a lone restart'), logins: true, limits: { burstWrites: 1, burstGapMs: 200, deferMs: 300 } },
-    seed: 1,
+    seed: 25,
   },
   'a lost chunk of a snapshot is not sent again': {
     file: 'transfer/send-window',
@@ -606,7 +606,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ['progress'],
     plan: { ...onlyCheck('a snapshot over lossy links'), settings: SHORT_LOG, limits: { snapshotFrameBytes: 100 } },
-    seed: 1,
+    seed: 2,
   },
   'a membership change does not expect a full disk': {
     file: 'open',

@@ -83,7 +83,8 @@ export class Replacements {
     };
     const onError = (code: number): void => {
       cluster.log(`${old.identity.name} could not be removed: error ${code}`);
-      if (code === EtcdErrorCode.MemberNotFound) removed();
+      // A removed member that is still connected may fail the strict check instead.
+      if (code === EtcdErrorCode.MemberNotFound || target.running?.state.members.isRemoved(old.identity.id)) removed();
       else retry();
     };
     const request = encodeMessage('MemberRemoveRequest', { ID: old.identity.id });

@@ -3,8 +3,9 @@
  * them.
  *
  * etcd builds an ID from 16 bits of the member ID and the start time. Members that start together would then take each
- * other's results whenever those bits are equal. Here each start counts from a random 64-bit ID, so neither the member
- * IDs nor the wall clock can cause a collision. Applying an entry does not depend on its ID, so older logs replay.
+ * other's results whenever those bits are equal. Here each start counts from an ID with almost 63 random bits, so
+ * neither the member IDs nor the wall clock can cause a collision. Applying an entry does not depend on its ID, so older
+ * logs replay.
  */
 
 const COUNTER_MODULUS = 2 ** 48;

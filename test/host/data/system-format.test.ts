@@ -3,16 +3,22 @@
  * format 1 (each file's bytes in base64): three members that were killed while serving.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { dirname, join } from 'node:path';
 import { beforeEach, type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { startCluster } from 'kvorum';
+import { type ClusterOptions, startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, type Stamp } from '../../../src/base/format.js';
+import { memberCommand } from '../../../src/cli/member/command.js';
+import type { ClusterDescription } from '../../../src/host/data/description.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
 import { withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { MemberProcesses } from '../../support/member-processes.js';
 import { packageRoot } from '../../support/package-root.js';
+import { runSubcommand } from '../../support/subcommand.js';
 import { ONE_THREAD } from '../threads.js';
 
 let directory = '';
@@ -108,4 +114,83 @@ test('upgradeFormatVersion records the current format', () => {
   opened.upgradeFormatVersion();
   assert.deepEqual(opened.describe(), { ...description, formatVersion: 2 });
   opened.close();
+});
+
+/** Asserts that the directory has format 1, and no files of a migration. */
+function assertNotMigrated(): void {
+  assert.equal(JSON.parse(readFileSync(join(directory, 'cluster.json'), 'utf8')).formatVersion, 1);
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  assert.deepEqual(
+    names.filter(name => /unfinished|format-/.test(name)),
+    [],
+  );
+}
+
+function startOld(options: ClusterOptions = {}) {
+  return startCluster(
+    withTestDefaults({ ...ONE_THREAD, members: 3, dataDir: directory, logLevel: 'silent', ...options }),
+  );
+}
+
+test('a migration logs its start and end as warnings, and the next start logs neither', async t => {
+  const file = join(temporaryDirectory(t), 'log');
+  for (let start = 1; start <= 2; start += 1) await (await startOld({ logLevel: 'warn', logOutputs: [file] })).close();
+  assert.deepEqual(readFileSync(file, 'utf8').match(/migrat\w+(?= data directory)/g), ['migrating', 'migrated']);
+});
+
+test('a migration that fails at its last step leaves all members in the old format, and can be repeated', async () => {
+  const obstacle = join(directory, 'cluster.json.new');
+  mkdirSync(obstacle);
+  await assert.rejects(startOld(), /cluster\.json\.new/);
+  assertNotMigrated();
+  rmSync(obstacle, { recursive: true });
+  await using cluster = await startOld();
+  assert.equal((await cluster.client().get('key-0'))?.value, 'last');
+});
+
+test('a damaged majority prevents the migration, also after a repair of cluster.json, until member recover', async () => {
+  for (const name of ['m2/wal-0', 'm3/wal-0', 'cluster.json']) rmSync(join(directory, name));
+  await assert.rejects(startOld(), { code: 'KVORUM_DATA_DIR_CORRUPT', message: /kvorum member recover/ });
+  assertNotMigrated();
+  assert.match((await runSubcommand(memberCommand, 'recover', '--data-dir', directory)).error, /^migrated /m);
+  await using cluster = await startOld();
+  assert.equal((await cluster.client().get('key-0'))?.value, 'last');
+});
+
+test('a damaged minority keeps its files, and the other members are migrated', async () => {
+  rmSync(join(directory, 'm3', 'wal-0'));
+  const before = readdirSync(join(directory, 'm3'));
+  await using cluster = await startOld();
+  assert.deepEqual(
+    cluster.members.map(({ damage }) => damage !== undefined),
+    [false, false, true],
+  );
+  assert.deepEqual(readdirSync(join(directory, 'm3')), before);
+});
+
+test('kvorum-etcd migrates only its own member, and only when no reachable peer has another version', async t => {
+  const processes = await MemberProcesses.create(t);
+  const file = join(directory, 'cluster.json');
+  const description = JSON.parse(readFileSync(file, 'utf8')) as ClusterDescription;
+  const peers = description.members.map((member, at) => ({ ...member, peerUrls: [processes.peerUrls[at]] }));
+  // With a high index, the member table in the log does not replace these URLs.
+  writeFileSync(file, JSON.stringify({ ...description, standsFor: 'm1', peers, membersIndex: 1_000 }));
+  const initial = peers.map(({ name, peerUrls }) => `${name}=${peerUrls}`);
+  const start = () => processes.start(0, '--name=m1', `--data-dir=${directory}`, `--initial-cluster=${initial}`);
+  const older = createServer((_, response) => response.writeHead(412, { 'kvorum-version': '0.2.0' }).end());
+  t.after(() => older.close());
+  await once(older.listen(Number(new URL(processes.peerUrls[1]!).port), '127.0.0.1'), 'listening');
+  assert.match(await start().waitForLine('failed to start etcd'), /runs kvorum 0\.2\.0/);
+  assert.deepEqual(await processes.end([0]), [1]);
+  assertNotMigrated();
+
+  older.close();
+  await start().waitForLine('migrated data directory');
+  await processes.end([0], 'SIGKILL');
+  assert.deepEqual(
+    peers.map(({ name }) => readdirSync(join(directory, name)).includes('format-2')),
+    [true, false, false],
+  );
+  assert.match(await start().waitForLine(/migrat(ing|ion) |pre-candidate/), /pre-candidate/);
+  await processes.end([0], 'SIGKILL');
 });

@@ -44,6 +44,7 @@ async function createFixture(t: TestContext) {
     log: {
       metadataAt: (index: number) => ({ index, term: 3, confState: { voters: [2n ** 63n, 7n], learners: [9n] } }),
     },
+    limits: {},
   } as unknown as OpenMember;
   const snapshots = new SnapshotStreams({ log: () => {} }, open);
   const streams = {

@@ -156,6 +156,21 @@ scenario('after a timeout, the next call does not wait for the login at a hung s
   assert.equal(await client.get('a', { timeoutMs: 1_000 }), undefined);
 });
 
+scenario('a call without a deadline leaves a server that holds its login, but waits at the last one', async world => {
+  const { client, network } = world.connect({ tokenTtlMs: 10_000 });
+  let calls = 0;
+  wrapServers(network, server => ({
+    unary: async (method, request) => {
+      calls += 1;
+      if (calls < 3) await new Promise(() => {});
+      if (calls === 3) await world.pause(15_000);
+      return await server.unary(method, request);
+    },
+  }));
+  assert.equal(await client.get('a'), undefined);
+  assert.equal(calls, 4, 'three logins and the read');
+});
+
 scenario('a call without a connection reports the error of the socket', async world => {
   const { client, network } = world.connect();
   disconnect(network);
