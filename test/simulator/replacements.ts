@@ -77,18 +77,19 @@ export class Replacements {
       retry();
       return;
     }
-    const removed = (): void => {
-      cluster.leave(old);
-      this.#beginAddition(false);
+    // As in the host, the member runs until another one has applied its removal. That one may need its vote until then.
+    const check = (): void => {
+      if (cluster.up.some(other => other !== old && other.running?.state.members.isRemoved(old.identity.id))) {
+        cluster.leave(old);
+        this.#beginAddition(false);
+      } else retry();
     };
     const onError = (code: number): void => {
       cluster.log(`${old.identity.name} could not be removed: error ${code}`);
-      // A removed member that is still connected may fail the strict check instead.
-      if (code === EtcdErrorCode.MemberNotFound || target.running?.state.members.isRemoved(old.identity.id)) removed();
-      else retry();
+      check();
     };
     const request = encodeMessage('MemberRemoveRequest', { ID: old.identity.id });
-    caller.send(target, Method.MemberRemove, request, { onResponse: removed, onError, timeoutMs: TIMEOUT_MS });
+    caller.send(target, Method.MemberRemove, request, { onResponse: check, onError, timeoutMs: TIMEOUT_MS });
   }
 
   #beginAddition(isLearner: boolean): void {

@@ -124,6 +124,8 @@ function checkPrevious(
   const given = event.prev_kv as Message | undefined;
   if (given === undefined) return;
   const kv = event.kv as Message;
+  // A restore may have canceled the watchers of all keys before they received the previous change.
+  if ((kv.mod_revision as bigint) - 1n > (eventLog.at(-1)?.main ?? 1n)) return;
   const name = latin(kv.key);
   const before = eventLog.findLast(change => change.key === name && change.main < (kv.mod_revision as bigint));
   if (before !== undefined && !isSame(before.kv, kvOf(given))) fail('W8: wrong previous value', event);
