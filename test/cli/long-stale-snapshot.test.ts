@@ -27,6 +27,7 @@ test('snapshot save warns at a lagging process, and prefers the files of the sto
   await cluster.end([0, 1], 'SIGKILL');
   await cluster.start(2).waitForLine('pre-candidate');
   assert.deepEqual(await save(`--endpoints=${cluster.clientUrls[2]}`), { isCurrent: false, warns: true });
+  await cluster.processes[2]!.waitForLine(WARNING);
   assert.deepEqual(await save(...all), { isCurrent: true, warns: false }, 'only the last process runs');
 });
 

@@ -16,6 +16,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import type { HostLink } from '../host-link.js';
 import { exportState, type OpenMember } from '../open.js';
 import type { CallHandler, OpenCall } from '../pending/open-calls.js';
+import { NO_MEMBER } from '../raft/types.js';
 import { FRAME_BYTES_MAX, type StateExporter } from '../transfer/exporter.js';
 
 const FRAMES_PER_TURN = 2;
@@ -69,6 +70,9 @@ export class SnapshotStreams {
     const { voters, learners } = metadata.confState;
     const { appliedIndex, appliedTerm } = exporter;
     this.#host.log('info', 'sending database snapshot to client', { 'snapshot-index': appliedIndex });
+    if (this.#open.raft.leader === NO_MEMBER) {
+      this.#host.log('warn', 'the snapshot may lack the latest writes, because this member has no leader');
+    }
     call.message(encodeStateHead({ appliedIndex, appliedTerm, voters, learners, storageVersion: STORAGE_VERSION }));
   }
 

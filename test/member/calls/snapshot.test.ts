@@ -45,6 +45,7 @@ async function createFixture(t: TestContext) {
       metadataAt: (index: number) => ({ index, term: 3, confState: { voters: [2n ** 63n, 7n], learners: [9n] } }),
     },
     limits: {},
+    raft: { leader: 7n },
   } as unknown as OpenMember;
   const snapshots = new SnapshotStreams({ log: () => {} }, open);
   const streams = {
