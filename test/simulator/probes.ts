@@ -100,7 +100,7 @@ export class Probes {
   }
 }
 
-/** Passes the calls of a method through `observe`, which must invoke `call` once. Returns a function that undoes that. */
+/** Passes the calls of a method through `observe`, which must invoke `call` once. Returns the undo function. */
 function wrap<Name extends string, Target extends Record<Name, (...args: never[]) => unknown>>(
   prototype: Target,
   name: Name,

@@ -2,7 +2,7 @@
  * The remote channel: gRPC calls to one of several endpoints. Open calls and streams keep the process alive; the
  * connections do not.
  */
-import type { Clock } from '../../runtime/clock.js';
+import type { Clock, Timer } from '../../runtime/clock.js';
 import { holdProcess, releaseProcess } from '../../runtime/hold-process.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
@@ -101,7 +101,7 @@ async function callUnary(
 function exchange(call: RemoteCall, connection: Connection, headers: CallHeaders, frame: Buffer): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     let response: Buffer | undefined;
-    const timer = call.limitLogin(status => grpcCall.finish(status));
+    let timer: Timer | undefined;
     const grpcCall = connection.startCall(headers, {
       message: message => {
         if (response === undefined) response = message;
@@ -114,6 +114,7 @@ function exchange(call: RemoteCall, connection: Connection, headers: CallHeaders
         else resolve(response);
       },
     });
+    timer = call.limitLogin(status => grpcCall.finish(status));
     call.scope.onAbort = reason => {
       timer?.close();
       grpcCall.cancel();

@@ -67,6 +67,7 @@ export async function migrateMembers({ directories, members, log, checkDamage }:
   try {
     damaged = await prepareAll(older, subject);
     if (damaged.length > 0) checkDamage?.(damaged);
+    if (damaged.length === older.length) return log.warn(`cannot migrate ${subject}: the older members are damaged`);
     for (const directory of directories) directory.upgradeFormatVersion();
   } catch (error) {
     for (const path of paths) rmSync(join(path, UNFINISHED_FOLDER), { recursive: true, force: true });

@@ -65,7 +65,7 @@ export class HostInbox {
     return this.#context.host.drain(this.#onRecord);
   }
 
-  /** Called after entries were applied. Opens the deferred calls whose wait is over, and returns whether there were any. */
+  /** Opens the deferred calls whose wait is over. Returns whether there were any. */
   resumeDeferred(nowMs: number): boolean {
     if (this.#deferred.size === 0) return false;
     this.#nowMs = nowMs;

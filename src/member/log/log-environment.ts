@@ -140,7 +140,7 @@ export class LogEnvironment {
     this.#scratch.shrinkTo(SCRATCH_KEEP_BYTES);
   }
 
-  /** Reserves the space for a commit that appends `entries` and removes up to `removals`. Throws `mapFull` or `noSpace`. */
+  /** Reserves the space to append `entries` and remove up to `removals`. Throws `mapFull` or `noSpace`. */
   reserve(entries: readonly Proposal[], removals: number): void {
     this.#environment.reserve(META_BYTES + bytesOf(entries), removals);
   }

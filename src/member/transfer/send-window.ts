@@ -1,7 +1,7 @@
 /**
  * The unacknowledged chunks of one snapshot transfer, and which of them must be sent next. Pure.
  *
- * The receiver acknowledges each chunk, in any order. A chunk counts as lost when a chunk that was first sent after it is
+ * The receiver acknowledges each chunk, in any order. A chunk is lost if a chunk that was first sent after it is
  * acknowledged. The last chunks have no successor, so the oldest chunk is also sent again when the acknowledgements
  * pause. That timeout follows the round-trip time: on a slow link, needless copies would delay the transfer further.
  *

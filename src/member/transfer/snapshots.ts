@@ -247,7 +247,7 @@ export class SnapshotReceiver {
     return true;
   }
 
-  /** Imports the next chunk and the early ones that follow it. Returns the last chunk of the transfer, if it is reached. */
+  /** Imports the next chunk and the early ones that follow it. Returns the transfer's last chunk, if it is reached. */
   #importFrom(next: Uint8Array, importer: StateImporter): Uint8Array | undefined {
     let chunk: Uint8Array | undefined = next;
     while (chunk?.[0] === ChunkKind.state) {
