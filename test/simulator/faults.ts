@@ -236,7 +236,7 @@ export class Faults {
       const { leader, present } = this.#cluster;
       const others = present.filter(member => member !== leader);
       const old = others[prng.nextBelow(Math.max(1, others.length))];
-      if (old !== undefined && this.#isWhole) this.#replacements.replace(old);
+      if (old !== undefined && present.length > 1 && this.#isWhole) this.#replacements.replace(old);
     },
     'power in a replacement': prng => {
       this.#kinds.replacement(prng);

@@ -14,8 +14,8 @@ type Until = (timeoutMs: number, failure: string, done: () => boolean) => void;
 
 const EMPTY = new Uint8Array();
 const TIMEOUT_MS = 60_000;
-/** A compaction that has not finished after this many runs of another job is starved. */
-const OVERTAKING_JOBS_MAX = 200;
+/** The smallest slice handles one entry of the store, and another job may finish in each slice of a few passes. */
+const OVERTAKING_JOBS_PER_ENTRY = 5;
 
 export class FinalChecks {
   readonly #context: FaultContext;
@@ -77,11 +77,13 @@ export class FinalChecks {
     caller.compaction = revision;
     let pending = 2;
     let overtakingJobs = 0;
+    const { store } = member.running!.state;
+    const overtakingJobsMax = OVERTAKING_JOBS_PER_ENTRY * (store.treeEntries() + store.pendingOperations);
     const repeat = (method: Method): void => {
       if (pending === 0) return;
       const { compactRevision } = member.running!.state.applier.mvcc;
       if (compactRevision >= revision) overtakingJobs += 1;
-      if (overtakingJobs > OVERTAKING_JOBS_MAX) throw new Violation('progress', 'a background job is starved');
+      if (overtakingJobs > overtakingJobsMax) throw new Violation('progress', 'a background job is starved');
       caller.send(member, method, EMPTY, { onResponse: () => repeat(method) });
     };
     methods.forEach(repeat);

@@ -81,7 +81,8 @@ export class Replacements {
     const check = (): void => {
       if (cluster.up.some(other => other !== old && other.running?.state.members.isRemoved(old.identity.id))) {
         cluster.leave(old);
-        this.#beginAddition(false);
+        // After a second voter is added, there is no quorum to tell whether a call without a response has added it.
+        this.#beginAddition(cluster.present.length === 1);
       } else retry();
     };
     const onError = (code: number): void => {
