@@ -100,18 +100,18 @@ async function findServing(dataDirs: readonly string[]): Promise<string | undefi
 }
 
 /**
- * Saves the server's snapshot at `path`, which the caller has checked, and returns its storage version. `check` may
- * reject the file before it gets its name. Rejects with StartError; then `path` is unchanged.
+ * Saves the server's snapshot at `path`, which the caller has checked. `check` may reject the file before it gets its
+ * name. Rejects with StartError; then `path` is unchanged.
  */
 export async function saveSnapshot(
   path: string,
   server: ConnectOptions,
   print: Printer,
   check?: (partPath: string) => void,
-): Promise<string> {
+): Promise<void> {
   const source = await openSource(path, server);
   using _client = source.client;
-  return await download(path, source, print, check);
+  await download(path, source, print, check);
 }
 
 /** A member to download from, and the timeout of the download. */
@@ -126,6 +126,7 @@ async function openSource(path: string, server: ConnectOptions): Promise<Source>
   }
 }
 
+/** Saves the snapshot like `saveSnapshot`, and returns its storage version. */
 async function download(
   path: string,
   { client, warning, timeoutMs }: Source,

@@ -176,7 +176,7 @@ export async function bootstrapOrReopen(
   } else {
     await migrateCluster(directory, existing, logger);
     if (existing !== found) directory.record(existing);
-    else directory.upgradeFormatVersion();
+    else directory.upgradeFormatVersion(existing);
   }
   const { added = [], removed = [] } = description;
   const remaining = identities.filter(({ id }) => !removed.includes(id.toString(16)));

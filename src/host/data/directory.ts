@@ -169,8 +169,7 @@ export class DataDirectory {
   }
 
   /** Records the current format. From then on, releases that only support an older one reject the directory. */
-  upgradeFormatVersion(): void {
-    const description = this.describe();
+  upgradeFormatVersion(description = this.describe()): void {
     if (description !== undefined && description.formatVersion < FORMAT_VERSION) this.record(description);
   }
 

@@ -89,7 +89,7 @@ export class MemberProcess implements RemoteMembers {
     const peerUrls = this.#isForcing ? [] : listed.flatMap(other => (other.id === self.id ? [] : other.peerUrls));
     const member = directory.storedMember(description.clusterId, self);
     await upgradeMember({ directory, member, peerUrls, port, log: logger });
-    if (existing === description) directory.upgradeFormatVersion();
+    if (existing === description) directory.upgradeFormatVersion(existing);
     else directory.record(description);
     const clientUrls = initialMembers[0]?.advertise ?? endpoint.advertisedUrls;
     const identityOf = (member: DescribedMember) => ({ ...member, id: BigInt(`0x${member.id}`), clientUrls: [] });

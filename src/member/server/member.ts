@@ -354,7 +354,8 @@ export class Member implements LoopMember, PeerHandler {
     this.finish();
     if (this.#ending === 'crash') return;
     await this.#open.state.store.close();
-    await this.#open.log.close();
+    // `finish` has flushed the log.
+    await this.#open.log.abandon();
   }
 
   /** Closes all files without a commit. Called after a crash or an error, in a thread that continues. */
