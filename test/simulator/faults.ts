@@ -232,11 +232,9 @@ export class Faults {
       const onResponse = (): void => this.#watchers.watchAllFrom(member, request.revision);
       this.#caller.send(member, Method.KvCompact, encodeMessage('CompactionRequest', request), { onResponse });
     },
-    replacement: prng => {
-      const { leader, present } = this.#cluster;
-      const others = present.filter(member => member !== leader);
-      const old = others[prng.nextBelow(Math.max(1, others.length))];
-      if (old !== undefined && present.length > 1 && this.#isWhole) this.#replacements.replace(old);
+    replacement: () => {
+      const old = this.#context.pickFollower();
+      if (old !== undefined && this.#cluster.present.length > 1 && this.#isWhole) this.#replacements.replace(old);
     },
     'power in a replacement': prng => {
       this.#kinds.replacement(prng);

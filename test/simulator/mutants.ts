@@ -414,7 +414,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#received?.state.store.discard();',
     to: '',
     by: ['leaks'],
-    plan: { ...repeated('lossy'), settings: { snapshotCount: 5, snapshotCatchUpEntries: 1 } },
+    plan: { ...repeated('lossy'), settings: SHORT_LOG },
     seed: 38,
   },
   'a snapshot keeps its view of the store': {
