@@ -179,13 +179,13 @@ export function hasEndpoints(given: ConnectionValues, environment: NodeJS.Proces
 function hasCluster(dataDir: string): boolean {
   const file = readDescriptionFile(dataDir);
   if ('description' in file) return !hasRemoteMembers(file.description);
-  return !('isMissing' in file && file.isMissing) || DirectoryLock.findOwner(dataDir) !== undefined;
+  return !('isMissing' in file && file.isMissing) || DirectoryLock.findHolder(dataDir) !== undefined;
 }
 
 function describeMissingCluster(dataDir: string, addressFlag: string): string {
-  const owner = DirectoryLock.findOwner(dataDir);
-  if (owner !== undefined) {
-    return `the directory ${dataDir} is locked by ${owner}, which has recorded no addresses; retry, or use ${addressFlag}`;
+  const holder = DirectoryLock.findHolder(dataDir);
+  if (holder !== undefined) {
+    return `the directory ${dataDir} is locked by ${holder.description}, which has recorded no addresses; retry, or use ${addressFlag}`;
   }
   const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
   return hasCluster(dataDir)

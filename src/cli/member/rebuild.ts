@@ -6,6 +6,7 @@ import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { findMember } from '../../host/arguments.js';
 import { currentMembers, hasRemoteMembers, memberFolderName, peekDescription } from '../../host/data/description.js';
 import { DataDirectory } from '../../host/data/directory.js';
+import { DirectoryLock } from '../../host/data/lock.js';
 import { ReplaceRequest } from '../../host/data/replace-request.js';
 import {
   type RebuildResult,
@@ -60,7 +61,7 @@ export async function replaceInDirectory(dataDirs: readonly string[], member: st
   const { name } = findMember(currentMembers(description), member);
   if (hasRemoteMembers(description)) throw remoteReplacementError(description, name);
   const request = new ReplaceRequest(join(resolve(dataDir), memberFolderName(name)));
-  if (isInUse(dataDir) && (await requestFromCluster(dataDir, name, request, print))) return;
+  if (DirectoryLock.findHolder(dataDir) && (await requestFromCluster(dataDir, name, request, print))) return;
   await rebuildStopped(dataDirs, replace, print);
 }
 
@@ -81,7 +82,7 @@ async function requestFromCluster(
   const deadlineMs = realClock.nowMs() + ACCEPT_TIMEOUT_MS;
   const findOutcome = () => {
     // In this order, so that the result of a cluster that has just stopped is not missed.
-    const isRunning = isInUse(dataDir);
+    const isRunning = DirectoryLock.findHolder(dataDir) !== undefined;
     const result = request.takeResult();
     if (result === undefined && request.isPending && realClock.nowMs() > deadlineMs) {
       const message = `the kvorum that uses ${dataDir} does not respond; stop it and run the command again`;
@@ -96,16 +97,6 @@ async function requestFromCluster(
   if ('code' in outcome) throw new StartError(outcome.code, outcome.message);
   printRebuilt({ name, source: 'the other members', previousFiles: outcome.previousFiles }, print);
   return true;
-}
-
-function isInUse(dataDir: string): boolean {
-  try {
-    DataDirectory.open(dataDir, { ephemeral: false }).close();
-    return false;
-  } catch (error) {
-    if (error instanceof StartError && error.code === 'KVORUM_DATA_DIR_IN_USE') return true;
-    throw error;
-  }
 }
 
 async function rebuildStopped(

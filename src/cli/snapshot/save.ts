@@ -93,7 +93,7 @@ async function saveFromFiles(dataDirs: readonly string[], path: string, print: P
 
 /** Returns the last directory that a process uses, unless all members of that process are down. */
 async function findServing(dataDirs: readonly string[]): Promise<string | undefined> {
-  for (const dataDir of dataDirs.filter(each => DirectoryLock.isHeld(each)).reverse()) {
+  for (const dataDir of dataDirs.filter(each => DirectoryLock.findHolder(each)).reverse()) {
     if ((await findRunningCluster(dataDir))?.members.some(({ isListening }) => isListening) ?? true) return dataDir;
   }
   return undefined;

@@ -8,8 +8,8 @@ import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import { plural } from '../../base/prose.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { describeFileError, describeOwnership, shellQuote } from '../../host/data/files.js';
-import { DirectoryLock, type LockHolder } from '../../host/data/lock.js';
+import { describeFileError, shellQuote } from '../../host/data/files.js';
+import { DirectoryLock } from '../../host/data/lock.js';
 import { isAlive } from '../../host/data/process-identity.js';
 import { removeAbandonedDirectories } from '../../host/data/temporary.js';
 import { platform } from '../../runtime/platform.js';
@@ -85,7 +85,7 @@ function findEphemeral(): ClusterProcess[] {
 async function awaitProcesses(dataDir: string, deadlineMs: number): Promise<ClusterProcess[]> {
   const first = await findProcesses(dataDir);
   if (first !== undefined) return first;
-  const describeHolder = (): string => findHolder(dataDir)?.description ?? 'another process';
+  const describeHolder = (): string => DirectoryLock.findHolder(dataDir)?.description ?? 'another process';
   const found = await reportWait(
     `${describeHolder()} to release ${dataDir}`,
     pollUntil(deadlineMs, () => findProcesses(dataDir)),
@@ -102,21 +102,11 @@ async function awaitProcesses(dataDir: string, deadlineMs: number): Promise<Clus
 async function findProcesses(dataDir: string): Promise<ClusterProcess[] | undefined> {
   const servers = listAnnouncedServers();
   const announced = servers.filter(server => server.dataDir !== undefined && isSamePath(server.dataDir, dataDir));
-  const holder = findHolder(dataDir);
+  const holder = DirectoryLock.findHolder(dataDir);
   const isRecorded = holder?.pid !== undefined && (await findRecord(dataDir))?.pid === holder.pid;
   if (!isRecorded) return announced.length > 0 || holder === undefined ? announced : undefined;
   const recorded = servers.find(({ pid }) => pid === holder.pid) ?? { pid: holder.pid, lockedDir: dataDir };
   return [...new Set([recorded, ...announced])];
-}
-
-/** Throws StartError if the lock is not readable, because a cluster may then be running. */
-function findHolder(directory: string): LockHolder | undefined {
-  try {
-    return DirectoryLock.findHolder(directory);
-  } catch (error) {
-    const cause = `cannot tell whether a cluster runs in ${directory}: ${describeOwnership(error, directory)}`;
-    throw new StartError('KVORUM_FILE_ACCESS', `${cause}; check the path, or run the command as the cluster's user`);
-  }
 }
 
 /** Rejects with StartError if a cluster still runs at the deadline. */
@@ -139,7 +129,7 @@ async function stopAll(processes: readonly ClusterProcess[], deadlineMs: number)
 }
 
 function holdsLock({ pid, lockedDir }: ClusterProcess): boolean {
-  const holder = findHolder(lockedDir);
+  const holder = DirectoryLock.findHolder(lockedDir);
   // A dying process can no longer be identified, but keeps the lock until its last thread has ended.
   return holder !== undefined && (holder.pid ?? pid) === pid;
 }

@@ -37,7 +37,7 @@ import {
 } from './description.js';
 import { checkEtcdFiles } from './etcd-files.js';
 import { describeOwnership, LOST_AND_FOUND, makeDirectories } from './files.js';
-import { DirectoryLock } from './lock.js';
+import { DirectoryLock, type LockHolder } from './lock.js';
 import { findMemberFile } from './member-directory.js';
 import { sweepTemporaryDirectories } from './temporary.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
@@ -93,19 +93,14 @@ export class DataDirectory {
     if (!ephemeral && !existsSync(join(path, 'cluster.json')) && DirectoryLock.isForeign(path)) {
       throw foreignFileError(join(path, 'lock'), 'its lock');
     }
-    let lock: DirectoryLock | string;
+    let lock: DirectoryLock | LockHolder;
     try {
       lock = DirectoryLock.take(path, ephemeral);
     } catch (error) {
       if (ephemeral) rmSync(path, { recursive: true, force: true });
       throw accessError(`data directory ${path} is not writable`, error);
     }
-    if (typeof lock === 'string') {
-      throw new StartError(
-        'KVORUM_DATA_DIR_IN_USE',
-        `data directory ${path} is in use by ${lock}; stop that kvorum or choose another with ${nameOf('dataDir')}`,
-      );
-    }
+    if (!(lock instanceof DirectoryLock)) throw inUseError(path, lock);
     if (ephemeral) void sweepTemporaryDirectories();
     return new DataDirectory(path, lock, ephemeral);
   }
@@ -216,6 +211,15 @@ export class DataDirectory {
     if (platform.movesOpenFiles) this.close();
     else new Watchdog({ directory: resolve(this.#path) });
   }
+}
+
+function inUseError(path: string, { pid, description }: LockHolder): StartError {
+  const holder =
+    pid === process.pid
+      ? `${description}, which is this process; close its first cluster, keep that one in globalThis across hot reloads,`
+      : `${description}; stop that kvorum`;
+  const message = `data directory ${path} is in use by ${holder} or choose another with ${nameOf('dataDir')}`;
+  return new StartError('KVORUM_DATA_DIR_IN_USE', message);
 }
 
 /** Returns the error for a file of the user that has a name which kvorum needs for `purpose`. */

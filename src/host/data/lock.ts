@@ -26,10 +26,11 @@ import {
 } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { StartError } from '../../base/start-error.js';
 import { sleepSync } from '../../runtime/sleep-sync.js';
 import type { LockResult } from '../../runtime/system-calls.js';
 import { lockFile } from './file-lock.js';
-import { describeFileError } from './files.js';
+import { describeFileError, describeOwnership } from './files.js';
 import { identifyThisProcess, isAlive, type ProcessIdentity } from './process-identity.js';
 
 export const LOCK_FILE = 'lock';
@@ -69,11 +70,11 @@ export class DirectoryLock {
   }
 
   /**
-   * Locks an existing directory. If another process holds the lock, returns a description of that owner. Throws the
+   * Locks an existing directory. If another process holds the lock, returns that process. Throws the
    * system error if the directory is not writable. With `isTemporary`, any process may remove the directory after its
    * owner has exited.
    */
-  static take(directory: string, isTemporary: boolean): DirectoryLock | string {
+  static take(directory: string, isTemporary: boolean): DirectoryLock | LockHolder {
     const path = join(directory, LOCK_FILE);
     for (let attempt = 0; attempt < LOCK_ATTEMPTS_MAX; attempt += 1) {
       const wasEmpty = statSync(path, { throwIfNoEntry: false })?.size === 0;
@@ -82,14 +83,13 @@ export class DirectoryLock {
       try {
         const result = lockFile(file);
         if (result === 'locked elsewhere') {
-          if (attempt >= HELD_ATTEMPTS_MAX) return describeOwner(readOwner(path));
+          if (attempt >= HELD_ATTEMPTS_MAX) return toHolder(readOwner(path));
           sleepSync(1);
           continue;
         }
         if (!isSameFile(path, file)) continue;
-        const owner = readOwner(path);
-        const hadKernelLock = owner.host !== '' && result === 'locked';
-        if (!hadKernelLock && isAlive(owner)) return describeOwner(owner);
+        const holder = identifyHolder(path, result);
+        if (holder !== undefined) return holder;
         writeOwner(file, result === 'locked', isTemporary);
         isTaken = true;
         return new DirectoryLock(file, result === 'locked' ? undefined : result.reason, wasEmpty);
@@ -112,39 +112,19 @@ export class DirectoryLock {
     return undefined;
   }
 
-  /** Describes the live process that the lock file names, without the time that trying the lock takes. */
-  static findOwner(directory: string): string | undefined {
-    const owner = readOwner(join(directory, LOCK_FILE));
-    return isAlive(owner) ? describeOwner(owner) : undefined;
-  }
-
   /**
    * Returns the process that holds the lock. Unlike the file's content, the kernel's lock is not copied with a directory,
-   * and does not pass to a process with a reused id. Throws the system error if the file is not readable.
+   * and does not pass to a process with a reused id. Writes nothing. Throws StartError if the file is not readable,
+   * because a cluster may then be running.
    */
   static findHolder(directory: string): LockHolder | undefined {
     const path = join(directory, LOCK_FILE);
-    let result: LockResult;
     try {
-      result = probeLock(path);
+      return identifyHolder(path, probeLock(path));
     } catch (error) {
       if (['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
-      throw error;
-    }
-    const owner = readOwner(path);
-    const isLocal = isAlive(owner);
-    const hadKernelLock = owner.host !== '' && result === 'locked';
-    if (result !== 'locked elsewhere' && (hadKernelLock || !isLocal)) return undefined;
-    return { pid: isLocal ? owner.pid : undefined, description: describeOwner(owner) };
-  }
-
-  /** Whether a process holds the lock, also one in another container. Writes nothing. */
-  static isHeld(directory: string): boolean {
-    try {
-      return DirectoryLock.findHolder(directory) !== undefined;
-    } catch {
-      // The file is not readable.
-      return false;
+      const cause = `cannot tell whether a cluster runs in ${directory}: ${describeOwnership(error, directory)}`;
+      throw new StartError('KVORUM_FILE_ACCESS', `${cause}; check the path, or run the command as the cluster's user`);
     }
   }
 
@@ -230,12 +210,22 @@ function readOwner(path: string): Owner {
   return { pid: Number.isInteger(pid) && pid > 0 ? pid : 0, startTime, host, isTemporary: kind === 'temporary' };
 }
 
-/** Describes the owner of a held lock for a message. */
-function describeOwner(owner: Owner): string {
-  const { pid, host } = owner;
+/** Returns the process that holds the lock file at `path`, given the result of an attempt to lock it. */
+function identifyHolder(path: string, result: LockResult): LockHolder | undefined {
+  const owner = readOwner(path);
+  const hadKernelLock = owner.host !== '' && result === 'locked';
+  return result === 'locked elsewhere' || (!hadKernelLock && isAlive(owner)) ? toHolder(owner) : undefined;
+}
+
+function toHolder(owner: Owner): LockHolder {
+  const isLocal = isAlive(owner);
+  return { pid: isLocal ? owner.pid : undefined, description: describeOwner(owner, isLocal) };
+}
+
+function describeOwner({ pid, host }: Owner, isLocal: boolean): string {
   if (pid === 0) return 'another process';
   if (host !== '' && host !== hostName()) return `process ${pid} of host ${host}`;
-  return isAlive(owner) ? `process ${pid}` : `process ${pid}, in another container or outside this one`;
+  return isLocal ? `process ${pid}` : `process ${pid}, in another container or outside this one`;
 }
 
 function hostName(): string {

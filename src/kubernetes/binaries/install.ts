@@ -9,7 +9,7 @@ import { createReadStream } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { explainFileError, StartError } from '../../base/start-error.js';
-import { DirectoryLock } from '../../host/data/lock.js';
+import { DirectoryLock, type LockHolder } from '../../host/data/lock.js';
 import { removeAbandoned } from '../../host/data/temporary.js';
 import { findProgramIn } from '../../runtime/programs.js';
 import { renamePath } from '../../runtime/rename.js';
@@ -103,7 +103,7 @@ async function withWorkDirectory<T>(store: string, use: (work: string) => Promis
     if (name.startsWith(WORK_PREFIX)) await removeAbandoned(join(store, name)).catch(() => {});
   }
   const work = await mkdtemp(join(store, WORK_PREFIX));
-  let lock: DirectoryLock | string | undefined;
+  let lock: DirectoryLock | LockHolder | undefined;
   try {
     lock = DirectoryLock.take(work, true);
     return await use(work);
