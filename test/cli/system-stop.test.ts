@@ -47,7 +47,7 @@ test(
     mkdirSync(dataDir);
     writeFileSync(join(dataDir, 'notes.txt'), '');
     const { command } = await startKvorumServer(t, ['--members=1', '--port=0', '--data-dir', dataDir]);
-    assert.deepEqual(readPatterns(dataDir), ['/kvorum-*.json', '/kubeconfig', '/tls/']);
+    assert.deepEqual(readPatterns(dataDir), ['/.kvorum-*', '/kvorum-*.json', '/kubeconfig', '/tls/']);
     await assert.rejects(runSubcommand(consoleCommand, '--data-dir', dataDir), { code: 'KVORUM_COMMAND_FAILED' });
 
     command.child.kill('SIGSTOP');

@@ -6,7 +6,7 @@
  *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { hasRemoteMembers } from '../../host/data/description.js';
@@ -14,7 +14,7 @@ import { readDescriptionFile } from '../../host/data/description-file.js';
 import { describeFileError, shellQuote } from '../../host/data/files.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { isSuspended } from '../../host/data/process-identity.js';
-import { RECORD_FILE, type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
+import { type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
 import { isPortFree } from '../../host/endpoint/ports.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
@@ -165,7 +165,7 @@ function readRecord(dataDir: string): RunningRecord | undefined {
   try {
     return readRunningRecord(dataDir);
   } catch (error) {
-    const cause = `cannot read ${join(dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
+    const cause = `cannot read the addresses of the cluster in ${dataDir}: ${describeFileError(error)}`;
     throw new StartError('KVORUM_FILE_ACCESS', `${cause}; run the command as the cluster's user, or use --endpoints`);
   }
 }

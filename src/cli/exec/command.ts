@@ -23,7 +23,6 @@ import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { toValues } from '../args/parse.js';
 import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
-import { writeGitIgnore } from '../start/git-ignore.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
@@ -93,7 +92,6 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
   const settings = { ...(await withServer(options)), tuneV8: true };
   await using cluster = await reportWait(describeStart(options), Cluster.start(settings));
   await using _closedFirst = controlPlane;
-  if (!options.ephemeral) writeGitIgnore(cluster);
   // Under chaos, the API server's connections drop like the command's.
   const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;
   const kubernetes =

@@ -13,14 +13,12 @@ import type { LabKubernetes } from '../../lab/checkpoints.js';
 import type { LabOptions } from '../../lab/lab.js';
 import { type LabServer, openLab } from '../../lab/server.js';
 import { listMembers } from '../../lab/state.js';
-import { writeGitIgnore } from './git-ignore.js';
 
 /** Whether the cluster has users, and whether it requires a login. Undefined if the cluster did not answer. */
 type Users = { readonly exist: boolean; readonly isEnabled: boolean } | undefined;
 
 /** Opens the lab and adds it to the cluster's record. Rejects with StartError. */
 export async function serveLab(cluster: Cluster, options: LabOptions = {}): Promise<LabServer> {
-  writeGitIgnore(cluster);
   const lab = (await reopenLab(cluster, options)) ?? (await openNewLab(cluster, options));
   await cluster.internals.record(lab.url);
   return lab;

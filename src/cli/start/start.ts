@@ -15,7 +15,6 @@ import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plan
 import { reportWait } from '../terminal/waiting.js';
 import { describeStart } from './describe-start.js';
 import { withServer } from './from.js';
-import { writeGitIgnore } from './git-ignore.js';
 import { prepareKubernetes } from './kubernetes-flags.js';
 
 /** Starts the cluster and reports that it is ready. `threads` are the initial members' threads, already loading. */
@@ -48,7 +47,6 @@ export async function start(
   stopOnSignals({ close, logger: cluster.logger }, stopWatchingNpm);
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
-  writeGitIgnore(cluster);
   // An ephemeral cluster has no record yet.
   await cluster.internals.record();
   const kubernetes = controlPlane && (await startKubernetes(controlPlane, cluster, close));

@@ -11,6 +11,7 @@ import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
 import { DataDirectory } from '../data/directory.js';
+import { ignoreDataDirectory } from '../data/git-ignore.js';
 import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { type Log, openLog } from '../logger.js';
@@ -109,6 +110,8 @@ export async function openCluster<Result>(
     const bootstrap = remote
       ? await remote.bootstrap(directory, resolved, endpoints[0] as Endpoint, logger)
       : await bootstrapOrReopen(directory, resolved, endpoints, logger);
+    const notIgnored = ephemeral ? undefined : ignoreDataDirectory(path);
+    if (notIgnored !== undefined) logger.warn(notIgnored);
     const parts = { directory, options, resolved, auth, bootstrap, tls, log, threads, remote, loadInitialKeys, closed };
     return await start(parts);
   } catch (error) {

@@ -6,7 +6,8 @@
  *       cluster.json   cluster id, token and initial members; written before any member exists, and again whenever a
  *                      member was added or removed
  *       cluster.json.copy  the same with a checksum, from which a start repairs it (description-file.ts)
- *       kvorum-running.json  the addresses of the cluster while it runs (running-record.ts)
+ *       .gitignore           keeps the directory out of Git (git-ignore.ts)
+ *       .kvorum-running      the addresses of the cluster while it runs (running-record.ts)
  *       kvorum-lab.json      the port and token of the lab, kept for the next start
  *       .kvorum-starts       the number of starts of a member with remote peers (peers/start-counter.ts)
  *       .kvorum-loading-keys  present until the initial keys are loaded (initial-keys-marker.ts)

@@ -7,9 +7,6 @@ import { platform } from '../../runtime/platform.js';
 /** The directory that mkfs creates at the root of a volume. */
 export const LOST_AND_FOUND = 'lost+found';
 
-/** The commands add it to a data directory. `rm -r DIR/*` leaves it behind. */
-export const GIT_IGNORE_FILE = '.gitignore';
-
 /** Creates a directory and its parents. Unlike mkdir's `recursive`, this does not hang below a path such as /proc. */
 export function makeDirectories(path: string): void {
   if (existsSync(path)) return;

@@ -14,7 +14,10 @@ import { renamePath } from '../../runtime/rename.js';
 import { describeFileError } from './files.js';
 import { isAlive, type ProcessIdentity } from './process-identity.js';
 
-export const RECORD_FILE = 'kvorum-running.json';
+/** Hidden and without an extension, because every start and fault rewrites it, and file watchers react to *.json. */
+export const RECORD_FILE = '.kvorum-running';
+/** The record of 0.3.0 and earlier. */
+const LEGACY_RECORD_FILE = 'kvorum-running.json';
 /** The port and token of the lab, which are kept for the next start. */
 export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
 
@@ -64,7 +67,7 @@ export interface RunningRecord extends ProcessIdentity {
 
 /** Whether a name in a data directory is that of a file with addresses, which holds no data of the cluster. */
 export function isAddressFile(name: string): boolean {
-  return [RECORD_FILE, LAB_ADDRESS_FILE].includes(name.replace(/\.new$/, ''));
+  return [RECORD_FILE, LEGACY_RECORD_FILE, LAB_ADDRESS_FILE].includes(name.replace(/\.new$/, ''));
 }
 
 /** Returns a text that differs between a directory and its copies. */
@@ -92,9 +95,13 @@ export function writePrivateFile(path: string, value: object): void {
  * system error if the record is not readable.
  */
 export function readRunningRecord(dataDir: string): RunningRecord | undefined {
+  return readRecordFile(dataDir, RECORD_FILE) ?? readRecordFile(dataDir, LEGACY_RECORD_FILE);
+}
+
+function readRecordFile(dataDir: string, name: string): RunningRecord | undefined {
   let record: unknown;
   try {
-    record = JSON.parse(readFileSync(join(dataDir, RECORD_FILE), 'utf8'));
+    record = JSON.parse(readFileSync(join(dataDir, name), 'utf8'));
   } catch (error) {
     if (error instanceof SyntaxError || ['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
     throw error;

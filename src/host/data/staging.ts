@@ -18,7 +18,8 @@ import { renamePath } from '../../runtime/rename.js';
 import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
 import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
-import { GIT_IGNORE_FILE, LOST_AND_FOUND, makeDirectories } from './files.js';
+import { LOST_AND_FOUND, makeDirectories } from './files.js';
+import { GIT_IGNORE_FILE, ignoreDataDirectory, removeGitIgnore } from './git-ignore.js';
 import { INITIAL_KEYS_MARKER } from './initial-keys-marker.js';
 import { DirectoryLock } from './lock.js';
 import { isAddressFile } from './running-record.js';
@@ -71,6 +72,8 @@ export function stageInside(dataDir: string, check: () => void): Staging {
         syncDirectory(dataDir);
         syncDirectory(path);
       }
+      // If this fails, the first start tries again and warns.
+      ignoreDataDirectory(dataDir);
     },
     close() {
       try {
@@ -96,6 +99,7 @@ export function discardRestoredCluster(dataDir: string): void {
     // The directory was empty, so the failed start has created these certificates.
     rmSync(join(dataDir, 'tls'), { recursive: true, force: true });
     rmSync(join(dataDir, INITIAL_KEYS_MARKER), { force: true });
+    removeGitIgnore(dataDir);
   } finally {
     staging.close();
   }
@@ -121,6 +125,7 @@ function stageNextTo(dataDir: string): Staging {
     root: path,
     publish(description) {
       directory.record(description);
+      ignoreDataDirectory(path);
       try {
         // The lock moves with the directory, so that no process can use it before the restore has finished.
         directory.publish(dataDir);

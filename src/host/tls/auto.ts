@@ -17,6 +17,7 @@ import { invalidOption, StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
+import { GIT_IGNORE_FILE, writeGitIgnore } from '../data/git-ignore.js';
 import { writeOutputFiles } from '../output/files.js';
 import { runTask } from '../tasks.js';
 import { matchesHost } from './peer-certificate.js';
@@ -42,6 +43,7 @@ interface AutoTls {
   readonly server: { readonly certFile: string; readonly keyFile: string };
   readonly caFile: string;
   readonly client: ClientCredentials;
+  readonly warning: string | undefined;
 }
 
 const DAY_MS = 24 * 3_600_000;
@@ -49,6 +51,7 @@ const YEAR_MS = 365 * DAY_MS;
 const AUTHORITY_YEARS = 10;
 /** A certificate that expires sooner than this is renewed at a start. */
 const RENEW_MS = 30 * DAY_MS;
+const PARTS = ['ca', 'server', 'client'] as const;
 const LOCAL_HOSTS = ['localhost', '127.0.0.1', '::1'];
 
 /** Returns the certificates in `directory`, generating or renewing them if necessary. Rejects with StartError. */
@@ -65,23 +68,29 @@ export async function autoTls(directory: string, listenHosts: readonly string[],
   const client = authority && readIfUsable(folder, 'client', now, authority);
   const isComplete = server !== undefined && client !== undefined && coversAll(server, hosts);
   if (!isComplete) {
-    const replaced: Part[] = authority === undefined ? ['ca', 'server', 'client'] : ['server', 'client'];
+    const replaced: readonly Part[] = authority === undefined ? PARTS : ['server', 'client'];
     const untilMs = now + years * YEAR_MS;
     const authorityUntilMs = Math.max(untilMs, now + AUTHORITY_YEARS * YEAR_MS);
     const issued = await runTask('issueCertificates', { authority, hosts, untilMs, authorityUntilMs });
     const parts = { ca: issued.authority, server: issued.server, client: issued.client };
     await save(folder, parts, replaced, existsSync(join(directory, 'cluster.json')));
   }
+  // The data directory's own file may be the user's, and is not written if the start fails.
+  const warning = writeGitIgnore(folder, () => [
+    GIT_IGNORE_FILE,
+    ...PARTS.flatMap(part => [`/${part}.pem`, `/${part}-key.pem`]),
+  ]);
   const [ca, cert, key] = [pathOf(folder, 'ca'), pathOf(folder, 'client'), keyPathOf(folder, 'client')];
   const [caPem, certPem, keyPem] = [ca, cert, key].map(path => readFileSync(path, 'utf8')) as [string, string, string];
   return {
     server: { certFile: pathOf(folder, 'server'), keyFile: keyPathOf(folder, 'server') },
     caFile: ca,
+    warning,
     client: { ca: caPem, cert: certPem, key: keyPem, files: { ca, cert, key } },
   };
 }
 
-type Part = 'ca' | 'server' | 'client';
+type Part = (typeof PARTS)[number];
 
 function pathOf(folder: string, part: Part): string {
   return join(folder, `${part}.pem`);

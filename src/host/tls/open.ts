@@ -38,6 +38,7 @@ export async function openTls(
   const generated = isGiven
     ? undefined
     : await autoTls(directory, hosts, options.selfSignedCertValidity ?? TLS_OPTIONS.selfSignedCertValidity.default);
+  if (generated?.warning !== undefined) logger.warn(generated.warning);
   const files: TlsFiles = {
     ...(generated?.server ?? { certFile, keyFile }),
     trustedCaFile: trustedCaFile ?? (options.clientCertAuth === true ? generated?.caFile : undefined),

@@ -70,9 +70,10 @@ test('a restore into a volume keeps the directory and lost+found, also if the st
   await using cluster = await startCluster({ dataDir, members: 1, from });
   assert.equal((await cluster.client().get('key'))?.value, 'saved');
   assert.deepEqual(readdirSync(dataDir).sort(), [
+    '.gitignore',
+    '.kvorum-running',
     'cluster.json',
     'cluster.json.copy',
-    'kvorum-running.json',
     'lock',
     'lost+found',
     'm1',
@@ -86,7 +87,7 @@ test("snapshot restore ignores etcdctl's connection flags, before and after the 
   const rest = ['--cacert', 'no.pem', '--cert=no.pem', '--key=no.pem', '--user', 'root', '-w', 'json', '--debug'];
   const own = ['--data-dir', dataDir, '--members', '1', '--skip-hash-check=false'];
   assert.equal((await runSubcommand(snapshotCommand, ...before, 'restore', snapshot, ...rest, ...own)).code, 0);
-  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'm1']);
+  assert.deepEqual(readdirSync(dataDir).sort(), ['.gitignore', 'cluster.json', 'cluster.json.copy', 'm1']);
   await assert.rejects(runSubcommand(snapshotCommand, 'restore', snapshot, '--endpoint=x'), {
     code: 'KVORUM_INVALID_OPTION',
   });

@@ -153,9 +153,7 @@ export const COMMAND_STEPS = {
     await kvorum(['bench', 'put', '--clients', '10', '--seconds', '1', '--warmup', '0']);
     const killed = startCommand('kvorum', ['bench', 'put', '--rate', '5', '--seconds', '600']);
     const list = () => readdirSync(tmpdir()).filter(name => name.startsWith('kvorum-bench-'));
-    await eventually(list, names =>
-      names.some(name => existsSync(join(tmpdir(), name, 'data', 'kvorum-running.json'))),
-    );
+    await eventually(list, names => names.some(name => existsSync(join(tmpdir(), name, 'data', '.kvorum-running'))));
     await killed.stop('SIGKILL');
     await eventually(list, names => names.length === 0);
   },

@@ -1,0 +1,51 @@
+/** Keeps a data directory out of the user's repository: it holds data, the lab's token, and may hold private keys. */
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { STAMP_FILE } from '../../base/format.js';
+import { describeFileError } from './files.js';
+import { findMemberFile } from './member-directory.js';
+
+/** `rm -r DIR/*` leaves this file behind. */
+export const GIT_IGNORE_FILE = '.gitignore';
+
+/** The names in a data directory other than the members' folders (directory.ts). */
+const OWN_NAME = /^(lock|lost\+found|\.DS_Store|tls|kubeconfig|cluster\.json.*|\.?kvorum-.*)$/;
+const EVERYTHING = ['*'];
+/** The patterns of 0.3.0, which do not cover the record of the running cluster. */
+const LEGACY_SECRETS = ['/kvorum-*.json', '/kubeconfig', '/tls/'];
+const SECRETS = ['/.kvorum-*', ...LEGACY_SECRETS];
+
+/** Like {@link writeGitIgnore}. In a directory that also has the user's files, the patterns cover only the secrets. */
+export function ignoreDataDirectory(dataDir: string): string | undefined {
+  return writeGitIgnore(dataDir, () => {
+    const isOwn = (name: string): boolean =>
+      OWN_NAME.test(name) || existsSync(findMemberFile(join(dataDir, name), STAMP_FILE));
+    return readdirSync(dataDir).every(isOwn) ? EVERYTHING : SECRETS;
+  });
+}
+
+/** Writes the file of `folder` if it is missing or outdated. Returns a warning if that fails. */
+export function writeGitIgnore(folder: string, listPatterns: () => readonly string[]): string | undefined {
+  const path = join(folder, GIT_IGNORE_FILE);
+  try {
+    if (!existsSync(path) || hasPatterns(path, LEGACY_SECRETS))
+      writeFileSync(path, format(listPatterns()), { mode: 0o600 });
+    return undefined;
+  } catch (error) {
+    return `cannot write ${path}: ${describeFileError(error)}; do not commit the data directory`;
+  }
+}
+
+/** Removes the file that kvorum has written to an otherwise empty data directory. */
+export function removeGitIgnore(dataDir: string): void {
+  const path = join(dataDir, GIT_IGNORE_FILE);
+  if (existsSync(path) && hasPatterns(path, EVERYTHING)) rmSync(path);
+}
+
+function hasPatterns(path: string, patterns: readonly string[]): boolean {
+  return readFileSync(path, 'utf8') === format(patterns);
+}
+
+function format(patterns: readonly string[]): string {
+  return `# Created by kvorum.\n${patterns.join('\n')}\n`;
+}
