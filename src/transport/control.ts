@@ -3,6 +3,8 @@
  *
  * Control calls use comlink and are rare (start, campaign, stop, pause). Clients' requests never use them.
  */
+
+import type { FileIdentity } from '../runtime/file-identity.js';
 import { Cells } from './cells.js';
 import type { DoorbellBuffer } from './doorbell.js';
 import type { LinkBuffers } from './layout.js';
@@ -130,6 +132,8 @@ export interface MemberBoot {
   /** The members of the initial cluster, including this one. Empty for a member that joins a running cluster. */
   readonly initialMembers: readonly MemberIdentity[];
   readonly directory: string;
+  /** The lock of a permanent data directory. The member changes no path once this file is lost. */
+  readonly lockFile?: FileIdentity | undefined;
   /** False if this member was bootstrapped before. An empty directory then means that its data was lost. */
   readonly mayBootstrap: boolean;
   readonly settings: MemberSettings;

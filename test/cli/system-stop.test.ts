@@ -84,6 +84,8 @@ test(
     for (const name of ['lock', RECORD_FILE]) cpSync(join(dataDir, name), join(copy, name));
     assert.match((await runSubcommand(stopCommand, '--data-dir', copy, '--timeout=0')).out, /^no cluster/);
 
+    // A server that runs would exit by itself within a second.
+    command.kill('SIGSTOP');
     rmSync(dataDir, { recursive: true });
     assert.equal((await runKvorum(['stop'], options)).stdout, 'stopped the cluster in kvorum.data\n');
     assert.equal((await command.waitForExit()).code, 0);

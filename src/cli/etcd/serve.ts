@@ -14,7 +14,7 @@ import { watchNpm } from '../../runtime/npm-parent.js';
 import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
 import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
-import { stopOnSignals } from '../start/start.js';
+import { registerShutdown } from '../start/start.js';
 import { reportWait } from '../terminal/waiting.js';
 import type { Settings } from './settings.js';
 import { notifySystemd } from './systemd.js';
@@ -38,7 +38,7 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
     if (retry !== undefined) return await serve(retry, new MemberThreads(retry.options));
     return logEnd('failed to start etcd', error, options);
   }
-  stopOnSignals(cluster, stopWatchingNpm, exitWithSignal);
+  registerShutdown(cluster, stopWatchingNpm, exitWithSignal);
   if (servesLab) await (await import('../start/serve-lab.js')).serveLabForPrograms(cluster);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);

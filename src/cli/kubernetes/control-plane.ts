@@ -32,7 +32,7 @@ export class ControlPlane {
   readonly #closed = new AbortController();
   #starting: Promise<unknown> | undefined;
   #kubernetes: Kubernetes | undefined;
-  #savedKubeconfig: string | undefined;
+  #removeKubeconfig: (() => Promise<void>) | undefined;
 
   /** Throws StartError without an API server, before the caller has created a cluster and its data directory. */
   constructor(options: KubernetesOptions) {
@@ -56,7 +56,7 @@ export class ControlPlane {
     this.#closed.abort();
     await this.#starting;
     // A file to which the user has added a cluster is kept.
-    if (this.#savedKubeconfig !== undefined) await removeKubeconfig(this.#savedKubeconfig).catch(() => {});
+    await this.#removeKubeconfig?.().catch(() => {});
     await this.#kubernetes?.close();
   }
 
@@ -75,8 +75,14 @@ export class ControlPlane {
     const kubernetes = await startControlPlane(options, async () => cluster);
     this.#kubernetes = kubernetes;
     const initial = warnOfLostDefinitions(await kubernetes.checkpoint(), cluster);
-    if (savedPath !== undefined) await copyKubeconfig(kubernetes.kubeconfig, savedPath);
-    this.#savedKubeconfig = savedPath;
+    if (savedPath !== undefined) {
+      cluster.internals.checkDirectory();
+      await copyKubeconfig(kubernetes.kubeconfig, savedPath);
+      this.#removeKubeconfig = async () => {
+        cluster.internals.checkDirectory();
+        await removeKubeconfig(savedPath);
+      };
+    }
     const { url, version, logFile, failed } = kubernetes;
     const kubeconfig = savedPath ?? kubernetes.kubeconfig;
     const kubectl = findProgram('kubectl') === undefined ? findProgramIn('kubectl', [this.#binaries]) : undefined;

@@ -78,6 +78,7 @@ async function openNewLab(cluster: Cluster, options: LabOptions): Promise<LabSer
   const { port, hash } = new URL(lab.url);
   const path = join(cluster.dataDir, LAB_ADDRESS_FILE);
   try {
+    cluster.internals.checkDirectory();
     writePrivateFile(path, { dataDir: realpathSync(cluster.dataDir), port: Number(port), token: hash.slice(1) });
   } catch (error) {
     cluster.logger.warn(`cannot write ${path}: ${describeFileError(error)}; a restart changes the lab's address`);

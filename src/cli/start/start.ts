@@ -44,7 +44,7 @@ export async function start(
     await controlPlane?.close();
     await cluster.close();
   };
-  stopOnSignals({ close, logger: cluster.logger }, stopWatchingNpm);
+  registerShutdown({ close, logger: cluster.logger, internals: cluster.internals }, stopWatchingNpm);
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   // An ephemeral cluster has no record yet.
@@ -119,9 +119,12 @@ function logReady(
   );
 }
 
-/** Shuts down gracefully on the first signal (each step has its own timeout), and exits immediately on the second. */
-export function stopOnSignals(
-  cluster: Pick<Cluster, 'close' | 'logger'>,
+/**
+ * Shuts down gracefully on the first signal (each step has its own timeout), and exits immediately on the second. Exits
+ * with code 1 if the cluster loses its data directory.
+ */
+export function registerShutdown(
+  cluster: Pick<Cluster, 'close' | 'logger' | 'internals'>,
   onStopping: () => void,
   end: (signal: NodeJS.Signals) => void = () => process.exit(0),
 ): void {
@@ -140,6 +143,10 @@ export function stopOnSignals(
   };
   process.on('SIGINT', onSignal);
   process.on('SIGTERM', onSignal);
+  void cluster.internals.directoryLost.then(async () => {
+    await cluster.close();
+    if (closingSinceMs === undefined) process.exit(1);
+  });
 }
 
 /** Under `npm start` one Ctrl-C arrives twice, from the terminal and from npm. Signals this close count as one. */

@@ -14,6 +14,7 @@ import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import type { Channel } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
+import { createDeferred } from '../../runtime/deferred.js';
 import { holdProcess, keepAliveUntil, releaseProcess } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { describeType, SIGNAL } from '../../runtime/value-rules.js';
@@ -110,6 +111,7 @@ export class Cluster implements TestCluster {
   readonly #hostDoorbell = createDoorbell();
   readonly #pending: PendingChanges = new PendingChanges(() => this.#internals.hasFixture);
   readonly #internals: ClusterInternals;
+  readonly #directoryLost = createDeferred<StartError>();
   #closed: () => void;
   #backups: Backups | undefined;
   #closing: Promise<void> | undefined;
@@ -168,7 +170,7 @@ export class Cluster implements TestCluster {
       bootstrap.description,
     );
     const crlFiles = [resolved.tls?.clientCrlFile, remote?.crlFile].flatMap(path => (path ? [resolve(path)] : []));
-    this.#recorder = new Recorder(directory.path, membership, { tls: tls?.clientFiles, crlFiles }, logger);
+    this.#recorder = new Recorder(directory, membership, { tls: tls?.clientFiles, crlFiles }, logger);
     this.#options = options;
     this.#resolved = resolved;
     this.#directory = directory;
@@ -210,6 +212,8 @@ export class Cluster implements TestCluster {
       members: membership.members,
       controls: this.#controls,
       recorder: this.#recorder,
+      directory,
+      directoryLost: this.#directoryLost.promise,
       pending: this.#pending,
       interception: this.#interception,
       isClosed: () => this.closed,
@@ -284,7 +288,7 @@ export class Cluster implements TestCluster {
     return this.members.map(member => member.endpoint);
   }
 
-  /** Whether {@link Cluster.close} was called. */
+  /** Whether {@link Cluster.close} was called, or the cluster has closed itself because its data directory was lost. */
   get closed(): boolean {
     return this.#closing !== undefined;
   }
@@ -512,7 +516,8 @@ export class Cluster implements TestCluster {
 
   #clientWith(context: CallContext, pinned?: MemberPort, interception?: Interception): EtcdClient {
     const settings = { context, auth: this.#auth, isClosed: () => this.closed, failsOver: pinned === undefined };
-    return inProcessClient(() => pinned ?? this.#preferredPort(), { ...settings, interception });
+    const findCloseCause = () => this.#directory.findLoss();
+    return inProcessClient(() => pinned ?? this.#preferredPort(), { ...settings, interception, findCloseCause });
   }
 
   /**
@@ -579,12 +584,22 @@ export class Cluster implements TestCluster {
         hostDoorbell: this.#hostDoorbell,
       }) ?? startMembers(members, this.#damage, this.#controls.topology, this.#membership));
       await loadInitialKeys?.(this.#internals.client());
+      this.#directory.watch(loss => this.#abandon(loss));
     } catch (error) {
       this.#recorder.close();
       await this.#membership.close();
       await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
+  }
+
+  /** Kills the members, whose writes would be lost, and closes the cluster. */
+  #abandon(loss: StartError): void {
+    this.logger.error(`stopping the cluster: ${loss.message}`);
+    for (const member of this.#supervisors) member.abandon(loss);
+    this.#directoryLost.resolve(loss);
+    // Deferred, because `close` itself may have found the loss.
+    void this.#directoryLost.promise.then(() => this.close());
   }
 
   #preferredPort(): MemberPort {
@@ -605,7 +620,11 @@ export class Cluster implements TestCluster {
     if (backup === undefined || this.closed) return;
     const { clusterId, standsFor } = this.#membership.description;
     const memberId = standsFor === undefined ? undefined : this.members[0]?.id;
-    const save = (path: string, signal: AbortSignal) => this.#snapshot(path, { signal });
+    const save = (path: string, signal: AbortSignal) => {
+      // The backups may be inside the data directory.
+      this.#directory.checkOwned();
+      return this.#snapshot(path, { signal });
+    };
     this.#backups = new Backups(backup, clusterId, save, this.logger, memberId);
   }
 

@@ -57,6 +57,7 @@ export function createSupervisor(
     identity,
     initialMembers: isInitial ? bootstrap.identities : [],
     directory: directory.memberDirectory(identity.name),
+    lockFile: directory.lockFile,
     settings: resolved.settings,
     mayBootstrap: !(isInitial ? description.complete : known?.complete === true),
     doorbell: mesh.doorbell(position),
@@ -66,7 +67,10 @@ export function createSupervisor(
     ...bootstrap.bootConfig,
   };
   const callbacks: SupervisorCallbacks = {
+    checkDirectory: () => directory.checkOwned(),
     gone: () => {
+      // A lost directory is no damage of this member, and no reason to restart it.
+      directory.findLoss();
       for (const { handle } of membership.members) if (handle.position !== position) handle.port.peerGone(position);
       context.remote?.memberGone();
     },

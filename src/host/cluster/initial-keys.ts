@@ -100,6 +100,7 @@ export function prepareInitialKeys(file: KeyFile | undefined, start: Start): Loa
     } catch (cause) {
       throw explainLoadError(cause, file, resolved.dataDir);
     }
+    directory.checkOwned();
     setAwaitsInitialKeys(directory.path, false, isPermanent);
     for (const release of releases) release();
   };

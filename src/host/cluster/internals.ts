@@ -7,6 +7,7 @@ import { decode, encode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
+import type { DataDirectory } from '../data/directory.js';
 import type { Interception } from '../endpoint/in-process.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
@@ -32,6 +33,8 @@ interface InternalsContext {
   readonly members: readonly MemberSupervisor[];
   readonly controls: ClusterControls<MemberSupervisor>;
   readonly recorder: Recorder;
+  readonly directory: DataDirectory;
+  readonly directoryLost: Promise<StartError>;
   readonly pending: PendingChanges;
   readonly interception: Interception;
   isClosed(): boolean;
@@ -53,6 +56,16 @@ export class ClusterInternals {
   /** Whether `addMember`, `removeMember` or `promoteMember` has steps left. */
   get isChangingMembership(): boolean {
     return this.#context.pending.hasMembershipChange;
+  }
+
+  /** Resolves if the data directory is deleted, moved or replaced. The cluster logs that, and closes itself. */
+  get directoryLost(): Promise<StartError> {
+    return this.#context.directoryLost;
+  }
+
+  /** Throws StartError if the data directory is lost. Call this before changing a file in it. */
+  checkDirectory(): void {
+    this.#context.directory.checkOwned();
   }
 
   /** The programs that are attached to the cluster. */

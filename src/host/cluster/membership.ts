@@ -328,6 +328,8 @@ export class MembershipManager {
   async #removeLocalMember(member: MemberSupervisor): Promise<void> {
     const { directory, logger, mesh } = this.#context;
     const { id, name } = member;
+    // A member that is marked as removed must reach the end of this method, for which `close` waits.
+    directory.checkOwned();
     member.removed = true;
     this.#context.onRemoved();
     logger.warn(

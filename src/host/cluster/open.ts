@@ -121,6 +121,8 @@ export async function openCluster<Result>(
     directory?.close();
     closed();
     log.close();
+    // A lost directory causes all kinds of other errors.
+    directory?.checkOwned();
     // The restored data were never used. They are removed, so that the same call can be repeated.
     if (endpoints.length < resolved.listen.length) discardRestore?.();
     const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';

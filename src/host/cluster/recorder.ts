@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
 import type { PortReservation } from '../../runtime/port-reservation.js';
 import { parseClientUrl, urlOf } from '../config/listen-address.js';
+import type { DataDirectory } from '../data/directory.js';
 import { describeFileError } from '../data/files.js';
 import { identifyThisProcess } from '../data/process-identity.js';
 import {
@@ -20,7 +21,7 @@ import type { MemberSupervisor } from './supervisor.js';
 type TlsFiles = Pick<RunningRecord, 'tls' | 'crlFiles'>;
 
 export class Recorder {
-  readonly #dataDir: string;
+  readonly #directory: DataDirectory;
   readonly #membership: MembershipManager;
   readonly #files: TlsFiles;
   readonly #logger: Logger;
@@ -29,8 +30,8 @@ export class Recorder {
   #labUrl: string | undefined;
   #isServing = false;
 
-  constructor(dataDir: string, membership: MembershipManager, files: TlsFiles, logger: Logger) {
-    this.#dataDir = resolve(dataDir);
+  constructor(directory: DataDirectory, membership: MembershipManager, files: TlsFiles, logger: Logger) {
+    this.#directory = directory;
     this.#membership = membership;
     this.#files = files;
     this.#logger = logger;
@@ -61,24 +62,24 @@ export class Recorder {
   /** Removes the record. Call this before the endpoints close. */
   close(): void {
     if (this.#state === 'open') {
-      this.#remove();
+      if (this.#directory.findLoss() === undefined) this.#remove();
       this.#reservation?.release();
     }
     this.#state = 'closed';
   }
 
   #rewrite(): void {
-    if (this.#state !== 'open') return;
+    if (this.#state !== 'open' || this.#directory.findLoss() !== undefined) return;
     try {
       this.#write();
     } catch (error) {
-      const cause = `cannot write ${join(this.#dataDir, RECORD_FILE)}: ${describeFileError(error)}`;
+      const cause = `cannot write ${join(this.#directory.path, RECORD_FILE)}: ${describeFileError(error)}`;
       if (this.#isServing) this.#logger.warn(`${cause}; commands need --endpoints to reach this cluster`);
     }
   }
 
   #write(): void {
-    const path = join(this.#dataDir, RECORD_FILE);
+    const path = join(this.#directory.path, RECORD_FILE);
     try {
       writePrivateFile(path, this.#describe());
     } catch {
@@ -91,7 +92,7 @@ export class Recorder {
   #describe(): RunningRecord {
     return {
       ...identifyThisProcess(),
-      directory: identifyDirectory(this.#dataDir),
+      directory: identifyDirectory(this.#directory.path),
       reservedPort: this.#reservation?.port,
       clusterId: this.#membership.description.clusterId,
       members: this.#isServing ? this.#membership.members.filter(({ removed }) => !removed).map(describeMember) : [],
@@ -102,7 +103,7 @@ export class Recorder {
 
   #remove(): void {
     try {
-      rmSync(join(this.#dataDir, RECORD_FILE), { force: true });
+      rmSync(join(this.#directory.path, RECORD_FILE), { force: true });
     } catch {
       // Readers reject the record once its port is no longer reserved.
     }

@@ -60,7 +60,7 @@ export class Replacer {
     const poll = (): void => {
       for (const member of this.#context.membership.members) {
         const request = new ReplaceRequest(this.#context.directory.memberDirectory(member.name));
-        if (request.isPending) void this.#serve(member, request);
+        if (request.isPending && this.#context.directory.findLoss() === undefined) void this.#serve(member, request);
       }
       this.#poll?.refresh();
     };
@@ -85,6 +85,7 @@ export class Replacer {
           return { code: error instanceof StartError ? error.code : 'KVORUM_CLUSTER_CLOSED', message: error.message };
         },
       );
+      this.#context.directory.checkOwned();
       request.respond(result);
     } catch (error) {
       logFailure(error as Error);
@@ -112,6 +113,7 @@ export class Replacer {
     const path = directory.memberDirectory(member.name);
     try {
       const source = await requests.withLeader(leader => this.#copy(leader, member, path));
+      directory.checkOwned();
       const previousFiles = installStaging(path, durable);
       logger.warn({ member: member.name, from: source.name, 'previous-files': previousFiles }, 'rebuilt the member');
       return previousFiles;
@@ -124,14 +126,16 @@ export class Replacer {
 
   /** Creates the member's new files. Returns the member that has copied them. */
   async #copy(leader: MemberSupervisor, member: MemberSupervisor, path: string): Promise<MemberSupervisor> {
-    const { requests, membership } = this.#context;
+    const { requests, membership, directory } = this.#context;
     // No checkpoint has the number 0, so this entry changes nothing.
     await requests.send(leader, { release: 0 });
     const term = Math.max(...membership.members.map(other => other.term));
+    directory.checkOwned();
     const members = [{ id: BigInt(`0x${member.id}`), directory: clearStaging(path) }];
     const source = requests.topology.copySource(leader);
     const { rejection } = await requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});
     if (rejection === '') return source;
+    directory.checkOwned();
     clearStaging(path);
     throw new Error(rejection);
   }

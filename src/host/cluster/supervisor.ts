@@ -66,8 +66,8 @@ export interface ClusterMember extends TestMember {
   /** The URL of the additional listener for metrics; undefined without `listenMetricsUrls`. */
   readonly metricsUrl: string | undefined;
   /**
-   * What keeps the member down: the damage to its files, with the file's path, or the error with which it has died
-   * repeatedly. Undefined if there is neither.
+   * What keeps the member down: the damage to its files, with the file's path, the loss of the data directory, or the
+   * error with which it has died repeatedly. Undefined otherwise.
    */
   readonly damage: string | undefined;
   /**
@@ -81,7 +81,7 @@ export interface ClusterMember extends TestMember {
    * be called at any moment, also while the member is stopping or restarting.
    *
    * @throws {@link StartError} with `KVORUM_MEMBER_DAMAGED`, `KVORUM_MEMBER_REMOVED`, `KVORUM_CLUSTER_CLOSED`,
-   * `KVORUM_ADDRESS_IN_USE` or `KVORUM_START_FAILED`.
+   * `KVORUM_DATA_DIR_LOST`, `KVORUM_ADDRESS_IN_USE` or `KVORUM_START_FAILED`.
    */
   start(): Promise<void>;
   /**
@@ -107,7 +107,7 @@ export interface ClusterMember extends TestMember {
 const DISK_FAULT_RULES = nullableRules<DiskFaults>({ delayMs: NUMBER, failNextSync: BOOLEAN, full: BOOLEAN });
 
 /** The cluster's callbacks for one member. */
-export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members'> {
+export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members' | 'checkDirectory'> {
   /** Returns one line that describes the member's damage and the remedy. */
   readonly describeDamage: () => string;
   /** Returns the remedy if the member keeps dying. */
@@ -139,6 +139,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   /** Whether the last request was for the member to be up. */
   #shouldRun = false;
   #isClosed = false;
+  #isDirectoryLost = false;
   /** The starts and stops that were requested. */
   readonly #transitions = new SerialQueue();
   /** Whether damage is logged when it is found. */
@@ -170,7 +171,9 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     this.#logger = logger.child({ member: identity.name, 'local-member-id': identity.id.toString(16) });
     this.handle = createHandle({
       ...callbacks,
-      died: error => void (isDamagedFilesError(error) ? this.#stayDown(error) : this.#restart(error)),
+      died: error => {
+        if (!this.#isDirectoryLost) void (isDamagedFilesError(error) ? this.#stayDown(error) : this.#restart(error));
+      },
       log: payload => logMemberRecord(this.#logger, payload),
     });
     this.whenRemoved = new Promise(resolve => {
@@ -252,6 +255,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   }
 
   async #start(): Promise<void> {
+    this.handle.port.checkDirectory();
     if (this.removed) {
       throw new StartError('KVORUM_MEMBER_REMOVED', `member ${this.name} was removed from the cluster; add a new one`);
     }
@@ -307,6 +311,13 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     void this.handle.crash();
     const killed = this.#transitions.run(() => Promise.all([this.handle.crash(), this.#endpoint.suspend(0)]));
     return keepAliveUntil(killed.then(() => undefined));
+  }
+
+  /** Kills the member permanently, because its cluster has lost the data directory. */
+  abandon(loss: Error): void {
+    this.#isDirectoryLost = true;
+    this.damage = loss.message;
+    void this.kill();
   }
 
   get paused(): boolean {

@@ -18,13 +18,25 @@
  * The cluster opens the directory before its members start; `kvorum snapshot restore` creates one (restore.ts). Only
  * one host may use it at a time, because two would write to the same stores. The directory of an ephemeral cluster is
  * removed with its host (temporary.ts).
+ *
+ * Invariant: a host owns the directory that has its lock file, not the path. Once a permanent directory is deleted, moved
+ * or replaced, the host changes nothing at the path, which may be another cluster's by then. Call `checkOwned` or
+ * `findLoss` before each such change. Members do the same (member/store/owned-disk.ts).
  */
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
+import type { Timer } from '../../runtime/clock.js';
+import {
+  type FileIdentity,
+  IDENTITY_CHECK_INTERVAL_MS,
+  identifyFile,
+  isFileLost,
+} from '../../runtime/file-identity.js';
 import { syncDirectory, syncFile } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
+import { realClock } from '../../runtime/real-clock.js';
 import { renamePath } from '../../runtime/rename.js';
 import type { StoredMember } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
@@ -38,7 +50,7 @@ import {
 } from './description.js';
 import { checkEtcdFiles } from './etcd-files.js';
 import { describeOwnership, LOST_AND_FOUND, makeDirectories } from './files.js';
-import { DirectoryLock, type LockHolder } from './lock.js';
+import { DirectoryLock, LOCK_FILE, type LockHolder } from './lock.js';
 import { findMemberFile } from './member-directory.js';
 import { sweepTemporaryDirectories } from './temporary.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
@@ -48,15 +60,21 @@ import { Watchdog } from './watchdog.js';
 const REMOVAL = { recursive: true, force: true, maxRetries: platform.movesOpenFiles ? 0 : 5 } as const;
 
 export class DataDirectory {
+  /** Identifies a permanent directory. An ephemeral one has a unique path, and needs no files after its process. */
+  readonly lockFile: FileIdentity | undefined;
   readonly #lock: DirectoryLock;
   #path: string;
   #isEphemeral: boolean;
   #etcdWarning: string | undefined;
+  #isClosed = false;
+  #loss: StartError | undefined;
+  #watch: { readonly timer: Timer; readonly onLoss: (loss: StartError) => void } | undefined;
 
   private constructor(path: string, lock: DirectoryLock, isEphemeral: boolean) {
     this.#path = path;
     this.#lock = lock;
     this.#isEphemeral = isEphemeral;
+    this.lockFile = isEphemeral ? undefined : identifyFile(join(path, LOCK_FILE));
   }
 
   /**
@@ -120,12 +138,39 @@ export class DataDirectory {
     );
   }
 
+  /** Returns an error if the directory was deleted, moved or replaced while it was open. A loss is final. */
+  findLoss(): StartError | undefined {
+    if (this.#loss !== undefined || this.#isClosed || this.lockFile === undefined) return this.#loss;
+    if (!isFileLost(this.lockFile) || !this.#lock.isVisible) return undefined;
+    this.#loss = new StartError(
+      'KVORUM_DATA_DIR_LOST',
+      `data directory ${this.#path} or its lock file was deleted, moved or replaced while it was in use; ` +
+        `start again, and if the data were moved, name their new path in ${nameOf('dataDir')}`,
+    );
+    this.#watch?.onLoss(this.#loss);
+    return this.#loss;
+  }
+
+  /** Throws the result of {@link findLoss}. */
+  checkOwned(): void {
+    const loss = this.findLoss();
+    if (loss !== undefined) throw loss;
+  }
+
+  /** Checks the directory periodically until it is closed. `onLoss` is called once, by the first check that fails. */
+  watch(onLoss: (loss: StartError) => void): void {
+    this.checkOwned();
+    if (this.lockFile === undefined) return;
+    this.#watch = { onLoss, timer: realClock.setInterval(() => this.findLoss(), IDENTITY_CHECK_INTERVAL_MS).unref() };
+  }
+
   memberDirectory(name: string): string {
     return join(this.path, memberFolderName(name));
   }
 
   /** Returns the files of a member, for a task. `clusterId` is hexadecimal. */
   storedMember(clusterId: string, { id, name }: Pick<DescribedMember, 'id' | 'name'>): StoredMember {
+    this.checkOwned();
     return { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), name, directory: this.memberDirectory(name) };
   }
 
@@ -145,7 +190,7 @@ export class DataDirectory {
 
   /** Deletes the directory of a removed member. */
   removeMemberDirectory(name: string): void {
-    rmSync(this.memberDirectory(name), REMOVAL);
+    if (this.findLoss() === undefined) rmSync(this.memberDirectory(name), REMOVAL);
   }
 
   /**
@@ -171,6 +216,7 @@ export class DataDirectory {
 
   /** Writes the description durably and atomically: before any initial member is created, and again when all are. */
   record(description: Omit<ClusterDescription, 'formatVersion'>): void {
+    this.checkOwned();
     writeDescription(this.path, description, !this.#isEphemeral);
   }
 
@@ -200,10 +246,14 @@ export class DataDirectory {
 
   /** Releases the lock. An ephemeral directory is removed. */
   close(): void {
+    const isLost = this.findLoss() !== undefined;
+    this.#isClosed = true;
+    this.#watch?.timer.close();
     // The lock is removed last. If the process is killed before that, the next one can still recognize the directory as
     // temporary.
     if (this.#isEphemeral) this.clear();
-    this.#lock.release(this.#path);
+    if (isLost) this.#lock.abandon();
+    else this.#lock.release(this.#path);
     if (this.#isEphemeral) rmSync(this.#path, REMOVAL);
   }
 

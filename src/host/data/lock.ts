@@ -128,6 +128,15 @@ export class DirectoryLock {
     }
   }
 
+  /** False while a test has replaced this thread's file system, as mock-fs does. Every real file then seems missing. */
+  get isVisible(): boolean {
+    try {
+      return fstatSync(this.#descriptor).isFile();
+    } catch (error) {
+      return describeFileError(error) !== 'EBADF';
+    }
+  }
+
   /** Marks the directory as no longer temporary. */
   keepDirectory(): void {
     writeOwner(this.#descriptor, this.fallbackReason === undefined, false);

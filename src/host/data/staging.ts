@@ -65,6 +65,7 @@ export function stageInside(dataDir: string, check: () => void): Staging {
     path,
     root: dataDir,
     publish(description) {
+      directory.checkOwned();
       writeDescription(path, description, true);
       syncDirectory(dataDir);
       for (const names of [storeFolders(description), ['cluster.json', COPY_FILE]]) {
@@ -77,7 +78,7 @@ export function stageInside(dataDir: string, check: () => void): Staging {
     },
     close() {
       try {
-        removeUnfinishedRestores(dataDir);
+        if (directory.findLoss() === undefined) removeUnfinishedRestores(dataDir);
       } finally {
         directory.close();
       }

@@ -29,6 +29,8 @@ interface InProcessSettings {
   readonly auth: HostAuth;
   /** Whether the cluster is closed. By default it never is. */
   readonly isClosed?: () => boolean;
+  /** Returns the error because of which the cluster has closed itself, if it has. */
+  readonly findCloseCause?: () => Error | undefined;
   /** Whether `port` returns another member once one is paused or partitioned. Streams then move there. */
   readonly failsOver?: boolean;
   /** The clock of the ports. By default the real one. */
@@ -55,7 +57,8 @@ const HOST_STREAMS = new Map<Method, typeof openRangeStream>([
 export function inProcessClient(port: () => MemberPort, settings: InProcessSettings): EtcdClient {
   const { context, auth, isClosed = () => false, failsOver = false, clock = realClock } = settings;
   let closed = false;
-  const rejectClosed = closedRejections(clock);
+  const createClosedError = () => explainClose(settings.findCloseCause?.());
+  const rejectClosed = closedRejections(clock, createClosedError);
   const streams = new Set<OpenStream>();
   const callsTo = (port: () => MemberPort): Route['channel'] => ({
     stream: (method, listener, { requireLeader = false, hints } = {}) => {
@@ -90,7 +93,7 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
   const { interception } = settings;
   const channel = interception === undefined ? direct : withInterception(direct, interception, port, callsTo, context);
   if (settings.isClosed === undefined) return createClient(channel);
-  const closable = untilClosed(channel, isClosed, rejectClosed);
+  const closable = untilClosed(channel, isClosed, rejectClosed, createClosedError);
   // The retries of a proxy's client must pass through the proxy, whose channel adds them.
   return createClient(context.proxy === undefined ? withRetries(closable, () => closed || isClosed()) : closable);
 }
@@ -114,6 +117,10 @@ function withInterception(
   });
 }
 
+function explainClose(cause: Error | undefined): ClosedError {
+  return Object.assign(new ClosedError(), cause && { cause, message: `the cluster has stopped: ${cause.message}` });
+}
+
 /** After this many calls, a closed client rejects in a later round of the event loop. */
 const IMMEDIATE_REJECTIONS_MAX = 100;
 /** After this many, the calls are taken to come from a retry loop that will never stop. */
@@ -124,13 +131,13 @@ const SLOW_REJECTION_MS = 100;
  * Returns a function that rejects a call of a closed client. A retry loop that a test has left behind must neither block
  * the thread nor keep the process alive, so the rejections become slower.
  */
-function closedRejections(clock: Clock): () => Promise<never> {
+function closedRejections(clock: Clock, createError: () => ClosedError): () => Promise<never> {
   let calls = 0;
   return async () => {
     calls += 1;
     if (calls > PROMPT_REJECTIONS_MAX) await sleep(clock, SLOW_REJECTION_MS, { ref: false });
     else if (calls > IMMEDIATE_REJECTIONS_MAX) await nextRound(clock);
-    throw new ClosedError();
+    throw createError();
   };
 }
 
@@ -151,10 +158,15 @@ function openWhile(port: MemberPort, isOpen: () => boolean): RequestPort {
 }
 
 /** Ends calls with ClosedError once the cluster is closed, whatever their own error is. */
-function untilClosed(channel: Channel, isClosed: () => boolean, rejectClosed: () => Promise<never>): Channel {
+function untilClosed(
+  channel: Channel,
+  isClosed: () => boolean,
+  rejectClosed: () => Promise<never>,
+  createError: () => ClosedError,
+): Channel {
   const mapClosed = (error: unknown): never => {
     const isOurs = error instanceof EtcdError && error.code === GrpcCode.Unavailable && isClosed();
-    throw isOurs ? new ClosedError() : error;
+    throw isOurs ? createError() : error;
   };
   return {
     ...channel,

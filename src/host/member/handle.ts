@@ -55,6 +55,8 @@ type HostLinks = Pick<MemberBoot, 'fromHost' | 'toHost'>;
 
 /** The events that a handle reports to its owner. */
 export interface HandleCallbacks {
+  /** Throws if the data directory is lost. Called before the host changes a file in it. */
+  readonly checkDirectory?: (() => void) | undefined;
   /** The thread has exited, for any reason. */
   readonly gone: () => void;
   /** The thread has exited unexpectedly. */
@@ -104,14 +106,14 @@ export class MemberHandle {
     this.bootConfig = bootConfig;
     this.#doorbell = new Doorbell(bootConfig.doorbell);
     this.#callbacks = callbacks;
-    const { log, members } = callbacks;
+    const { log, members, checkDirectory } = callbacks;
     const serving = (isServing: boolean) => this.serving.set(isServing);
     const ready = () => {
       this.#resolveReady();
       this.gate.open();
     };
     this.port = new MemberPort(
-      { ready, log, members, serving },
+      { ready, log, members, serving, checkDirectory },
       bootConfig.directory,
       bootConfig.settings.maxRequestBytes,
     );
@@ -160,6 +162,7 @@ export class MemberHandle {
   async start(): Promise<MemberReport> {
     assert(this.#state === 'down', 'only a member that is down can be started', { state: this.#state });
     const { countStart, ...config } = this.bootConfig;
+    this.port.checkDirectory();
     const startNumber = countStart?.();
     const thread = this.#threads.take(this.position);
     this.#state = 'starting';

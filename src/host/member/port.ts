@@ -72,6 +72,7 @@ export interface StreamWaiter {
 
 /** The events that a member sends to the host, other than responses. */
 export interface PortEvents {
+  readonly checkDirectory?: (() => void) | undefined;
   /** The member knows a leader and has published its attributes. */
   ready(): void;
   /** The member has written a log line (JSON). */
@@ -98,6 +99,8 @@ const BYTES_PER_DRAIN = 1024 * 1024;
 export class MemberPort {
   /** The member's data directory. */
   readonly directory: string;
+  /** Throws if `directory` is no longer the member's. */
+  readonly checkDirectory: () => void;
   /** --max-request-bytes of the member. */
   readonly maxRequestBytes: number;
   /** The clock for all timeouts of requests to this member. */
@@ -122,6 +125,7 @@ export class MemberPort {
     this.clock = clock;
     this.#events = events;
     this.directory = directory;
+    this.checkDirectory = events.checkDirectory ?? (() => {});
     this.maxRequestBytes = maxRequestBytes;
   }
 

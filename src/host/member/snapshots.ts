@@ -78,10 +78,12 @@ export async function spoolSnapshot(
   context: CallContext,
   signal: AbortSignal,
 ): Promise<SpooledSnapshot> {
+  port.checkDirectory();
   const spoolPath = join(port.directory, `snapshot-${++spoolCount}.spool`);
   const descriptor = openSync(spoolPath, 'w+', 0o600);
   const unlink = (): void => {
     try {
+      port.checkDirectory();
       rmSync(spoolPath, { force: true });
     } catch {
       // The file can be read all the same.

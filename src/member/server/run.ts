@@ -6,6 +6,7 @@
  *                       `──stop, crash, an error in a turn──> ended
  */
 import { assert } from '../../base/assert.js';
+import { IDENTITY_CHECK_INTERVAL_MS } from '../../runtime/file-identity.js';
 import type {
   KeyRevision,
   KeySpan,
@@ -23,6 +24,7 @@ import { StoreGate } from '../../transport/store-gate.js';
 import { classifyFailure, classifyOpenFailure } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
+import { type OwnedDisk, ownedDisk } from '../store/owned-disk.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
 
@@ -43,6 +45,7 @@ export class MemberRun implements MemberControl {
   #member: Member | undefined;
   #loop: Loop | undefined;
   #crashes = false;
+  #loss: Error | undefined;
 
   constructor(sharesThread: boolean) {
     this.#sharesThread = sharesThread;
@@ -56,8 +59,10 @@ export class MemberRun implements MemberControl {
     storeGate.enter();
     try {
       const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
-      const member = new Member(boot, faultyDisk(disk, new DiskFaultCells(boot.diskFaults)));
+      const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
+      const member = new Member(boot, faultyDisk(owned ?? disk, new DiskFaultCells(boot.diskFaults)));
       this.#member = member;
+      if (owned !== undefined) this.#watchFiles(owned, boot.directory);
       this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot, this.#sharesThread);
       void this.#runLoop(member, this.#loop).then(this.#end);
       return member.report();
@@ -129,9 +134,19 @@ export class MemberRun implements MemberControl {
     return storeGate.inside(async () => await this.#member?.abandon());
   }
 
+  #watchFiles(disk: OwnedDisk, directory: string): void {
+    disk.trackLog(directory);
+    const timer = setInterval(() => {
+      this.#loss ??= disk.findLoss();
+      if (this.#loss !== undefined) this.crash();
+    }, IDENTITY_CHECK_INTERVAL_MS);
+    void this.ended.then(() => clearInterval(timer));
+  }
+
   async #runLoop(member: Member, loop: Loop): Promise<RunResult> {
     try {
       await loop.run();
+      if (this.#loss !== undefined) throw this.#loss;
       await storeGate.inside(() => member.close());
       return { isClosed: !this.#crashes };
     } catch (failure) {

@@ -66,11 +66,13 @@ export function explainRejection(directory: string, bytes: number): string | und
 export class FileReservation {
   readonly #directory: string;
   readonly #file: string;
+  readonly #ownsPath: () => boolean;
   #handle: number | undefined;
   /** The file has blocks up to here; 0 if that is not known yet. */
   #allocatedBytes = 0;
 
-  constructor(directory: string, file: string) {
+  constructor(directory: string, file: string, ownsPath = () => true) {
+    this.#ownsPath = ownsPath;
     this.#directory = directory;
     this.#file = file;
   }
@@ -94,6 +96,7 @@ export class FileReservation {
 
   #preallocate(endBytes: number): boolean {
     if (endBytes <= this.#allocatedBytes) return true;
+    if (this.#handle === undefined && !this.#ownsPath()) return false;
     this.#handle ??= openSync(this.#file, 'r+');
     const from = fstatSync(this.#handle).size;
     const to = Math.ceil(endBytes / STEP_BYTES) * STEP_BYTES;

@@ -42,6 +42,8 @@ export interface EnvironmentOptions {
    * The page size of the environment that this one replaces. In other pages the same content could exceed the quota.
    */
   readonly pageBytes?: number | undefined;
+  /** Whether the open environment may still change files by their path (owned-disk.ts). By default it may. */
+  readonly ownsPath?: (() => boolean) | undefined;
 }
 
 /** Returns false to stop the scan. The visitor may keep the key; the value is only valid during the call. */

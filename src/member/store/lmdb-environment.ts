@@ -107,6 +107,7 @@ export class LmdbEnvironment implements Environment {
   readonly #mapSizeBytes: number;
   #mappedBytes: number;
   readonly #writer: Writer;
+  readonly #ownsPath: () => boolean;
   readonly #reservation: FileReservation;
   /** The data file, if commits need a full sync of their own. */
   readonly #syncDescriptor: number | undefined;
@@ -159,7 +160,8 @@ export class LmdbEnvironment implements Environment {
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#mappedBytes = mappedBytes;
-    this.#reservation = new FileReservation(options.directory, dataFileIn(options.directory));
+    this.#ownsPath = options.ownsPath ?? (() => true);
+    this.#reservation = new FileReservation(options.directory, dataFileIn(options.directory), this.#ownsPath);
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       path: options.directory,
@@ -333,7 +335,9 @@ export class LmdbEnvironment implements Environment {
 
   /** Closes the environment permanently, and removes its directory once no view is open. */
   discard(): void {
-    const remove = () => removeEnvironment(this.directory);
+    const remove = (): void => {
+      if (this.#ownsPath()) removeEnvironment(this.directory);
+    };
     const closed = this.close();
     if (this.#views === 0) remove();
     else void closed.then(remove);
