@@ -11,6 +11,7 @@ import type { Cluster } from './host/cluster/cluster.js';
 import type { ClusterOptions } from './host/config/options.js';
 import { MemberThreads } from './host/member/thread.js';
 import { resolveOptions } from './host/resolve-options.js';
+import { findBaseDirectory } from './runtime/base-directory.js';
 
 /**
  * Starts an etcd-compatible cluster in this process. Without `options.dataDir`, its data is stored in a temporary
@@ -24,11 +25,12 @@ import { resolveOptions } from './host/resolve-options.js';
  * await cluster.client().put('greeting', 'hello');
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  const baseDirectory = findBaseDirectory(options);
   // The members' threads load while this one loads the host.
   const starting = resolveOptions(options).initialMembers.filter(({ autoStart }) => autoStart);
   const threads = new MemberThreads(options).load(starting.length);
   const { Cluster } = await import('./host/cluster/cluster.js');
-  return await Cluster.start(options, threads);
+  return await Cluster.start(options, threads, { baseDirectory });
 }
 
 export type { Logger } from 'pino';

@@ -9,6 +9,7 @@
 import { parseDurationMs } from '../base/duration.js';
 import { invalidOption } from '../base/start-error.js';
 import type { Http2Limits } from '../http2/limits.js';
+import { resolvePath, resolvePaths } from '../runtime/base-directory.js';
 import type { MemberSettings } from '../transport/control.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
@@ -16,6 +17,7 @@ import { connectionLimits } from './config/connection-limits.js';
 import { type DefaultedOptions, pickMemberOptions, withDefaults } from './config/defaults.js';
 import { type ResolvedMember, resolveInitialMembers } from './config/initial-members.js';
 import {
+  anchorSockets,
   checkedPort,
   type ListenAddress,
   mergeSchemes,
@@ -47,7 +49,11 @@ export interface BackupSettings {
 
 export interface ResolvedOptions {
   readonly members: number;
+  /** The directory against which the paths were resolved; undefined if they are as given. */
+  readonly baseDirectory: string | undefined;
   readonly dataDir: string | undefined;
+  readonly fromSnapshot: string | undefined;
+  readonly initialKeys: ClusterOptions['initialKeys'];
   readonly listen: readonly ListenAddress[];
   /** The metrics address of each member; empty if none are configured. */
   readonly listenMetrics: readonly ListenAddress[];
@@ -74,6 +80,9 @@ const PEER_PORTS: readonly number[] = [12380, 22380, 32380, 42380, 52380, 62380,
 /** etcd's defaultLeaseCheckpointInterval. */
 const LEASE_CHECKPOINT_INTERVAL_MS = 5 * 60 * 1000;
 
+/** The values of `logOutputs` that are not paths. */
+const STANDARD_OUTPUTS = ['default', 'stderr', 'stdout', 'systemd/journal'];
+
 export const MEMBERS_MAX = OPTIONS.members.max;
 
 /** Returns the peer URL of the member at `position`, for its ID and for member lists. */
@@ -96,10 +105,10 @@ export function memberName(position: number): string {
   return `m${position + 1}`;
 }
 
-/** Applies the defaults and checks the options. Throws StartError. */
-export function resolveOptions(given: ClusterOptions): ResolvedOptions {
+/** Applies the defaults, checks the options, and makes their paths absolute if there is a `base`. Throws StartError. */
+export function resolveOptions(given: ClusterOptions, base?: string): ResolvedOptions {
   checkClusterOptionTypes(given);
-  const options = withDefaults(given);
+  const options = resolvePaths(base, withDefaults(given), ['dataDir', 'fromSnapshot', 'initialKeys', 'backupDir']);
   if (options.initialMembers !== undefined && options.founders !== undefined) {
     throw invalidOption('initialMembers and its deprecated alias founders are mutually exclusive; remove founders');
   }
@@ -111,7 +120,7 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
   if (options.ephemeral && options.dataDir !== undefined) {
     throw invalidOption(`${nameOf('ephemeral')} and ${nameOf('dataDir')} are mutually exclusive; remove one of them`);
   }
-  const tls = tlsOptions(options);
+  const tls = tlsOptions(options, base);
   const listen = listenAddresses(options, members, tls !== undefined);
   const initialMembers = named ?? numberedMembers(members, advertisedUrls(options, members));
   const extraAddresses = initialMembers.flatMap(member => member.extraAddresses);
@@ -137,18 +146,31 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
   const tokens = parseTokenOptions(options.authToken);
   return {
     members,
+    baseDirectory: base,
     dataDir: options.dataDir,
-    listen,
-    listenMetrics,
-    initialMembers,
+    fromSnapshot: options.fromSnapshot,
+    initialKeys: options.initialKeys,
+    listen: anchorSockets(listen, base),
+    listenMetrics: anchorSockets(listenMetrics, base),
+    initialMembers: initialMembers.map(member => ({
+      ...member,
+      extraAddresses: anchorSockets(member.extraAddresses, base),
+      ...(member.metrics && { metrics: anchorSockets(member.metrics, base) }),
+    })),
     tls: (secureAddress ?? secureMetrics) === undefined ? undefined : tls,
     secureAdded: secureAddress !== undefined,
     token: options.token,
-    log: { level: options.logLevel, format: options.logFormat, outputs: options.logOutputs },
+    log: {
+      level: options.logLevel,
+      format: options.logFormat,
+      outputs: options.logOutputs.map(output =>
+        STANDARD_OUTPUTS.includes(output) ? output : resolvePath(base, output),
+      ),
+    },
     startAddedMembers: options.startAddedMembers,
     settings: memberSettings(options, tokens),
     auth: {
-      tokens,
+      tokens: tokens && resolvePaths(base, tokens, ['publicKeyPath', 'privateKeyPath']),
       bcryptCost: options.bcryptCost,
       commonNames: tls?.clientCertAuth === true,
     },
@@ -165,9 +187,10 @@ export function resolveOptions(given: ClusterOptions): ResolvedOptions {
 }
 
 /** Returns the TLS options if certificates are given or are to be generated, and otherwise undefined. */
-function tlsOptions({ tls }: ClusterOptions): ClusterTlsOptions | undefined {
-  if (tls === undefined || tls === false) return undefined;
-  const options = tls === true ? {} : tls;
+function tlsOptions({ tls }: ClusterOptions, base?: string): ClusterTlsOptions | undefined {
+  if (!tls) return undefined;
+  const options =
+    tls === true ? {} : resolvePaths(base, tls, ['certFile', 'keyFile', 'trustedCaFile', 'clientCrlFile']);
   const isGiven = (options.certFile ?? '') !== '' || (options.keyFile ?? '') !== '';
   return isGiven || options.autoTls !== false ? options : undefined;
 }

@@ -15,6 +15,7 @@ import { checkNoArgument } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import { Workspace } from '../host/workspace/workspace.js';
+import { resolvePath, resolvePaths } from '../runtime/base-directory.js';
 import { keepAliveUntil } from '../runtime/hold-process.js';
 import { realClock } from '../runtime/real-clock.js';
 import { allowManyListeners } from '../runtime/signals.js';
@@ -40,13 +41,20 @@ type StartCluster = (options: ClusterOptions) => Promise<Cluster>;
 
 const DEFAULT_TIMEOUT_MS = 120_000;
 
-/** Implements `startKubernetes`. The commands pass their own `startCluster`, because their bundle has its own host. */
-export async function startControlPlane(given: KubernetesOptions, startCluster: StartCluster): Promise<Kubernetes> {
-  const options = checkKubernetesOptions(given);
+/**
+ * Implements `startKubernetes`. The commands pass their own `startCluster`, because their bundle has its own host.
+ * `base` is the directory of relative paths.
+ */
+export async function startControlPlane(
+  given: KubernetesOptions,
+  startCluster: StartCluster,
+  base?: string,
+): Promise<Kubernetes> {
+  const options = resolvePaths(base, checkKubernetesOptions(given), ['binaries', 'cacheDir']);
   options.signal?.throwIfAborted();
   const binary = findBinary('kube-apiserver', { directory: options.binaries, version: options.version });
   const startControllers = prepareControllers(options);
-  const manifests = readManifests(options.manifests ?? []);
+  const manifests = readManifests(options.manifests?.map(path => resolvePath(base, path)) ?? []);
   const plane = new ControlPlane(options);
   try {
     return await plane.start(binary, manifests, startCluster, startControllers);

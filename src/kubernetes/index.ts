@@ -5,6 +5,7 @@
  *     await using k8s = await startKubernetes({ manifests: ['config/crd'] });
  */
 import { startCluster } from 'kvorum';
+import { findBaseDirectory } from '../runtime/base-directory.js';
 import { startControlPlane } from './control-plane.js';
 import type { Kubernetes, KubernetesOptions } from './types.js';
 
@@ -25,5 +26,5 @@ export type { Kubernetes, KubernetesCheckpoint, KubernetesOptions } from './type
  * await k8s.reset(); // before each test
  */
 export function startKubernetes(options: KubernetesOptions = {}): Promise<Kubernetes> {
-  return startControlPlane(options, startCluster);
+  return startControlPlane(options, startCluster, findBaseDirectory(options));
 }

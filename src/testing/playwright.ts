@@ -7,6 +7,7 @@ import {
   type PlaywrightWorkerOptions,
   type TestType,
 } from '@playwright/test';
+import { withBaseDirectory } from '../runtime/base-directory.js';
 import { checkOptions, HOOK_TIMEOUT_MS } from './core/options.js';
 import { PlaywrightWorker } from './runners/playwright.js';
 import type { ClusterFixtures, FixtureGetters, FixtureOptions, KubernetesFixtures } from './types.js';
@@ -38,11 +39,12 @@ interface TestFixtures extends ClusterFixtures, KubernetesFixtures {
  */
 export function createTest(options: FixtureOptions = {}): ClusterTest {
   checkOptions(options);
+  const anchored = withBaseDirectory(options);
   return base.extend<TestFixtures, { kvorumWorker: PlaywrightWorker }>({
     kvorumWorker: [
       // biome-ignore lint/correctness/noEmptyPattern: Playwright reads the dependencies from the pattern
       async ({}, use) => {
-        const worker = new PlaywrightWorker(options);
+        const worker = new PlaywrightWorker(anchored);
         await use(worker);
         await worker.close();
       },

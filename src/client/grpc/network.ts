@@ -4,6 +4,7 @@ import type { EventEmitter } from 'node:events';
 import type { ClientHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
+import { currentSocketPath } from '../../runtime/base-directory.js';
 import type { Clock } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { orAborted, Scope } from '../scope.js';
@@ -33,6 +34,8 @@ export interface Dialed {
 
 export interface Route {
   readonly address: Address;
+  /** The directory of a unix socket's relative path. */
+  readonly baseDirectory?: string | undefined;
   /** Undefined for plain text. */
   readonly tls: ConnectionOptions | undefined;
 }
@@ -51,9 +54,10 @@ export interface Network {
 export const nodeNetwork: Network = { clock: realClock, resolve, handshake };
 
 /** Alternates between IPv6 and IPv4. */
-async function resolve({ address }: Route): Promise<Target[]> {
+async function resolve({ address, baseDirectory }: Route): Promise<Target[]> {
   const target = findProxy(address, process.env) ?? address.target;
-  if ('path' in target || loadNet().isIP(target.host) !== 0) return [target];
+  if ('path' in target) return [{ path: currentSocketPath(baseDirectory, target.path) }];
+  if (loadNet().isIP(target.host) !== 0) return [target];
   const found = await loadDns().promises.lookup(target.host, { all: true });
   const counts = new Map<number, number>();
   const ranked = found.map(({ address: host, family }) => {

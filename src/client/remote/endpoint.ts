@@ -9,6 +9,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { findWorkingDirectory } from '../../runtime/base-directory.js';
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import type { InternalConnectOptions, MessageLimits } from '../connect-options.js';
@@ -60,7 +61,11 @@ export class Endpoint {
     this.#network = network;
     this.#messageLimits = messageLimits;
     this.#check = checkEndpoint;
-    this.#route = { address, tls: isSecure ? tlsConnectionOptions(address, tls ?? {}) : undefined };
+    this.#route = {
+      address,
+      baseDirectory: findWorkingDirectory(),
+      tls: isSecure ? tlsConnectionOptions(address, tls ?? {}) : undefined,
+    };
     this.#authority = tls?.serverName || address.authority;
   }
 

@@ -14,6 +14,7 @@ import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import type { Channel } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
+import { currentPath } from '../../runtime/base-directory.js';
 import { createDeferred } from '../../runtime/deferred.js';
 import { holdProcess, keepAliveUntil, releaseProcess } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -82,13 +83,12 @@ export type Faults = PermilleFaults;
 export class Cluster implements TestCluster {
   /** The members, in the order in which they were added. */
   readonly members: readonly ClusterMember[];
-  /** The directory of the cluster's data. */
-  readonly dataDir: string;
   /** The client credentials, as PEM and as files, if kvorum has generated the certificates (`tls: true`). */
   readonly tls: ClientCredentials | undefined;
   /** The cluster's pino logger. */
   readonly logger: Logger;
   readonly #options: ClusterOptions;
+  readonly #givenDataDir: string;
   readonly #resolved: ResolvedOptions;
   readonly #auth: HostAuth;
   readonly #directory: DataDirectory;
@@ -188,7 +188,7 @@ export class Cluster implements TestCluster {
     this.logger = logger;
     this.#log = log;
     this.tls = tls?.credentials;
-    this.dataDir = directory.path;
+    this.#givenDataDir = options.dataDir ?? directory.path;
     this.members = membership.members;
     const { electionTimeoutMs, durable } = resolved.settings;
     this.#controls = new ClusterControls({
@@ -239,23 +239,19 @@ export class Cluster implements TestCluster {
    *
    * @param options - The cluster's options.
    * @param threads - Threads that may already be loading. The cluster takes ownership of them.
+   * @param variant - With `remote`, starts one member of several processes, and does not wait for the others.
    * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
    * @internal
    */
-  static start(options: ClusterOptions = {}, threads = new MemberThreads(options)): Promise<Cluster> {
-    return keepAliveUntil(Cluster.#start(options, threads));
+  static start(
+    options: ClusterOptions = {},
+    threads = new MemberThreads(options),
+    variant: ClusterVariant = {},
+  ): Promise<Cluster> {
+    return keepAliveUntil(Cluster.#start(options, threads, variant));
   }
 
-  /**
-   * Starts one member of a cluster of several processes. Does not wait for the others.
-   *
-   * @internal
-   */
-  static startMember(options: ClusterOptions, threads: MemberThreads, remote: RemoteMembers): Promise<Cluster> {
-    return keepAliveUntil(Cluster.#start(options, threads, { remote }));
-  }
-
-  static #start(options: ClusterOptions, threads: MemberThreads, variant: ClusterVariant = {}): Promise<Cluster> {
+  static #start(options: ClusterOptions, threads: MemberThreads, variant: ClusterVariant): Promise<Cluster> {
     return openCluster(options, threads, variant, async parts => {
       const { resolved } = parts;
       const deferred = deferredMembers(resolved);
@@ -281,6 +277,11 @@ export class Cluster implements TestCluster {
    */
   get internals(): ClusterInternals {
     return this.#internals;
+  }
+
+  /** The directory of the cluster's data. A relative path becomes absolute if the working directory changes. */
+  get dataDir(): string {
+    return currentPath(this.#resolved.baseDirectory, this.#givenDataDir);
   }
 
   /** The client URLs, one for each member, in the order of the members. */
@@ -481,9 +482,8 @@ export class Cluster implements TestCluster {
     const scope = this.#internals.scope;
     const fill = (directory: DataDirectory) => forkStores(this.#controls.requests, this.#membership, directory);
     const options = forkedOptions(this.#options, this.#resolved);
-    const fork = await keepAliveUntil(
-      Cluster.#start(options, new MemberThreads(options), { parent: { log: this.#log, fill } }),
-    );
+    const variant = { parent: { log: this.#log, fill }, baseDirectory: this.#resolved.baseDirectory };
+    const fork = await Cluster.start(options, new MemberThreads(options), variant);
     scope?.add(() => fork.close());
     return fork;
   }
@@ -537,7 +537,7 @@ export class Cluster implements TestCluster {
       );
     }
     checkOptionsArgument("snapshot('backup.db', { signal })", options, nullableRules({ signal: SIGNAL }));
-    return await keepAliveUntil(this.#snapshot(path, options));
+    return await keepAliveUntil(this.#snapshot(resolve(path), options));
   }
 
   async #snapshot(path: string, options: { readonly signal?: AbortSignal }): Promise<SavedSnapshot> {

@@ -2,6 +2,7 @@
 import { existsSync, rmdirSync } from 'node:fs';
 import type { Logger } from 'pino';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import { resolvePath } from '../../runtime/base-directory.js';
 import { initialMemberId } from '../../transport/derived-ids.js';
 import { idToHex } from '../../wire/ids.js';
 import { nameOf } from '../config/option-names.js';
@@ -13,7 +14,7 @@ import type { NewCluster, RestoreOptions } from '../data/restore.js';
 import { freePeerUrl, type ResolvedOptions } from '../resolve-options.js';
 
 /** Sets `members` for a directory that comes from etcd's restore, unless the options determine that number. */
-export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions {
+export function withRestoredMemberCount(options: ClusterOptions, base: string | undefined): ClusterOptions {
   // The options have not been validated yet.
   if (typeof options?.dataDir !== 'string') return options;
   if (
@@ -21,7 +22,7 @@ export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions
     undefined
   )
     return options;
-  const members = restoredMemberCount(options.dataDir);
+  const members = restoredMemberCount(resolvePath(base, options.dataDir));
   return members === undefined ? options : { ...options, members };
 }
 
@@ -32,12 +33,13 @@ export function withRestoredMemberCount(options: ClusterOptions): ClusterOptions
  * @returns After a restore, a function that removes its data again, so that a failed start can be repeated.
  */
 export async function prepareInitialData(
-  { fromSnapshot, from, initialKeys }: ClusterOptions,
+  { from }: ClusterOptions,
   resolved: ResolvedOptions,
   dataDir: string,
   logger: Logger,
   ofProcesses?: NewCluster,
 ): Promise<(() => void) | undefined> {
+  const { fromSnapshot, initialKeys } = resolved;
   if (fromSnapshot !== undefined && from !== undefined) {
     throw invalidOption('a cluster starts from a snapshot file or from a server; drop one of fromSnapshot and from');
   }

@@ -12,7 +12,6 @@ import { invalidOption, StartError } from '../../base/start-error.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { KeyFile } from '../../key-file/index.js';
 import { nameOf } from '../config/option-names.js';
-import type { ClusterOptions } from '../config/options.js';
 import { OPTIONS } from '../config/schema.js';
 import { peekDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
@@ -27,8 +26,7 @@ export type LoadInitialKeys = (client: EtcdClient) => Promise<void>;
 
 /** Returns the validated keys; undefined without the option, or if the cluster exists. Rejects with StartError. */
 export async function readInitialKeys(
-  { initialKeys }: ClusterOptions,
-  { dataDir, initialMembers, settings }: ResolvedOptions,
+  { initialKeys, dataDir, initialMembers, settings }: ResolvedOptions,
   remote: RemoteMembers | undefined,
 ): Promise<KeyFile | undefined> {
   if (initialKeys == null) return undefined;
@@ -54,7 +52,6 @@ export async function readInitialKeys(
 
 /** The state of a start just before it creates or reopens the cluster. */
 interface Start {
-  readonly options: ClusterOptions;
   readonly resolved: ResolvedOptions;
   readonly directory: DataDirectory;
   readonly endpoints: readonly Endpoint[];
@@ -66,16 +63,16 @@ interface Start {
  * has the mark of an earlier start and there is no file.
  */
 export function prepareInitialKeys(file: KeyFile | undefined, start: Start): LoadInitialKeys | undefined {
-  const { options, resolved, directory, endpoints, logger } = start;
+  const { resolved, directory, endpoints, logger } = start;
   const [name, isPermanent] = [nameOf('initialKeys'), resolved.dataDir !== undefined];
   const isMarkWrong = (file !== undefined) !== awaitsInitialKeys(directory.path);
   if (isMarkWrong && directory.describe() === undefined)
     setAwaitsInitialKeys(directory.path, file !== undefined, isPermanent);
   if (!awaitsInitialKeys(directory.path)) {
-    if (typeof options.initialKeys === 'string') {
+    if (typeof resolved.initialKeys === 'string') {
       const target =
         directory.path === OPTIONS.dataDir.commandDefault ? '' : ` --data-dir ${shellQuote(directory.path)}`;
-      const remedy = `to load the file, run: kvorum import ${shellQuote(options.initialKeys)}${target}`;
+      const remedy = `to load the file, run: kvorum import ${shellQuote(resolved.initialKeys)}${target}`;
       logger.warn(`${name} is only for a new cluster, and ${directory.path} has one; ${remedy}`);
     }
     return undefined;

@@ -39,10 +39,12 @@ interface ForkParent {
   readonly fill: (directory: DataDirectory) => Promise<void>;
 }
 
-/** What distinguishes a fork, or one of several processes, from an ordinary cluster. */
+/** The settings of a start that are not options. */
 export interface ClusterVariant {
+  /** The directory of the relative paths in the options (runtime/base-directory.ts). */
+  readonly baseDirectory?: string | undefined;
   readonly parent?: ForkParent;
-  readonly remote?: RemoteMembers;
+  readonly remote?: RemoteMembers | undefined;
 }
 
 /** The resources that a cluster takes ownership of. */
@@ -66,10 +68,11 @@ export interface ClusterParts {
 export async function openCluster<Result>(
   options: ClusterOptions,
   threads: MemberThreads,
-  { parent, remote }: ClusterVariant,
+  variant: ClusterVariant,
   start: (parts: ClusterParts) => Promise<Result>,
 ): Promise<Result> {
-  const { resolved, log } = await resolveSettings(options, threads, parent?.log);
+  const { parent, remote } = variant;
+  const { resolved, log } = await resolveSettings(options, threads, variant);
   const { logger } = log;
   threads.load(resolved.members - deferredMembers(resolved).length);
   const ephemeral = resolved.dataDir === undefined;
@@ -79,7 +82,7 @@ export async function openCluster<Result>(
   let closed = (): void => {};
   let discardRestore: (() => void) | undefined;
   try {
-    const keys = await readInitialKeys(options, resolved, remote);
+    const keys = await readInitialKeys(resolved, remote);
     if (resolved.backup !== undefined) prepareBackups(resolved.backup);
     const auth = await prepareAuth(resolved.auth, logger);
     discardRestore = await prepareInitialData(options, resolved, path, logger, remote?.initial);
@@ -106,7 +109,7 @@ export async function openCluster<Result>(
     }
     const moved = portsInUseWarning(addresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
-    const loadInitialKeys = prepareInitialKeys(keys, { options, resolved, directory, endpoints, logger });
+    const loadInitialKeys = prepareInitialKeys(keys, { resolved, directory, endpoints, logger });
     const bootstrap = remote
       ? await remote.bootstrap(directory, resolved, endpoints[0] as Endpoint, logger)
       : await bootstrapOrReopen(directory, resolved, endpoints, logger);
@@ -141,10 +144,14 @@ export function deferredMembers(resolved: ResolvedOptions): string[] {
 }
 
 /** Validates the options and opens the log. If that fails, `threads` are released before the error is thrown. */
-async function resolveSettings(options: ClusterOptions, threads: MemberThreads, shared: Log | undefined) {
+async function resolveSettings(
+  options: ClusterOptions,
+  threads: MemberThreads,
+  { parent, baseDirectory }: ClusterVariant,
+) {
   try {
-    const resolved = resolveOptions(withRestoredMemberCount(options));
-    return { resolved, log: shared?.share() ?? openLog(resolved.log) };
+    const resolved = resolveOptions(withRestoredMemberCount(options, baseDirectory), baseDirectory);
+    return { resolved, log: parent?.log.share() ?? openLog(resolved.log) };
   } catch (error) {
     await threads.abandon();
     throw error;

@@ -124,7 +124,8 @@ function describeMember(member: MemberSupervisor): RecordedMember {
 
 /** Replaces a wildcard address with the loopback address, and makes the path of a unix socket absolute. */
 function toLocalUrl(url: string): string {
+  const [, scheme, path] = /^(unixs?):\/\/(.*)$/s.exec(url) ?? [];
+  if (path !== undefined) return `${scheme}://${resolve(path)}`;
   const address = parseClientUrl(url);
-  if (address.path !== undefined) return urlOf({ ...address, path: resolve(address.path) });
   return ['0.0.0.0', '::'].includes(address.host) ? urlOf({ ...address, host: '127.0.0.1' }) : url;
 }

@@ -5,6 +5,7 @@
  */
 
 import { invalidOption } from '../../base/start-error.js';
+import { currentPath } from '../../runtime/base-directory.js';
 import { platform } from '../../runtime/platform.js';
 import { reachableHost } from './connection-limits.js';
 import { nameOf } from './option-names.js';
@@ -16,6 +17,8 @@ export interface ListenAddress {
   readonly port: number;
   /** The file of a unix socket; undefined for TCP. */
   readonly path?: string;
+  /** The directory of a relative `path`, which stays relative in the URL. By default, the working directory. */
+  readonly baseDirectory?: string;
   /** Whether the endpoint uses TLS. */
   readonly secure: boolean;
   /** Whether the address serves clients with and without TLS. `secure` is then the scheme of its first URL. */
@@ -70,6 +73,11 @@ export function rejectDuplicates(addresses: readonly ListenAddress[], option: Ur
   }
 }
 
+/** Gives the unix sockets among `addresses` a base directory. */
+export function anchorSockets(addresses: readonly ListenAddress[], baseDirectory: string | undefined): ListenAddress[] {
+  return addresses.map(address => (address.path && baseDirectory ? { ...address, baseDirectory } : address));
+}
+
 /** Merges the pairs among one member's addresses that differ only in their scheme. */
 export function mergeSchemes(addresses: readonly ListenAddress[]): ListenAddress[] {
   const merged: ListenAddress[] = [];
@@ -98,8 +106,8 @@ export function acceptsPlaintext({ secure, hasBothSchemes = false }: ListenAddre
 }
 
 /** Formats an address as a URL. */
-export function urlOf({ host, port, path, secure }: ListenAddress): string {
-  if (path !== undefined) return `${secure ? 'unixs' : 'unix'}://${path}`;
+export function urlOf({ host, port, path, baseDirectory, secure }: ListenAddress): string {
+  if (path !== undefined) return `${secure ? 'unixs' : 'unix'}://${currentPath(baseDirectory, path)}`;
   return `${secure ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 

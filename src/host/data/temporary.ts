@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { DirectoryLock } from './lock.js';
 
 const NAME_PREFIX = 'kvorum-';
@@ -15,7 +15,7 @@ const OWNER_ID = `${process.pid}-${randomBytes(4).toString('hex')}`;
 
 /** Returns the prefix that is unique to this process's temporary paths. `kind` is part of it and ends with a hyphen. */
 export function temporaryPathPrefix(kind = ''): string {
-  return join(tmpdir(), `${NAME_PREFIX}${kind}${OWNER_ID}`);
+  return resolve(tmpdir(), `${NAME_PREFIX}${kind}${OWNER_ID}`);
 }
 
 /** Returns a new path for a temporary directory, which begins with the prefix of its `kind`. */

@@ -8,6 +8,7 @@ import { connect } from 'node:net';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { StartError } from '../../base/start-error.js';
+import { currentSocketPath } from '../../runtime/base-directory.js';
 import { platform } from '../../runtime/platform.js';
 import { isExcludedPort } from '../../runtime/port-reservation.js';
 import { formatAddress, type ListenAddress, type UrlOption } from '../config/listen-address.js';
@@ -33,7 +34,7 @@ export async function listenAt(address: ListenAddress, option: UrlOption, listen
   };
   try {
     if (address.path === undefined) await listenOnPort(await ipAddressOf(address.host), address, listenIfFree);
-    else await listenOnSocket(address.path, listen);
+    else await listenOnSocket(currentSocketPath(address.baseDirectory, address.path), listen);
   } catch (error) {
     const cause = error as NodeJS.ErrnoException;
     const code = cause.code === 'EADDRINUSE' ? 'KVORUM_ADDRESS_IN_USE' : 'KVORUM_LISTEN_FAILED';

@@ -7,7 +7,7 @@
  *     await server.waitForLine(/ready to serve client requests/);
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, parse, resolve } from 'node:path';
+import { dirname, join, parse } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
 import { makeDirectories, shellQuote } from '../data/files.js';
@@ -31,8 +31,8 @@ export class Workspace {
   /** `name` appears in messages, and in the name of the directory. */
   constructor(name: string) {
     this.#name = name;
-    this.#path = resolve(temporaryPath(`${name.toLowerCase()}-`));
-    this.#watchdog = new Watchdog({ directory: this.#path, pathPrefix: resolve(temporaryPathPrefix()) });
+    this.#path = temporaryPath(`${name.toLowerCase()}-`);
+    this.#watchdog = new Watchdog({ directory: this.#path, pathPrefix: temporaryPathPrefix() });
   }
 
   /** The absolute path of a directory that only the user can enter. The first use creates it, or throws StartError. */

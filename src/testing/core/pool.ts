@@ -8,6 +8,7 @@
  */
 import { type ClusterOptions, KvorumError } from 'kvorum';
 import type { Kubernetes } from 'kvorum/kubernetes';
+import { findBaseDirectory, withBaseDirectory } from '../../runtime/base-directory.js';
 import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import type { FixtureOptions, KubernetesFixtureOptions } from '../types.js';
 import { type Baseline, withSnapshotFile } from './baseline.js';
@@ -59,15 +60,17 @@ export class ClusterPool {
     this.#predecessor = predecessor;
     const { setup, kubernetes = false, ...clusterOptions } = options;
     this.#setup = setup;
-    this.#options = clusterOptions;
+    const base = findBaseDirectory(options);
+    this.#options = withBaseDirectory(clusterOptions, base);
     this.startsKubernetes = kubernetes !== false;
-    this.#kubernetesOptions = typeof kubernetes === 'object' ? kubernetes : {};
+    this.#kubernetesOptions = withBaseDirectory(typeof kubernetes === 'object' ? kubernetes : {}, base);
   }
 
   /** The pool of the `kubernetes` fixture. */
   get kubernetesPool(): ClusterPool {
     if (this.#kubernetesPool === undefined) {
-      this.#kubernetesPool = new ClusterPool(this.#kubernetesOptions.cluster ?? {});
+      const base = findBaseDirectory(this.#options);
+      this.#kubernetesPool = new ClusterPool(withBaseDirectory(this.#kubernetesOptions.cluster ?? {}, base));
       this.#kubernetesPool.#controlPlane = this.#kubernetesOptions;
     }
     return this.#kubernetesPool;

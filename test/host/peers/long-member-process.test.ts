@@ -23,7 +23,7 @@ async function startHosts(t: TestContext): Promise<[Host, Host, Host]> {
     const options = { initialMembers, ephemeral: true, logLevel: 'silent' } as const;
     const flags = { listensOnDemand: false, joins: false, forcesNewCluster: false, tls: {} };
     const remote = new MemberProcess({ name, initialCluster, token: 't', listenUrls: peerUrls, ...flags });
-    const cluster = await Cluster.startMember(options, new MemberThreads({}), remote);
+    const cluster = await Cluster.start(options, new MemberThreads({}), { remote });
     t.after(() => cluster.close());
     await remote.ready;
     return { cluster, member: cluster.members[0] as MemberSupervisor };
