@@ -6,10 +6,15 @@ export interface GuardedOptions {
   readonly name: string;
   /** The path of the module that the guarded thread loads. */
   readonly entry: string;
-  /** An export of that module to call. The thread posts the result. */
+  /** An export of that module to call. The thread posts a {@link JobMessage}. */
   readonly job?: { readonly name: string; readonly task: unknown };
   /** The ports in the job's task. */
   readonly transferList?: MessagePort[];
+}
+
+/** The name distinguishes it from the messages that Node itself posts to a worker's parent, as under `--watch`. */
+export interface JobMessage {
+  readonly kvorumJobResult: unknown;
 }
 
 export interface GuardBoot extends GuardedOptions {

@@ -3,7 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import loadLmdbAddon from '../loader/lmdb-addon.js';
 import { LoadingLock } from '../transport/loading-lock.js';
 import { TerminationLock } from '../transport/termination-lock.js';
-import type { GuardedBoot } from './boot.js';
+import type { GuardedBoot, JobMessage } from './boot.js';
 import { type LmdbAddon, lockAddon, lockDeclarations } from './locked-addon.js';
 
 async function runGuarded({ entry, job, loadingMemory, lockMemory }: GuardedBoot): Promise<void> {
@@ -15,7 +15,8 @@ async function runGuarded({ entry, job, loadingMemory, lockMemory }: GuardedBoot
     lockDeclarations(require('koffi'), lock);
   });
   const jobs = require(entry);
-  if (job !== undefined) parentPort?.postMessage(await jobs[job.name](job.task));
+  if (job !== undefined)
+    parentPort?.postMessage({ kvorumJobResult: await jobs[job.name](job.task) } satisfies JobMessage);
 }
 
 void runGuarded(workerData);

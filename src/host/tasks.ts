@@ -5,11 +5,11 @@
  * Two tasks run at a time; the others are queued. An idle thread exits after a timeout.
  * A pooled thread is never terminated from outside, because it may have a store open.
  */
-import { once } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import type { KvorumErrorCode } from '../base/errors.js';
 import { StartError } from '../base/start-error.js';
+import type { JobMessage } from '../guard/boot.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
 import type {
   CertificateTask,
@@ -92,7 +92,12 @@ async function runPooled(name: string, task: unknown, transferList: MessagePort[
 async function runGuarded(name: string, task: unknown, transferList: MessagePort[]): Promise<unknown> {
   const entry = bundledPath('workers/task.js');
   const worker = new GuardedWorker({ name: 'kvorum-task', entry, job: { name, task }, transferList });
-  const [outcome] = await once(worker, 'message').catch(error => Promise.reject(explainThreadError(error)));
+  const outcome = await new Promise((resolve, reject) => {
+    worker.on('error', error => reject(explainThreadError(error)));
+    worker.on('message', (message: JobMessage) => {
+      if ('kvorumJobResult' in Object(message)) resolve(message.kvorumJobResult);
+    });
+  });
   await worker.terminate();
   return outcome;
 }

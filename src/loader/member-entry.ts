@@ -9,7 +9,12 @@ import { enableCompileCache } from './compile-cache.js';
 
 enableCompileCache();
 
-parentPort?.once('message', (data: ReadonlyMap<string, Serializable>) => {
-  for (const [key, value] of data) setEnvironmentData(key, value);
+function onMessage(message: { readonly kvorumEnvironment?: ReadonlyMap<string, Serializable> } | undefined): void {
+  // Other code in the process can post to any worker.
+  if (message?.kvorumEnvironment === undefined) return;
+  parentPort?.off('message', onMessage);
+  for (const [key, value] of message.kvorumEnvironment) setEnvironmentData(key, value);
   require('./member.bundle.js');
-});
+}
+
+parentPort?.on('message', onMessage);

@@ -45,7 +45,7 @@ export class Thread {
     endV8Tuning();
     const worker = takeWorker(position);
     try {
-      worker.postMessage(prepareStoreThreads());
+      worker.postMessage({ kvorumEnvironment: prepareStoreThreads() });
     } catch (error) {
       void worker.terminate();
       throw error;
