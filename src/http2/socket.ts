@@ -39,6 +39,8 @@ interface Http2ListenerOptions {
   readonly httpServer?: HttpServer | undefined;
   /** Receives accepted connections first, performs the TLS handshake, and passes them to `attach`. */
   readonly encrypt?: ((socket: Socket) => void) | undefined;
+  /** Called when a connection was closed because the listener has `limits.connectionsMax` already. */
+  readonly onDrop?: (() => void) | undefined;
 }
 
 /** For a unix socket, which has no address. */
@@ -80,6 +82,7 @@ export class Http2Listener {
     this.#options = options;
     this.#server = createServer(TCP_KEEP_ALIVE, options.encrypt ?? (socket => this.attach(socket, undefined)));
     this.#server.maxConnections = options.limits.connectionsMax;
+    this.#server.on('drop', options.onDrop ?? ignore);
     // Neither the server nor connections from other processes keep this process alive.
     this.#server.unref().prependListener('connection', socket => {
       keepNodeTicksRunning();

@@ -18,6 +18,7 @@ import { invalidOption, StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { ThrottledLog } from '../../runtime/throttled-log.js';
 import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
 import { isDamagedFilesError } from '../../transport/damaged-files.js';
@@ -25,6 +26,7 @@ import type { DiskFaults } from '../../transport/disk-faults.js';
 import type { ReplaceMember } from '../api/replace-member.js';
 import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
+import { formatDropWarning } from '../config/connection-limits.js';
 import type { MemberFailure } from '../data/running-record.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { ServingCluster } from '../endpoint/router.js';
@@ -179,6 +181,8 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     this.whenRemoved = new Promise(resolve => {
       this.#resolveRemoved = resolve;
     });
+    const dropLog = new ThrottledLog(this.#logger);
+    endpoint.onDrop = () => dropLog.warn({ endpoint: endpoint.url }, formatDropWarning(endpoint.connectionsMax));
     endpoint.serve(this.handle, { memberName: this.name, replaceMember, hosting, interceptor, thirdPartyLeases });
   }
 

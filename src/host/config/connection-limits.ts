@@ -58,6 +58,13 @@ export function connectionsPerListener(filesMax: number, members: number, listen
   );
 }
 
+/** Returns the warning about a connection that a listener with this limit has closed. */
+export function formatDropWarning(connectionsMax: number): string {
+  const orRaise =
+    connectionsMax < HTTP2_LIMITS_DEFAULT.connectionsMax ? ', or raise the limit of open files (ulimit -n)' : '';
+  return `dropped a connection, because the listener has its maximum of ${connectionsMax}; close unused clients${orRaise}`;
+}
+
 /** Returns the process's limit of open files, or Infinity if the system does not report it. */
 export function openFilesMax(): number {
   return readSoftLimit('Max open files') ?? Number.POSITIVE_INFINITY;

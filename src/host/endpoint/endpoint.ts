@@ -49,6 +49,8 @@ export class Endpoint {
   readonly gateway: GatewayContext;
   /** Called when {@link isListening} has changed: after the listener has opened, and before it closes. */
   onListeningChange: () => void = () => undefined;
+  /** Called when one of its listeners, or that of a proxy, has closed a connection over {@link connectionsMax}. */
+  onDrop: () => void = () => undefined;
   readonly #auth: HostAuth;
   readonly #tls: OpenTls | undefined;
   readonly #extra: readonly ExtraAddress[];
@@ -108,7 +110,8 @@ export class Endpoint {
     const { connectionsMax } = http.limits;
     const shared = { access: http, commonNames: auth.commonNames, member, metrics, connectionsMax };
     this.#plainHttp = new PlainHttp({ ...shared, gateway: http.enableGrpcGateway ? this.gateway : undefined });
-    this.#metricsListeners = metricsAddresses.map(each => new MetricsListener(each, shared, tls));
+    const onDrop = () => this.onDrop();
+    this.#metricsListeners = metricsAddresses.map(each => new MetricsListener(each, { ...shared, onDrop }, tls));
   }
 
   /**
@@ -266,6 +269,7 @@ export class Endpoint {
       receiveBytesMax: this.#receiveBytesMax,
       encrypt: acceptsTls(this.#address) ? socket => serveSocket(socket, this.#address, listener, front) : undefined,
       limits: this.#limits,
+      onDrop: () => this.onDrop(),
       counts: this.#counts,
       sources: new Sources((source, isPaused) => this.#handle?.port.pause(source, isPaused)),
     });
@@ -279,7 +283,7 @@ export class Endpoint {
     this.#front = front;
     try {
       for (const extra of this.#extra) {
-        await extra.open(this.#limits.connectionsMax, socket => serveSocket(socket, extra.address, listener, front));
+        await extra.open(this, socket => serveSocket(socket, extra.address, listener, front));
       }
     } catch (error) {
       await this.#stopListening(0);

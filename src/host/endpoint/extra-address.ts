@@ -9,6 +9,11 @@ import { isLoopback } from '../config/connection-limits.js';
 import { acceptsPlaintext, type ListenAddress } from '../config/listen-address.js';
 import { listenAt } from './listening.js';
 
+interface ConnectionLimit {
+  readonly connectionsMax: number;
+  onDrop(): void;
+}
+
 export class ExtraAddress {
   /** Includes the actual port. */
   #address: ListenAddress;
@@ -30,9 +35,10 @@ export class ExtraAddress {
   }
 
   /** Throws StartError if the address cannot be used. */
-  async open(connectionsMax: number | undefined, accept: (socket: Socket) => void): Promise<void> {
+  async open(limit: ConnectionLimit | undefined, accept: (socket: Socket) => void): Promise<void> {
     const server = createServer(TCP_KEEP_ALIVE, accept);
-    server.maxConnections = connectionsMax ?? Number.POSITIVE_INFINITY;
+    server.maxConnections = limit?.connectionsMax ?? Number.POSITIVE_INFINITY;
+    server.on('drop', () => limit?.onDrop());
     server.unref().prependListener('connection', socket => socket.unref());
     await listenAt(this.#address, 'listenClientUrls', async (host, port) => {
       server.listen(port === undefined ? { path: host } : { host, port });

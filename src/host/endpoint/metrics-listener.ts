@@ -12,19 +12,19 @@ import type { OpenTls } from '../tls/open.js';
 import { listenAt } from './listening.js';
 import { PlainHttp, type PlainHttpOptions } from './plain-http.js';
 
+interface MetricsListenerOptions extends Omit<PlainHttpOptions, 'gateway' | 'monitoringOnly'> {
+  readonly onDrop: () => void;
+}
+
 export class MetricsListener {
   /** Includes the actual port. */
   #address: ListenAddress;
-  readonly #options: Omit<PlainHttpOptions, 'gateway' | 'monitoringOnly'>;
+  readonly #options: MetricsListenerOptions;
   readonly #tls: OpenTls | undefined;
   #listener: Http2Listener | undefined;
   #front: TlsFront | undefined;
 
-  constructor(
-    address: ListenAddress,
-    options: Omit<PlainHttpOptions, 'gateway' | 'monitoringOnly'>,
-    tls: OpenTls | undefined,
-  ) {
+  constructor(address: ListenAddress, options: MetricsListenerOptions, tls: OpenTls | undefined) {
     assert(!address.secure || tls !== undefined, 'an https listener without certificates');
     this.#tls = address.secure ? tls : undefined;
     this.#address = address;
@@ -49,6 +49,7 @@ export class MetricsListener {
       encrypt: front && (socket => front.accept(socket)),
       limits: { ...HTTP2_LIMITS_DEFAULT, connectionsMax },
       httpServer: http.server,
+      onDrop: this.#options.onDrop,
       accept: (stream, head, socket) => http.acceptStream(stream, head, peerOf(socket)),
     });
     await listenAt(this.#address, 'listenMetricsUrls', async (host, wanted) => {

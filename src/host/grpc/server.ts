@@ -42,6 +42,8 @@ export interface GrpcListenerOptions {
    * etcd, where a different library serves TLS.
    */
   readonly encrypt?: ((socket: Socket) => void) | undefined;
+  /** Called when a connection over the limit was closed. */
+  readonly onDrop?: (() => void) | undefined;
 }
 
 export interface GrpcListener {
@@ -116,6 +118,7 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
     limits: { ...HTTP2_LIMITS_DEFAULT, ...options.limits, ...(options.encrypt && { pingIntervalMsMin: 0 }) },
     httpServer: options.httpServer,
     encrypt: options.encrypt,
+    onDrop: options.onDrop,
     accept: (stream, head, socket) => {
       const receiver = acceptCall(context, stream, head, clients.get(socket) ?? registerClient(socket));
       deadlines.run();

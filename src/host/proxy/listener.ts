@@ -34,13 +34,13 @@ export class ProxyListener {
       if (!endpoint.accept(socket)) abort(socket);
     };
     try {
-      await listener.#inner.open(endpoint.connectionsMax, serve);
+      await listener.#inner.open(endpoint, serve);
       const { port } = listener.#inner.address;
       listener.#unregister = registerProxyPort(port, {
         proxy: link,
         findClient: relayPort => findRelay(link, relayPort, port)?.clientAddress,
       });
-      await listener.#public.open(endpoint.connectionsMax, socket => {
+      await listener.#public.open(endpoint, socket => {
         keepNodeTicksRunning();
         new Relay(link, socket, port);
       });
