@@ -13,6 +13,7 @@ import { isCollection, isMap, isScalar, isSeq } from 'yaml';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { decodeText } from '../../base/text-encoding.js';
+import { INVISIBLE, nameInvisible } from '../../key-file/format/invisible.js';
 import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { findValueError, setFlag } from './command-line.js';
@@ -83,7 +84,7 @@ export function parseConfig(text: string, name: string): ConfigFile {
       const flagName = RENAMED_KEYS.get(prefix + key) ?? prefix + key;
       const flag = findFlag(flagName);
       if (flag === undefined) {
-        warnings.push(`${location}: unknown key "${written}"${suggestKey(flagName)}`);
+        warnings.push(`${location}: unknown key "${written}"${explainInvisible(written) ?? suggestKey(flagName)}`);
         continue;
       }
       if (!isMerged && settings.get(flagName)?.isMerged === false) {
@@ -108,7 +109,8 @@ function toFlagValue(file: YamlFile, { key, value, location }: YamlEntry, flag: 
   const given = items.map(item => formatScalar(item, flag)).join(',');
   const text = flag.kind === 'duration' && /^\d+$/.test(given) ? `${given}ns` : given;
   const problem = text === '' ? undefined : findValueError(flag, text);
-  if (problem !== undefined) throw invalidOption(`${location}: invalid value "${given}" for ${key}: ${problem}`);
+  if (problem !== undefined)
+    throw invalidOption(`${location}: invalid value "${given}" for ${key}: ${problem}${explainInvisible(given) ?? ''}`);
   return text;
 }
 
@@ -119,6 +121,11 @@ function formatScalar(node: unknown, { kind }: EtcdFlag): string {
   if (kind === 'boolean' && typeof value === 'boolean') return String(value);
   const isInteger = typeof value === 'bigint' || Number.isInteger(value);
   return (kind === 'integer' || kind === 'duration') && isInteger ? String(BigInt(value as number)) : source;
+}
+
+function explainInvisible(text: string): string | undefined {
+  const [found] = INVISIBLE.exec(text) ?? [];
+  return found && `; it contains ${nameInvisible(found)}`;
 }
 
 function suggestKey(flagName: string): string {

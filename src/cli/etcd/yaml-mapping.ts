@@ -13,7 +13,9 @@ import {
   parseAllDocuments,
   type YAMLMap,
 } from 'yaml';
-import { invalidOption } from '../../base/start-error.js';
+import { invalidOption, type StartError } from '../../base/start-error.js';
+import { describeText, MAPPING_REMEDY } from '../../key-file/format/foreign-text.js';
+import { findMisplacedCharacter } from '../../key-file/format/invisible.js';
 
 export interface YamlEntry {
   readonly key: string;
@@ -27,6 +29,8 @@ export interface YamlEntry {
 
 /** Stops merge keys that refer to themselves or multiply. */
 const MERGES_MAX = 100;
+
+const SHAPE = 'lines like "name: infra0"';
 
 /** Whether a value is absent, as in `key:` or `key: ~`. */
 export function isNull(node: unknown): boolean {
@@ -50,7 +54,9 @@ export class YamlFile {
     const options = { version: '1.1', intAsBigInt: true, prettyErrors: false, uniqueKeys: false } as const;
     const [first, ...others] = parseAllDocuments(normalized, { ...options, lineCounter: this.#lines });
     const [error] = first?.errors ?? [];
-    if (error !== undefined) throw invalidOption(`${this.#locate(error.pos[0])}: ${error.message}`);
+    if (error !== undefined) throw this.#explain(normalized, error.pos, error.message);
+    const root = first?.contents;
+    if (root && !isMap(root) && !isNull(root)) throw this.#explain(normalized, root.range, `expected ${SHAPE}`);
     const ignored = others.find(({ contents }) => !isNull(contents));
     if (ignored !== undefined) {
       this.warnings.push(
@@ -63,9 +69,7 @@ export class YamlFile {
   /** Returns the top-level entries. Throws StartError. */
   root(): YamlEntry[] {
     const contents = this.#document?.contents;
-    if (isMap(contents)) return this.entries(contents);
-    if (isNull(contents)) return [];
-    throw invalidOption(`${this.#locate()}: expected lines like "name: infra0"`);
+    return isMap(contents) ? this.entries(contents) : [];
   }
 
   /** Returns the entries in an order in which a later one overrides an earlier one. Throws StartError. */
@@ -95,6 +99,20 @@ export class YamlFile {
       if (++this.#merges > MERGES_MAX) throw invalidOption(`${location}: << merges itself, or too many mappings`);
       return this.entries(source, true);
     });
+  }
+
+  /** Returns the error for a range of the text. Pasted text in its lines is a more useful cause than `problem`. */
+  #explain(text: string, [start = 0, end = start]: readonly number[], problem: string): StartError {
+    for (const { 0: line, index } of text.matchAll(/[^ \n].*/g)) {
+      if (index > end) break;
+      if (index + line.length < start || line.startsWith('#')) continue;
+      const { found, remedy } = describeText(text, index + (findMisplacedCharacter(line, false)?.index ?? 0));
+      if (remedy === undefined) continue;
+      return invalidOption(
+        `${this.#locate(index)}: found ${found}; ${remedy === MAPPING_REMEDY ? `write ${SHAPE}` : remedy}`,
+      );
+    }
+    return invalidOption(`${this.#locate(start)}: ${problem}`);
   }
 
   #locate(offset = 0): string {

@@ -119,3 +119,20 @@ test('a second document causes a warning, and overriding a merged key does not',
     'etcd.yaml:2: a second document begins here; only the first one is read',
   ]);
 });
+
+test('the error for a pasted config file names the text that came along, with its line', () => {
+  const cases = [
+    ['```yaml\nname: a\n```\n', /:1: found a Markdown fence/],
+    ['name: a\n```\n', /:2: found a Markdown fence/],
+    ['Use this:\n\n```yaml\nname: a\n```\n', /:3: found a Markdown fence/],
+    ['name: a\n<<<<<<< HEAD\ndata-dir: b\n=======\n', /:2: found a merge conflict marker/],
+    ['<!DOCTYPE html>\n<html></html>\n', /:1: found XML or HTML/],
+    ['# etcd.conf\nETCD_NAME=a\nETCD_DATA_DIR=b\n', /:2: found a line of the form key=value/],
+    ['[member]\nname = a\n', /:\d: found .*(INI|key=value)/],
+    ['name:\u00a0a\n', /:1: found U\+00A0/],
+    ['name: a\ndata-dir:\u00a0b\nlog-level: info\n', /:2: found U\+00A0/],
+    ['snapshot-count: 5\u200b\n', /:1: .*U\+200B/],
+  ] as const;
+  for (const [text, message] of cases) assert.throws(() => read(text), { code: 'KVORUM_INVALID_OPTION', message });
+  assert.match(warnings('client-transport-security:\n\u00a0\u00a0cert-file: a\n').join(), /:2: .*U\+00A0/);
+});
