@@ -29,7 +29,7 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
   try {
     const all = { ...(await withServer(options)), keepProcessAlive: true, tuneV8: true };
     remote = peers && new MemberProcess(peers);
-    const starting = Cluster.start(all, threads, { remote });
+    const starting = Cluster.start(all, threads, { remote, allowsExpiredCertificate: true });
     cluster = await reportWait(describeStart(options), starting);
   } catch (error) {
     stopWatchingNpm();

@@ -42,7 +42,8 @@ export type TokenOptions = JwtOptions | undefined;
 
 /** etcd's default. */
 const TTL_DEFAULT_MS = 5 * 60 * 1000;
-const JWT_OPTION_NAMES: ReadonlySet<string> = new Set(['sign-method', 'pub-key', 'priv-key', 'ttl']);
+export const JWT_TTL_MIN_MS = 1_000;
+export const JWT_OPTION_NAMES: ReadonlySet<string> = new Set(['sign-method', 'pub-key', 'priv-key', 'ttl']);
 
 /** Parses `simple` or `jwt,name=value,…` without reading the files. Throws StartError. */
 export function parseTokenOptions(text: string): TokenOptions {
@@ -86,7 +87,7 @@ function parseSignMethod(name: string | undefined): SignMethod {
 function parseTtl(text: string | undefined): number {
   if (text === undefined || text === '') return TTL_DEFAULT_MS;
   const ttlMs = parseDurationMs(text);
-  if (ttlMs === undefined || ttlMs < 1_000) {
+  if (ttlMs === undefined || ttlMs < JWT_TTL_MIN_MS) {
     throw invalidTokenOption(`invalid auth options: ttl must be a duration of at least 1s, such as 10m, got ${text}`);
   }
   return ttlMs;

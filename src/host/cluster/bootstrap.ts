@@ -21,6 +21,7 @@ export async function openEndpointTls(
   addresses: readonly ListenAddress[],
   directory: DataDirectory,
   logger: Logger,
+  allowsExpired?: boolean,
 ): Promise<OpenTls | undefined> {
   if (tls === undefined) return undefined;
   const { openTls } = await import('../tls/open.js');
@@ -30,7 +31,7 @@ export async function openEndpointTls(
     ...advertise.map(url => parseClientUrl(url)),
   ]);
   const hosts = [...addresses, ...listenMetrics, ...configured].map(({ host }) => host);
-  return openTls(tls, hosts, directory.path, logger);
+  return openTls(tls, hosts, directory.path, logger, allowsExpired);
 }
 
 export interface BootstrapResult {

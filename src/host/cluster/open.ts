@@ -43,6 +43,8 @@ interface ForkParent {
 export interface ClusterVariant {
   /** The directory of the relative paths in the options (runtime/base-directory.ts). */
   readonly baseDirectory?: string | undefined;
+  /** Whether an expired server certificate only causes a warning. */
+  readonly allowsExpiredCertificate?: boolean;
   readonly parent?: ForkParent;
   readonly remote?: RemoteMembers | undefined;
 }
@@ -101,7 +103,7 @@ export async function openCluster<Result>(
     if (repaired !== undefined) logger.warn(repaired);
     const memberAddresses = resolveMemberAddresses(resolved, remote ? undefined : directory.describe());
     const addresses = memberAddresses.map(({ address }) => address);
-    const tls = await openEndpointTls(resolved, addresses, directory, logger);
+    const tls = await openEndpointTls(resolved, addresses, directory, logger, variant.allowsExpiredCertificate);
     for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
     const { settings, http } = resolved;
     for (const { address, metrics, extraAddresses } of memberAddresses) {

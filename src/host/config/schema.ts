@@ -376,7 +376,7 @@ const AUTHENTICATION = {
     scope: 'member',
     help: 'seconds after its last use at which a simple token expires',
   },
-  // etcd replaces an invalid cost by the default and logs a warning; kvorum rejects it.
+  // etcd and kvorum-etcd replace an invalid cost by the default, with a warning.
   bcryptCost: {
     kind: 'number',
     flag: 'bcrypt-cost',

@@ -34,6 +34,8 @@ export interface TlsFiles {
   readonly clientCertAuth: boolean;
   readonly allowedHostnames: readonly string[];
   readonly allowedCommonNames?: readonly string[];
+  /** Whether a certificate outside its validity period is served with a warning, as by etcd, instead of rejected. */
+  readonly allowsExpired?: boolean;
   /** The names of the files in messages. The default is the options of the client endpoints. */
   readonly names?: Readonly<Record<FileOption, string>>;
 }
@@ -75,7 +77,7 @@ export class TlsContexts implements TlsSource {
     this.#paths = [certFile, keyFile, trustedCaFile, clientCrlFile].filter(path => path !== undefined);
     // Taken before the files are read, so that a later write counts as a change.
     this.#signature = fileSignature(this.#paths);
-    this.#current = load(files, protocol);
+    this.#current = load(files, protocol, logger);
   }
 
   get requiresCertificate(): boolean {
@@ -88,7 +90,7 @@ export class TlsContexts implements TlsSource {
     if (signature === this.#signature) return this.#current;
     this.#signature = signature;
     try {
-      this.#current = load(this.files, this.#protocol);
+      this.#current = load(this.files, this.#protocol, this.#logger);
       this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
     } catch (error) {
       this.#logger.error({ err: error }, 'failed to reload TLS files; keeping the previous ones');
@@ -110,15 +112,13 @@ function fileSignature(paths: readonly string[]): string {
   return signatures.join('|');
 }
 
-function load(files: TlsFiles, protocol: ProtocolSettings): TlsContext {
+function load(files: TlsFiles, protocol: ProtocolSettings, logger: Logger): TlsContext {
   const { certFile, keyFile, trustedCaFile, allowedHostnames, allowedCommonNames = [] } = files;
   const cert = read(fileName(files, 'certFile'), certFile);
   const key = read(fileName(files, 'keyFile'), keyFile);
-  checkPair(
-    parseCertificate(fileName(files, 'certFile'), certFile, cert),
-    parseKey(fileName(files, 'keyFile'), keyFile, key),
-    files,
-  );
+  const certificate = parseCertificate(fileName(files, 'certFile'), certFile, cert);
+  checkPair(certificate, parseKey(fileName(files, 'keyFile'), keyFile, key), files);
+  checkValidity(certificate, files, logger);
   const ca = trustedCaFile === undefined ? undefined : read(fileName(files, 'trustedCaFile'), trustedCaFile);
   if (ca !== undefined) parseCertificate(fileName(files, 'trustedCaFile'), trustedCaFile as string, ca);
   const options = { cert, key, ...(ca === undefined ? {} : { ca }), ...protocol, honorCipherOrder: true };
@@ -190,19 +190,17 @@ function checkPair(certificate: X509Certificate, key: KeyObject, files: TlsFiles
       `tls: private key does not match public key: ${keyFile} is not the key of ${certFile}`,
     );
   }
+}
+
+function checkValidity({ validFrom, validTo }: X509Certificate, files: TlsFiles, logger: Logger): void {
   const now = realClock.wallMs();
-  if (Date.parse(certificate.validTo) < now) {
-    throw new StartError(
-      'KVORUM_INVALID_CERTIFICATE',
-      `${fileName(files, 'certFile')}: ${certFile} expired on ${certificate.validTo}; renew it`,
-    );
-  }
-  if (Date.parse(certificate.validFrom) > now) {
-    throw new StartError(
-      'KVORUM_INVALID_CERTIFICATE',
-      `${fileName(files, 'certFile')}: ${certFile} is not valid before ${certificate.validFrom}`,
-    );
-  }
+  const isExpired = Date.parse(validTo) < now;
+  const isEarly = Date.parse(validFrom) > now;
+  if (!isExpired && !isEarly) return;
+  const problem = isExpired ? `expired on ${validTo}; renew it` : `is not valid before ${validFrom}`;
+  const message = `${fileName(files, 'certFile')}: ${files.certFile} ${problem}`;
+  if (files.allowsExpired !== true) throw new StartError('KVORUM_INVALID_CERTIFICATE', message);
+  logger.warn(`${message}; until then, clients and peers that verify it cannot connect`);
 }
 
 function readRevoked(files: TlsFiles): ReadonlySet<string> | undefined {

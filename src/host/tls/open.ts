@@ -27,6 +27,7 @@ export async function openTls(
   hosts: readonly string[],
   directory: string,
   logger: Logger,
+  allowsExpired = false,
 ): Promise<OpenTls> {
   const protocol = protocolSettings(options);
   const { certFile = '', keyFile = '', trustedCaFile, clientCrlFile, clientCertAllowedHostname = [] } = options;
@@ -45,6 +46,7 @@ export async function openTls(
     clientCrlFile,
     clientCertAuth: options.clientCertAuth === true || trustedCaFile !== undefined,
     allowedHostnames: clientCertAllowedHostname,
+    allowsExpired,
   };
   const contexts = new TlsContexts(files, protocol, logger);
   const clientFiles = generated?.client.files ?? { ca: resolve(certFile) };

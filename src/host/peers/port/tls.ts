@@ -56,6 +56,7 @@ export async function openPeerTls(
   const common: Omit<TlsFiles, 'certFile' | 'keyFile'> = {
     trustedCaFile,
     clientCrlFile: options.crlFile,
+    allowsExpired: true,
     clientCertAuth: options.clientCertAuth === true || trustedCaFile !== undefined,
     allowedHostnames: options.allowedHostnames ?? [],
     allowedCommonNames: options.allowedCommonNames ?? [],
