@@ -6,12 +6,14 @@ import assert from 'node:assert/strict';
 import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { platform } from '../../src/runtime/platform.js';
 import { type Page, pages } from '../docs/pages.js';
-import { readOutput } from '../support/command.js';
+import { readOutput, runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePackage } from '../support/peers.js';
+import { READY_MESSAGE, startServer } from '../support/server.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 import { NPM_VARIABLES } from './example.js';
 
@@ -102,7 +104,11 @@ async function followGuide(t: TestContext, { name, source, variables, files }: M
   await mkdir(project, { recursive: true });
   await cp(tarball, join(project, 'third_party', basename(tarball)));
   const allFiles = {
-    'package.json': JSON.stringify({ name: 'app', private: true, scripts: { test: 'node main.mjs' } }),
+    'package.json': JSON.stringify({
+      name: 'app',
+      private: true,
+      scripts: { test: 'node main.mjs', etcd: 'kvorum start --members 1 --port 0' },
+    }),
     'main.mjs': PROGRAM,
     '.gitignore': 'node_modules\n*.tgz\n.yarn\n.pnp.*\n',
     ...files,
@@ -115,6 +121,13 @@ async function followGuide(t: TestContext, { name, source, variables, files }: M
   await rm(project, { recursive: true });
   await run(clone, installInCi, { CI: 'true' });
   assert.match(await run(clone, `${command} test`, { CI: 'true' }), /^read hello$/m);
+  if (program !== undefined && platform.hasProcFileSystem) {
+    const options = { cwd: clone, env: { ...COMMON_VARIABLES, ...variables } };
+    const manager = await startServer(t, process.execPath, [program, 'run', 'etcd'], READY_MESSAGE, options);
+    // The server shares the manager's output, so this waits for both.
+    const { stderr } = await manager.stop('SIGTERM').finally(() => runKvorum(['stop'], options));
+    assert.match(stderr, /received signal; shutting down/);
+  }
   return clone;
 }
 
@@ -131,5 +144,6 @@ test(`npm: the documented steps work, and install at most ${PACKAGES_MAX} packag
 });
 
 for (const manager of OTHER_MANAGERS) {
-  test(`${manager.name}: the documented steps work`, async t => void (await followGuide(t, manager)));
+  test(`${manager.name}: the documented steps work, and SIGTERM stops its server`, async t =>
+    void (await followGuide(t, manager)));
 }

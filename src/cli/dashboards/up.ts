@@ -9,7 +9,7 @@ import { StartError } from '../../base/start-error.js';
 import { freePorts } from '../../host/endpoint/ports.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
-import { watchNpm } from '../../runtime/npm-parent.js';
+import { watchPackageManager } from '../../runtime/package-manager.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import type { Printer } from '../terminal/printer.js';
@@ -56,7 +56,7 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
   const ending = new AbortController();
   const interrupt = (): void => ending.abort('interrupted');
   for (const signal of STOP_SIGNALS) process.on(signal, interrupt);
-  const stopWatchingNpm = watchNpm(interrupt);
+  const stopWatchingParent = watchPackageManager(interrupt);
   const relay = new Relay(discover, line => print.error(`${line}\n`));
   const workspace = new Workspace('dashboards');
   try {
@@ -79,7 +79,7 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
   relay.close();
   const problem = await reportWait('the servers to stop', workspace.close()).catch((error: Error) => error.message);
   for (const signal of STOP_SIGNALS) process.off(signal, interrupt);
-  stopWatchingNpm();
+  stopWatchingParent();
   if (problem !== undefined) print.error(`kvorum: ${problem}\n`);
   const { reason } = ending.signal;
   if (reason === 'interrupted') return problem === undefined ? 0 : 1;

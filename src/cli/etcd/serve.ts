@@ -10,7 +10,7 @@ import type { ClusterOptions } from '../../host/config/options.js';
 import { type Log, openLog } from '../../host/logger.js';
 import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
-import { watchNpm } from '../../runtime/npm-parent.js';
+import { watchPackageManager } from '../../runtime/package-manager.js';
 import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
 import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
@@ -23,7 +23,7 @@ import { notifySystemd } from './systemd.js';
 export async function serve(settings: Settings, threads: MemberThreads): Promise<void> {
   const { options, warnings, servesLab, peers, fallback } = settings;
   announceServer(options.dataDir);
-  const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
+  const stopWatchingParent = watchPackageManager(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   let remote: MemberProcess | undefined;
   try {
@@ -32,13 +32,13 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
     const starting = Cluster.start(all, threads, { remote, allowsExpiredCertificate: true });
     cluster = await reportWait(describeStart(options), starting);
   } catch (error) {
-    stopWatchingNpm();
+    stopWatchingParent();
     if (!(error instanceof StartError)) throw error;
     const retry = error.code === 'KVORUM_ADDRESS_IN_USE' ? undefined : tryFallback(fallback, error);
     if (retry !== undefined) return await serve(retry, new MemberThreads(retry.options));
     return logEnd('failed to start etcd', error, options);
   }
-  registerShutdown(cluster, stopWatchingNpm, exitWithSignal);
+  registerShutdown(cluster, stopWatchingParent, exitWithSignal);
   if (servesLab) await (await import('../start/serve-lab.js')).serveLabForPrograms(cluster);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);

@@ -14,6 +14,7 @@ import { Cluster } from '../../host/cluster/cluster.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
+import { watchPackageManager } from '../../runtime/package-manager.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
 import { runUserCommand } from '../../runtime/user-command.js';
@@ -155,6 +156,7 @@ async function run(
     }
   };
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
+  const stopWatchingParent = watchPackageManager(() => forward('SIGTERM'));
   const spareDescendants = terminateDescendantsOnExit();
   try {
     return (await runUserCommand(command, args, { stdio: 'inherit', env, detached: ownGroup }, onSpawn)).exitCode;
@@ -166,6 +168,7 @@ async function run(
     // The command may have started a daemon on purpose.
     spareDescendants?.();
     unwatch?.();
+    stopWatchingParent();
     for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   }
 }

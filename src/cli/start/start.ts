@@ -7,7 +7,7 @@
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';
-import { watchNpm } from '../../runtime/npm-parent.js';
+import { watchPackageManager } from '../../runtime/package-manager.js';
 import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
 import type { FlagTexts } from '../args/parse.js';
 import { announceServer, announceStopping } from '../connect/announcement.js';
@@ -28,7 +28,7 @@ export async function start(
   const startedMs = performance.now();
   announceServer(options.dataDir);
   const controlPlane = await prepareKubernetes(texts);
-  const stopWatchingNpm = watchNpm(() => process.kill(process.pid, 'SIGTERM'));
+  const stopWatchingParent = watchPackageManager(() => process.kill(process.pid, 'SIGTERM'));
   const quiet = isTerminal && !texts.has('log-level');
   const settings = {
     ...(await withServer(options)),
@@ -44,7 +44,7 @@ export async function start(
     await controlPlane?.close();
     await cluster.close();
   };
-  registerShutdown({ close, logger: cluster.logger, internals: cluster.internals }, stopWatchingNpm);
+  registerShutdown({ close, logger: cluster.logger, internals: cluster.internals }, stopWatchingParent);
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   // An ephemeral cluster has no record yet.
