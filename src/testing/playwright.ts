@@ -10,9 +10,12 @@ import {
 import { withBaseDirectory } from '../runtime/base-directory.js';
 import { checkOptions, HOOK_TIMEOUT_MS } from './core/options.js';
 import { PlaywrightWorker } from './runners/playwright.js';
+import { checkRunnerVersion } from './runners/version.js';
 import type { ClusterFixtures, FixtureGetters, FixtureOptions, KubernetesFixtures } from './types.js';
 
 export type { ClusterFixtures, FixtureOptions, KubernetesFixtureOptions, KubernetesFixtures } from './types.js';
+
+checkRunnerVersion('@playwright/test', '1.40', import.meta.url);
 
 /** The type of Playwright's `test` with kvorum's fixtures. */
 export type ClusterTest = TestType<

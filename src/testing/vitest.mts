@@ -3,9 +3,12 @@ import { test as base, beforeEach, type TestAPI } from 'vitest';
 import { HOOK_TIMEOUT_MS } from './core/options.js';
 import { ClusterPool } from './core/pool.js';
 import { TestSession } from './core/session.js';
+import { checkRunnerVersion } from './runners/version.js';
 import type { ClusterFixtures, FixtureOptions, KubernetesFixtures } from './types.js';
 
 export type { ClusterFixtures, FixtureOptions, KubernetesFixtureOptions, KubernetesFixtures } from './types.js';
+
+checkRunnerVersion('vitest', '3.2', import.meta.url);
 
 interface Fixtures extends ClusterFixtures, KubernetesFixtures {
   readonly kvorumPool: ClusterPool;
