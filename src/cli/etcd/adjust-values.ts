@@ -4,6 +4,7 @@
  */
 import { parseDurationMs } from '../../base/duration.js';
 import { JWT_OPTION_NAMES, JWT_TTL_MIN_MS } from '../../host/auth/token-options.js';
+import { parseClientUrl } from '../../host/config/listen-address.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { isUnavailableSuite } from '../../host/tls/cipher-suites.js';
 import type { FlagTexts } from '../args/parse.js';
@@ -22,7 +23,7 @@ const ADJUSTMENTS: Readonly<Record<string, Adjustment>> = {
   'listen-client-http-urls': adjustListenUrls,
   'listen-peer-urls': adjustListenUrls,
   'listen-metrics-urls': adjustListenUrls,
-  'advertise-client-urls': text => normalizeUrls(text).join(','),
+  'advertise-client-urls': adjustAdvertisedUrls,
   'snapshot-count': capInteger,
   'snapshot-catchup-entries': capInteger,
   'quota-backend-bytes': capInteger,
@@ -72,6 +73,19 @@ function normalizeUrls(text: string): string[] {
 function adjustListenUrls(text: string): string {
   const urls = normalizeUrls(text);
   return urls.filter((url, at) => urls.indexOf(url) === at || /^https?:.*:0+\/?$/.test(url)).join(',');
+}
+
+function adjustAdvertisedUrls(text: string, warn: Warn): string {
+  const isUsable = (url: string): boolean => {
+    try {
+      parseClientUrl(url);
+      return true;
+    } catch {
+      warn(`has the URL ${url}, which is not advertised, because no client could connect to it`);
+      return false;
+    }
+  };
+  return normalizeUrls(text).filter(isUsable).join(',');
 }
 
 /** Scripts pass the largest 64-bit integer to mean no limit. */

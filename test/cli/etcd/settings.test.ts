@@ -6,6 +6,7 @@ import { argumentsForEtcd } from '../../../src/cli/etcd/command.js';
 import { readArguments } from '../../../src/cli/etcd/command-line.js';
 import { parseInitialCluster, resolveSettings } from '../../../src/cli/etcd/settings.js';
 import { resolveWithVariables } from '../../../src/cli/etcd/variables.js';
+import { resolveOptions } from '../../../src/host/resolve-options.js';
 
 const settings = (line = '') => resolveSettings(readArguments(line.split(' ').filter(word => word !== '')));
 
@@ -206,4 +207,38 @@ test('argumentsForEtcd detects the program names etcd and kvorum-etcd, and --nam
 test("kvorum-etcd has etcd's 113 flags, without duplicates", () => {
   assert.equal(new Set(CURRENT_FLAGS.map(({ name }) => name)).size, 113);
   assert.equal(CURRENT_FLAGS.length, 113);
+});
+
+test('values with which etcd starts become valid options, with a warning if their meaning may surprise', () => {
+  const jwt = 'jwt,sign-method=HS256,priv-key=k';
+  const cases = [
+    ['--bcrypt-cost=0', 'bcryptCost', undefined, 1],
+    ['--bcrypt-cost=32', 'bcryptCost', undefined, 1],
+    ['--bcrypt-cost=4', 'bcryptCost', 4, 0],
+    ['--metrics=all', 'metrics', undefined, 1],
+    ['--max-learners=0', 'maxLearners', 1, 1],
+    ['--quota-backend-bytes=9223372036854775807', 'quotaBackendBytes', Number.MAX_SAFE_INTEGER, 0],
+    ['--grpc-keepalive-interval=-1s', 'grpcKeepaliveIntervalMs', 0, 0],
+    ['--corrupt-check-time=1500us', 'corruptCheckIntervalMs', 2, 0],
+    ['--auto-compaction-retention=+1', 'autoCompactionRetention', '1', 0],
+    ['--auto-compaction-retention=-1h', 'autoCompactionRetention', '0', 1],
+    ['--feature-gates=AllBeta=true, InitialCorruptCheck = true', 'initialCorruptCheck', true, 0],
+    [`--auth-token=${jwt},issuer=me,ttl=5m`, 'authToken', `${jwt},ttl=5m`, 1],
+    [`--auth-token=${jwt},ttl=0s`, 'authToken', `${jwt},ttl=1000ms`, 1],
+    ['--peer-client-key-file=k', 'tls', undefined, 1],
+  ] as const;
+  for (const [flag, name, value, warningCount] of cases) {
+    const { options, warnings } = resolveSettings(readArguments([flag]));
+    assert.doesNotThrow(() => resolveOptions(options), flag);
+    assert.deepEqual([options[name], warnings.length], [value, warningCount], flag);
+  }
+});
+
+test("URLs in Go's other spellings are accepted, and an unusable one is not advertised", () => {
+  const { options, warnings } = settings(
+    '--listen-client-urls=http://127.0.0.1:,unix:a.sock --advertise-client-urls=http://u:p@a:1,http://a:99999',
+  );
+  const [member] = options.initialMembers ?? [];
+  assert.deepEqual(member?.listenClientUrls, ['http://127.0.0.1:0', 'unix://a.sock']);
+  assert.deepEqual([member?.advertiseClientUrls, warnings.length], [['http://a:1'], 1]);
 });

@@ -1,13 +1,16 @@
 /** kvorum-etcd as a server: readiness, bind errors and shutdown. */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { closeSync, readSync } from 'node:fs';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
+import { connect as connectTls } from 'node:tls';
 import { connect } from 'kvorum';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { certificates } from '../../support/certificates.js';
 import { type CommandOptions, KVORUM, KVORUM_ETCD, type RunningCommand, runCommand } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { needsLinux, needsPosix } from '../../support/platform.js';
@@ -144,3 +147,17 @@ function bindDatagramSocket(name: string): number {
   assert.equal(libc.func('int bind(int, void *, uint32_t)')(socket, address, address.length), 0);
   return socket;
 }
+
+test('kvorum-etcd warns about expired certificates and serves them', async t => {
+  const { ca, of } = await certificates();
+  const { certFile, keyFile } = of.expiredServer;
+  const [port = 0] = await freePorts(1);
+  const urls = [`--listen-client-urls=https://127.0.0.1:${port}`, '--listen-peer-urls=https://127.0.0.1:0'];
+  const files = ['--', '--peer-'].flatMap(prefix => [`${prefix}cert-file=${certFile}`, `${prefix}key-file=${keyFile}`]);
+  const { stderr } = await start(t, [...LOOPBACK_FLAGS, ...urls, ...files], { cwd: temporaryDirectory(t) });
+  assert.match(stderr, /"warn".*--cert-file: .* expired/);
+  assert.match(stderr, /"warn".*--peer-cert-file: .* expired/);
+  await assert.rejects(once(connectTls({ host: '127.0.0.1', port, ca: ca.cert }), 'secureConnect'), {
+    code: 'CERT_HAS_EXPIRED',
+  });
+});
