@@ -267,7 +267,7 @@ export class DataDirectory {
 function inUseError(path: string, { pid, description }: LockHolder): StartError {
   const holder =
     pid === process.pid
-      ? `${description}, which is this process; close its first cluster, keep that one in globalThis across hot reloads,`
+      ? `${description}; that is this process, so close its first cluster, reuse it from globalThis after a hot reload,`
       : `${description}; stop that kvorum`;
   const message = `data directory ${path} is in use by ${holder} or choose another with ${nameOf('dataDir')}`;
   return new StartError('KVORUM_DATA_DIR_IN_USE', message);

@@ -81,6 +81,7 @@ async function flood(t: TestContext): Promise<void> {
   assert.ok(readdirSync(`/proc/${server.command.pid}/fd`).length <= FILES_MAX - 40, 'files are left');
   // The endpoint is full, so a new connection is closed immediately.
   await once(connectTcp(server.ports[1] as number, '127.0.0.1').resume(), 'close');
+  assert.match(await server.command.waitForLine('dropped a connection'), /ulimit -n/);
 
   // These operations open files: WAL segments, a defragmented store, a snapshot.
   const value = 'v'.repeat(500_000);

@@ -27,6 +27,7 @@ function cancelAfter(port: MemberPort, steps: number): Promise<number> {
     };
     const observed: Partial<MemberPort> = {
       directory: port.directory,
+      checkDirectory: port.checkDirectory,
       openStream: port.openStream.bind(port),
       cancel: port.cancel.bind(port),
       credit(id, bytes) {

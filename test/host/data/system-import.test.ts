@@ -65,7 +65,13 @@ test("startCluster imports a restore once, and keeps etcd's files, the name and 
   }
   assert.equal(JSON.parse(readFileSync(join(dataDir, 'cluster.json'), 'utf8')).clusterId, RESTORED.clusterId);
   assert.deepEqual(treeOf(join(dataDir, 'member')), etcdFiles);
-  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'infra0', 'member']);
+  assert.deepEqual(readdirSync(dataDir).sort(), [
+    '.gitignore',
+    'cluster.json',
+    'cluster.json.copy',
+    'infra0',
+    'member',
+  ]);
 });
 
 test('an import adds members up to the configured number, and the result can be forked', async () => {

@@ -93,7 +93,7 @@ test('on Windows, a restore never moves the lock, and removes a new directory if
   const members = [{ id: '2', name: 'm1', peerUrls: ['http://localhost:2380'] }];
   staging.publish({ clusterId: '1', token: 'token', members, complete: true });
   staging.close();
-  assert.deepEqual(readdirSync(dataDir).sort(), ['cluster.json', 'cluster.json.copy', 'm1']);
+  assert.deepEqual(readdirSync(dataDir).sort(), ['.gitignore', 'cluster.json', 'cluster.json.copy', 'm1']);
 });
 
 test('on Windows, a temporary directory is removed after its process has exited, not before', async t => {
