@@ -56,7 +56,7 @@ export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<Re
 
 async function restoreMembers(file: SnapshotFile, task: RestoreTask): Promise<ImportResult> {
   const bootstrap = bootstrapLog(task.members);
-  const sizes = { mapSizeBytes: mapSizeBytes(file, task), durable: task.durable };
+  const sizes = { mapSizeBytes: mapSizeBytes(file, task), disk: diskOf(task) };
   let first: { directory: string; imported: ImportResult } | undefined;
   for (const { id, directory } of task.stores) {
     const stamp = { clusterId: task.clusterId, memberId: id, formatVersion: FORMAT_VERSION };

@@ -8,6 +8,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { utf8Decode, utf8Encode } from '../base/bytes.js';
+import type { FileIdentity } from '../runtime/file-identity.js';
 
 /** The storage version in snapshot files. etcd 3.6 rejects files of 3.7, although the format is the same. */
 export const STORAGE_VERSION = '3.6.0';
@@ -99,6 +100,8 @@ export interface RestoredSnapshot {
 
 /** The files of a member that is not running. */
 export interface StoredMember {
+  /** The lock of the data directory. A migration changes no path once this file is lost. */
+  readonly lockFile?: FileIdentity | undefined;
   readonly clusterId: bigint;
   readonly id: bigint;
   readonly name: string;

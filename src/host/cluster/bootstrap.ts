@@ -31,7 +31,7 @@ export async function openEndpointTls(
     ...advertise.map(url => parseClientUrl(url)),
   ]);
   const hosts = [...addresses, ...listenMetrics, ...configured].map(({ host }) => host);
-  return openTls(tls, hosts, directory.path, logger, allowsExpired);
+  return openTls(tls, hosts, directory.path, logger, { allowsExpired, beforeWrite: () => directory.checkOwned() });
 }
 
 export interface BootstrapResult {
@@ -77,7 +77,7 @@ export function portsInUseWarning(
   wanted: readonly ListenAddress[],
   endpoints: readonly Endpoint[],
 ): string | undefined {
-  const ports = endpoints.map(({ url }, at) => [wanted[at] as ListenAddress, parseClientUrl(url).port] as const);
+  const ports = endpoints.map(({ address }, at) => [wanted[at] as ListenAddress, address.port] as const);
   const moved = ports.filter(
     ([{ port, orNextFree }, boundPort]) => orNextFree === true && port !== 0 && port !== boundPort,
   );

@@ -257,10 +257,19 @@ export class Cluster implements TestCluster {
       const deferred = deferredMembers(resolved);
       const cluster = new Cluster(parts);
       const starting = cluster.#supervisors.filter(member => !deferred.includes(member.name));
-      await cluster.#boot(starting, parts.loadInitialKeys);
-      await threads.abandon();
-      if (resolved.dataDir !== undefined) await cluster.#internals.record();
-      if (deferred.length === 0) cluster.#membership.markBootstrapped();
+      try {
+        await cluster.#boot(starting, parts.loadInitialKeys);
+        await threads.abandon();
+        if (resolved.dataDir !== undefined) await cluster.#internals.record();
+        if (deferred.length === 0) cluster.#membership.markBootstrapped();
+        // From here on the cluster closes itself after a loss, so no later step may fail the start.
+        cluster.#directory.watch(loss => cluster.#abandon(loss));
+      } catch (error) {
+        cluster.#recorder.close();
+        await cluster.#membership.close();
+        await cluster.#stopMembers();
+        throw error;
+      }
       cluster.#replacer.watchRequests();
       if (cluster.insecureListenerWarning !== undefined) cluster.logger.warn(cluster.insecureListenerWarning);
       if (variant.remote === undefined) cluster.#startBackups();
@@ -584,11 +593,7 @@ export class Cluster implements TestCluster {
         hostDoorbell: this.#hostDoorbell,
       }) ?? startMembers(members, this.#damage, this.#controls.topology, this.#membership));
       await loadInitialKeys?.(this.#internals.client());
-      this.#directory.watch(loss => this.#abandon(loss));
     } catch (error) {
-      this.#recorder.close();
-      await this.#membership.close();
-      await this.#stopMembers();
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
   }

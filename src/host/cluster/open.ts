@@ -111,6 +111,7 @@ export async function openCluster<Result>(
     }
     const moved = portsInUseWarning(addresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
+    directory.checkOwned();
     const loadInitialKeys = prepareInitialKeys(keys, { resolved, directory, endpoints, logger });
     const bootstrap = remote
       ? await remote.bootstrap(directory, resolved, endpoints[0] as Endpoint, logger)

@@ -170,8 +170,13 @@ export class DataDirectory {
 
   /** Returns the files of a member, for a task. `clusterId` is hexadecimal. */
   storedMember(clusterId: string, { id, name }: Pick<DescribedMember, 'id' | 'name'>): StoredMember {
-    this.checkOwned();
-    return { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), name, directory: this.memberDirectory(name) };
+    return {
+      clusterId: BigInt(`0x${clusterId}`),
+      id: BigInt(`0x${id}`),
+      name,
+      directory: this.memberDirectory(name),
+      lockFile: this.lockFile,
+    };
   }
 
   /** Throws StartError if the folder of a new member holds files of the user, which its removal would delete. */

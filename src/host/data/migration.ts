@@ -70,6 +70,7 @@ export async function migrateMembers({ directories, members, log, checkDamage }:
     if (damaged.length === older.length) return log.warn(`cannot migrate ${subject}: the older members are damaged`);
     for (const directory of directories) directory.upgradeFormatVersion();
   } catch (error) {
+    for (const directory of directories) directory.checkOwned();
     for (const path of paths) rmSync(join(path, UNFINISHED_FOLDER), { recursive: true, force: true });
     throw error;
   } finally {

@@ -222,15 +222,18 @@ export class StoppedCluster {
       const standsFor = this.#description.standsFor === undefined ? {} : { standsFor: name };
       directory.record({ ...this.#description, complete: true, ...standsFor });
     }
+    this.#checkOwned();
     try {
       const targets = stored.map(({ id, directory }) => ({ id, directory: clearStaging(directory) }));
       await runTask('rebuildMembers', { source: this.#toStoredMember(source), targets, changes, term });
+      this.#checkOwned();
       return stored.map(({ name, directory }) => ({
         name,
         source: source.name,
         previousFiles: installStaging(directory, true),
       }));
     } finally {
+      this.#checkOwned();
       for (const { directory } of stored) clearStaging(directory);
       this.#inheritOwners();
     }
@@ -238,6 +241,10 @@ export class StoppedCluster {
 
   #inheritOwners(): void {
     for (const member of this.members) inheritOwner(this.#toStoredMember(member).directory);
+  }
+
+  #checkOwned(): void {
+    for (const directory of this.#directories) directory.checkOwned();
   }
 
   #toStoredMember(member: LocatedMember): StoredMember {

@@ -55,7 +55,12 @@ const PARTS = ['ca', 'server', 'client'] as const;
 const LOCAL_HOSTS = ['localhost', '127.0.0.1', '::1'];
 
 /** Returns the certificates in `directory`, generating or renewing them if necessary. Rejects with StartError. */
-export async function autoTls(directory: string, listenHosts: readonly string[], years: number): Promise<AutoTls> {
+export async function autoTls(
+  directory: string,
+  listenHosts: readonly string[],
+  years: number,
+  beforeWrite?: () => void,
+): Promise<AutoTls> {
   if (!Number.isInteger(years) || years < 1) {
     throw invalidOption('selfSignedCertValidity is invalid,it should be greater than 0');
   }
@@ -73,6 +78,7 @@ export async function autoTls(directory: string, listenHosts: readonly string[],
     const authorityUntilMs = Math.max(untilMs, now + AUTHORITY_YEARS * YEAR_MS);
     const issued = await runTask('issueCertificates', { authority, hosts, untilMs, authorityUntilMs });
     const parts = { ca: issued.authority, server: issued.server, client: issued.client };
+    beforeWrite?.();
     await save(folder, parts, replaced, existsSync(join(directory, 'cluster.json')));
   }
   // The data directory's own file may be the user's, and is not written if the start fails.

@@ -21,13 +21,19 @@ export interface OpenTls {
   readonly clientFiles: RecordedTls;
 }
 
+interface OpenSettings {
+  readonly allowsExpired?: boolean | undefined;
+  /** May throw to keep generated certificates from being saved. */
+  readonly beforeWrite?: () => void;
+}
+
 /** Reads or generates the certificates. `hosts` are the listen addresses. Rejects with StartError. */
 export async function openTls(
   options: ClusterTlsOptions,
   hosts: readonly string[],
   directory: string,
   logger: Logger,
-  allowsExpired = false,
+  { allowsExpired = false, beforeWrite }: OpenSettings = {},
 ): Promise<OpenTls> {
   const protocol = protocolSettings(options);
   const { certFile = '', keyFile = '', trustedCaFile, clientCrlFile, clientCertAllowedHostname = [] } = options;
@@ -38,7 +44,12 @@ export async function openTls(
   if (isGiven && options.autoTls === true) logger.warn('ignoring client auto TLS since certs given');
   const generated = isGiven
     ? undefined
-    : await autoTls(directory, hosts, options.selfSignedCertValidity ?? TLS_OPTIONS.selfSignedCertValidity.default);
+    : await autoTls(
+        directory,
+        hosts,
+        options.selfSignedCertValidity ?? TLS_OPTIONS.selfSignedCertValidity.default,
+        beforeWrite,
+      );
   if (generated?.warning !== undefined) logger.warn(generated.warning);
   const files: TlsFiles = {
     ...(generated?.server ?? { certFile, keyFile }),

@@ -1,8 +1,8 @@
 /** Copies a member's state, including its index snapshot, for another member. Only the stamp differs. */
-import { constants, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
+import { constants, copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { syncDirectory, syncFile } from '../../runtime/file-sync.js';
-import { lmdbDisk, lmdbDiskUnsynced } from './lmdb-disk.js';
+import type { Disk } from './disk.js';
 import { encodeStamp, type Stamp } from './stamp.js';
 import { STAMP_KEY } from './tables.js';
 
@@ -13,19 +13,19 @@ interface CopyStateOptions {
   readonly to: string;
   readonly stamp: Stamp;
   readonly mapSizeBytes: number;
-  readonly durable: boolean;
+  readonly disk: Disk;
 }
 
 /** On return the copy is on disk. Throws StorageError `io`, and errors of the operating system. */
-export function copyState({ from, to, stamp, mapSizeBytes, durable }: CopyStateOptions): void {
-  mkdirSync(to, { recursive: true, mode: 0o700 });
+export function copyState({ from, to, stamp, mapSizeBytes, disk }: CopyStateOptions): void {
+  const { durable, files } = disk;
+  files.makeDirectory(to);
   for (const name of readdirSync(from)) {
     if (name === 'lock.mdb') continue;
     const target = join(to, name);
     copyFileSync(join(from, name), target, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     if (durable) syncFile(target);
   }
-  const disk = durable ? lmdbDisk : lmdbDiskUnsynced;
   const environment = disk.open({ what: 'state', directory: to, mapSizeBytes });
   try {
     environment.commit(0, writer => writer.put(STAMP_KEY, encodeStamp(stamp)));

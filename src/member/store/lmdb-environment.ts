@@ -141,7 +141,9 @@ export class LmdbEnvironment implements Environment {
       const mapProblem = addressSpaceShortage(mappedBytes);
       if (mapProblem !== undefined)
         throw new StorageError(StorageErrorKind.MapFull, `cannot map ${path}: ${mapProblem}`);
-      mkdirSync(directory, { recursive: true, mode: 0o700 });
+      // Validating a large file takes seconds.
+      if (options.ownsPath?.() === false) throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
+      if (file === undefined) mkdirSync(directory, { recursive: true, mode: 0o700 });
       const problem = file === undefined ? checkSpace(directory, NEW_ENVIRONMENT_BYTES) : undefined;
       if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
       prepareLockFile(directory);

@@ -48,7 +48,7 @@ export function forkState({
     try {
       const generation = log.stateGeneration + 1;
       const to = stateDirectory(directory, generation);
-      copyState({ from: source, to, stamp, mapSizeBytes, durable: disk.durable });
+      copyState({ from: source, to, stamp, mapSizeBytes, disk });
       if (source === from && indexSnapshot !== undefined)
         addIndexSnapshot({ disk, directory: to, stamp, mapSizeBytes }, indexSnapshot);
       source = to;

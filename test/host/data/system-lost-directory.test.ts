@@ -3,12 +3,14 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import type { Cluster } from 'kvorum';
 import { followerOf, startTestCluster } from '../../support/cluster.js';
 import { KVORUM, KVORUM_ETCD } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
 import { READY_MESSAGE, startServer } from '../../support/server.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { eventually, withDeadline } from '../../support/wait.js';
 
 const remove = (path: string): void => rmSync(path, { recursive: true });
@@ -113,6 +115,17 @@ describe('a lost data directory', needsPosix('deletes open files'), () => {
     assert.equal((await cluster.client({ member }).get('key'))?.value, 'kept');
   });
 
+  test('a start fails, and does not create its directory again, if that is deleted after it was locked', async t => {
+    const dataDir = join(temporaryDirectory(t), 'data');
+    const starting = startTestCluster(t, { dataDir, tls: true });
+    // The start needs many more rounds of the event loop than this poll.
+    for (const deadline = AbortSignal.timeout(HANG_TIMEOUT_MS); !existsSync(join(dataDir, 'lock')); )
+      await setImmediate(undefined, { signal: deadline });
+    remove(dataDir);
+    await assert.rejects(starting, { code: 'KVORUM_DATA_DIR_LOST' });
+    assert.equal(existsSync(dataDir), false);
+  });
+
   test('a temporary cluster outlives a permanent one when both directories are deleted', async t => {
     const temporary = await startTestCluster(t, { members: 1 });
     remove(temporary.dataDir);
@@ -123,14 +136,15 @@ describe('a lost data directory', needsPosix('deletes open files'), () => {
   });
 
   for (const [name, program] of Object.entries({ kvorum: KVORUM, 'kvorum-etcd': KVORUM_ETCD })) {
-    test(`${name} logs the deletion of its directory and exits with code 1`, async t => {
+    test(`${name} logs the loss of its directory and exits with code 1`, async t => {
       const cwd = temporaryDirectory(t);
       const args = [program, '--members=1', '--port=0', '--data-dir=data'];
       const server = await startServer(t, process.execPath, args, READY_MESSAGE, { cwd });
-      remove(join(cwd, 'data'));
+      // Unlike a deletion, a rename is atomic for the other process.
+      renameSync(join(cwd, 'data'), join(cwd, 'moved'));
       const { code, stderr } = await server.waitForExit();
       assert.match(stderr, /"level":"error".*data directory data /);
-      assert.deepEqual([code, readdirSync(cwd)], [1, []]);
+      assert.deepEqual([code, readdirSync(cwd)], [1, ['moved']]);
     });
   }
 });
