@@ -98,6 +98,8 @@ const THIRD_PARTY_FLAGS = new Set([
   'test-name-pattern',
   'kubeconfig',
   'from-literal',
+  'watch',
+  'ignore',
 ]);
 /** Flags of the programs in bench/, scripts/ and test/. */
 const programFlags = new Set(

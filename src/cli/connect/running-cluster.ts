@@ -185,7 +185,8 @@ function hasCluster(dataDir: string): boolean {
 function describeMissingCluster(dataDir: string, addressFlag: string): string {
   const holder = DirectoryLock.findHolder(dataDir);
   if (holder !== undefined) {
-    return `the directory ${dataDir} is locked by ${holder.description}, which has recorded no addresses; retry, or use ${addressFlag}`;
+    const cause = `the directory ${dataDir} is locked by ${holder.description}, which has recorded no addresses`;
+    return `${cause}; retry, or use ${addressFlag}`;
   }
   const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
   return hasCluster(dataDir)

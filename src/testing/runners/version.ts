@@ -9,8 +9,8 @@ import { KvorumError } from 'kvorum';
 export function checkRunnerVersion(name: string, minimum: string, from: string): void {
   const version = findVersion(name, from);
   if (version === undefined || version.localeCompare(minimum, 'en', { numeric: true }) >= 0) return;
-  const message = `kvorum's fixtures need ${name} ${minimum} or later, not ${version}; upgrade it, or call startCluster() in a hook`;
-  throw new KvorumError('KVORUM_UNSUPPORTED_RUNNER', message);
+  const cause = `kvorum's fixtures need ${name} ${minimum} or later, not ${version}`;
+  throw new KvorumError('KVORUM_UNSUPPORTED_RUNNER', `${cause}; upgrade it, or call startCluster() in a hook`);
 }
 
 /** Returns undefined if the runner provides its module in another way, or is a fork with its own version numbers. */

@@ -140,7 +140,7 @@ test('autoTls stores owner-only certificates, reuses them and renews unsuitable 
   const folder = join(directory, 'tls');
   const first = await autoTls(directory, ['10.0.0.1', 'etcd.test'], 1);
   const { client, server } = first;
-  const files = ['ca-key.pem', 'ca.pem', 'client-key.pem', 'client.pem', 'server-key.pem', 'server.pem'];
+  const files = ['.gitignore', 'ca-key.pem', 'ca.pem', 'client-key.pem', 'client.pem', 'server-key.pem', 'server.pem'];
   assert.deepEqual(readdirSync(folder).sort(), files);
   for (const name of files) assertMode(join(folder, name), 0o600);
   assertMode(folder, 0o700);
