@@ -28,8 +28,10 @@ export function ignoreDataDirectory(dataDir: string): string | undefined {
 export function writeGitIgnore(folder: string, listPatterns: () => readonly string[]): string | undefined {
   const path = join(folder, GIT_IGNORE_FILE);
   try {
-    if (!existsSync(path) || hasPatterns(path, LEGACY_SECRETS))
-      writeFileSync(path, format(listPatterns()), { mode: 0o600 });
+    const exists = existsSync(path);
+    if (exists && !hasPatterns(path, LEGACY_SECRETS)) return undefined;
+    // An exclusive create does not follow a dangling link.
+    writeFileSync(path, format(listPatterns()), { flag: exists ? 'w' : 'wx', mode: 0o600 });
     return undefined;
   } catch (error) {
     return `cannot write ${path}: ${describeFileError(error)}; do not commit the data directory`;
