@@ -46,6 +46,7 @@ export type {
   LinkFaults,
   MemberRef,
 } from './host/cluster/cluster.js';
+export type { IncidentName, IncidentOptions, IncidentResult } from './host/cluster/incidents/types.js';
 export type { ClusterProxy, ProxyClientOptions } from './host/cluster/proxy.js';
 export type {
   Advanced,

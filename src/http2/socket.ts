@@ -71,6 +71,7 @@ export class Http2Listener {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   readonly #pumps = new Set<SocketPump>();
+  readonly #silent = new Set<Socket>();
   #dirty: SocketPump[] = [];
   #tickTimer: Timer | undefined = undefined;
   #closing = false;
@@ -93,6 +94,11 @@ export class Http2Listener {
   /** The number of open HTTP/2 connections. */
   get connections(): number {
     return this.#pumps.size;
+  }
+
+  /** The number of open connections that `silence` has affected. */
+  get silentConnections(): number {
+    return this.#silent.size;
   }
 
   /** The number of calls whose handlers are running, on all connections. */
@@ -135,6 +141,7 @@ export class Http2Listener {
     this.#sockets.add(socket);
     socket.once('close', () => {
       this.#sockets.delete(socket);
+      this.#silent.delete(socket);
       if (this.#closing && this.#sockets.size === 0) this.#lastClosed();
     });
     socket.on('error', ignore); // 'close' follows, which cleans up
@@ -149,6 +156,7 @@ export class Http2Listener {
    */
   async close(graceMs: number): Promise<void> {
     this.#closing = true;
+    this.closeSilent();
     if (graceMs > 0) this.thaw();
     const stopped = new Promise<void>(resolve => {
       this.#server.close(() => resolve());
@@ -185,12 +193,28 @@ export class Http2Listener {
     for (const pump of this.#pumps) pump.thaw();
   }
 
+  /** Stops reading and writing on the open connections of every protocol, for good. New connections work. */
+  silence(): void {
+    for (const socket of this.#sockets) {
+      if (this.#silent.has(socket)) continue;
+      this.#silent.add(socket);
+      // With a 'readable' listener, `resume` has no effect. Corks nest, so no other `uncork` undoes this one.
+      socket.on('readable', ignore).cork();
+    }
+  }
+
+  closeSilent(): void {
+    for (const socket of this.#silent) socket.destroy();
+    this.#silent.clear();
+  }
+
   /**
    * Resolves when everything that the HTTP/2 clients have sent so far has been handled, or their sockets are closed. It
    * does not wait for the connections for which `isExempt` returns true.
    */
   async roundTrip(isExempt: (socket: Socket) => boolean = () => false): Promise<void> {
-    await Promise.all([...this.#pumps].filter(({ socket }) => !isExempt(socket)).map(pump => pump.roundTrip()));
+    const pumps = [...this.#pumps].filter(({ socket }) => !isExempt(socket) && !this.#silent.has(socket));
+    await Promise.all(pumps.map(pump => pump.roundTrip()));
   }
 
   /** Schedules a flush of `pump`. All scheduled pumps are flushed after the current callback. */

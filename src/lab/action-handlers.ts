@@ -1,8 +1,9 @@
 /** The implementation of each action. Request bodies have already been validated against actions.ts. */
 
+import type { IncidentName } from '../base/incidents.js';
 import { formatLeaseId, parseLeaseId } from '../base/lease-id.js';
 import { StartError } from '../base/start-error.js';
-import type { Cluster, LinkFaults } from '../host/cluster/cluster.js';
+import type { Checkpoint, Cluster, LinkFaults } from '../host/cluster/cluster.js';
 import type { ActionBody, ActionName } from './actions.js';
 import { findProxy } from './proxies.js';
 import type { ActionEvent } from './responses.js';
@@ -36,6 +37,12 @@ export const ACTION_HANDLERS: ActionHandlers = {
   mend: async ({ cluster }, body) => setLinkFaults(cluster, body, {}),
   partition: async ({ cluster }, { groups }) =>
     cluster.partition(...groups.map(group => group.map(name => findMember(cluster, name)))),
+  incident: ({ cluster, checkpoints }, { name, checkpoint, ...options }) => {
+    // The cluster checks the name, and rejects a checkpoint of Kubernetes.
+    const cause = (backup?: unknown) =>
+      cluster.incident(name as IncidentName, { ...options, checkpoint: backup as Checkpoint | undefined });
+    return checkpoint === undefined ? cause() : checkpoints.restoreWith(checkpoint, cause);
+  },
   heal: async ({ cluster }, { all }) => listInactiveAfter(cluster, all === true ? cluster.healAll() : cluster.heal()),
   disk: async ({ cluster }, { member, ...faults }) => findMember(cluster, member).disk(faults),
   advance: async (context, body) => {

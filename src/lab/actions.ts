@@ -5,6 +5,8 @@
  *
  * The server, `kvorum lab`, the OpenAPI document and the console all use this table.
  */
+
+import { INCIDENT_NAMES } from '../base/incidents.js';
 import { CLIENT_ACTIONS, formatLiteral } from './client-actions.js';
 import { type Action, defineAction } from './define-action.js';
 import { type AnyBody, type BodyOf, type Fields, formatArguments } from './fields.js';
@@ -81,6 +83,29 @@ export const ACTIONS = {
     { groups: { kind: 'groups', description: 'the members on each side' } },
     ({ groups }) =>
       `cluster.partition(${groups.map(group => `[${group.map(toVariableName).join(', ')}]`).join(', ')});`,
+  ),
+  incident: defineAction(
+    'reproduce an incident; kvorum drill --help lists them',
+    {
+      name: { kind: 'text', description: 'incident name', choices: INCIDENT_NAMES },
+      durationMs: { kind: 'milliseconds', description: 'length of the outage', isOptional: true, flag: 'duration' },
+      member: { kind: 'member', description: 'the member to isolate', isOptional: true, flag: 'member' },
+      checkpoint: {
+        kind: 'text',
+        description: 'the backup to restore (default: the latest checkpoint)',
+        isOptional: true,
+        flag: 'checkpoint',
+        placeholder: 'NAME',
+      },
+    },
+    ({ name, durationMs, member, checkpoint }) => {
+      const options = formatObject({
+        durationMs,
+        member: member && toVariableName(member),
+        checkpoint: checkpoint && 'before',
+      });
+      return `await cluster.incident(${formatLiteral(name)}${options === '{}' ? '' : `, ${options}`});`;
+    },
   ),
   heal: defineAction(
     'clear the faults of all links and proxies, and remove all rules',

@@ -60,10 +60,16 @@ export class Checkpoints {
   /** Restores the checkpoint of this name, or the last one, and releases those that were taken after it. */
   async restore(wanted?: string): Promise<NamedCheckpoint> {
     const [name, checkpoint] = this.#find(wanted);
-    await checkpoint.restore();
+    await this.restoreWith(name, () => checkpoint.restore());
+    return { checkpoint: name, revision: checkpoint.revision };
+  }
+
+  /** Like {@link restore}, for a caller that restores the checkpoint as part of another operation. */
+  async restoreWith<Result>(name: string, restore: (checkpoint: AnyCheckpoint) => Promise<Result>): Promise<Result> {
+    const result = await restore(this.#find(name)[1]);
     const names = [...this.#byName.keys()];
     for (const later of names.slice(names.indexOf(name) + 1)) await this.release(later);
-    return { checkpoint: name, revision: checkpoint.revision };
+    return result;
   }
 
   /**

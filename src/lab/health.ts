@@ -49,6 +49,7 @@ export interface HealthInput extends SpaceFacts {
   readonly alarms?: readonly string[];
   readonly proxies?: readonly ProxyState[];
   readonly rules?: readonly RuleState[];
+  readonly silentConnections?: number | undefined;
 }
 
 export interface Health {
@@ -79,7 +80,7 @@ const STATE_PHRASES = { down: 'down', paused: 'paused', unreachable: 'not respon
 
 /** Returns the health of a cluster. Any fault, injected or real, lowers the level. So does a nearly full store. */
 export function assessHealth(input: HealthInput): Health {
-  const { members: given, links = [], alarms = [], proxies = [], rules = [] } = input;
+  const { members: given, links = [], alarms = [], proxies = [], rules = [], silentConnections = 0 } = input;
   const members = given.map(
     (member): HealthMember => (member.isBlocked === true ? { ...member, state: 'unreachable' } : member),
   );
@@ -103,6 +104,7 @@ export function assessHealth(input: HealthInput): Health {
     ...members.flatMap(describeDiskFaults),
     ...describeLinks(leader, members, links),
     ...describeClientFaults(proxies, rules),
+    ...(silentConnections > 0 ? [`${plural(silentConnections, 'connection is', 'connections are')} silent`] : []),
     ...(usage?.isNearlyFull === true ? [`the store uses ${usage.percent}% of its quota`] : []),
   ];
   // A member with a full disk rejects its clients' writes, and can buffer only a limited amount of other entries.

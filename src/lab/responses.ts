@@ -214,6 +214,8 @@ export const CLUSTER_STATE = object({
   proxies: Type.Array(PROXY_STATE),
   /** The rules that can still fire, or for which a request waits. */
   rules: Type.Array(RULE_STATE),
+  /** The connections that `silent-connections` has left open. Absent if there are none. */
+  silentConnections: optional(INTEGER),
 });
 export type ClusterState = Infer<typeof CLUSTER_STATE>;
 
@@ -469,6 +471,8 @@ export interface ActionEvent {
   readonly rule?: number;
   /** In `done` of `proxy`: its endpoints. */
   readonly endpoints?: readonly string[];
+  /** In `done` of `incident`: its effects. */
+  readonly summary?: string;
   /** In `failed`: the error message. */
   readonly message?: string;
 }

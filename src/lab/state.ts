@@ -3,6 +3,7 @@
  */
 import { findMember as findByNameOrId } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import { countSilentConnections } from '../host/cluster/incidents/outages.js';
 import type { ClusterProxy } from '../host/cluster/proxy.js';
 import { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { MemberView } from '../host/metrics/member-view.js';
@@ -107,6 +108,7 @@ export function readState(
   const appliedBy = ({ handle }: MemberSupervisor): number => handle.metrics.get(Scalar.proposalsApplied);
   const source = leader ?? supervisors.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
   const read = (scalar: number): number => Math.max(0, source?.handle.metrics.get(scalar) ?? 0);
+  const silentConnections = countSilentConnections(supervisors);
   const alarmBits = source?.handle.cells.get(Cell.alarms) ?? 0;
   return {
     leader: leader?.name ?? null,
@@ -125,6 +127,7 @@ export function readState(
     links: supervisors.flatMap(member => readLinks(member, supervisors, windows)),
     proxies: readProxies(cluster),
     rules: rules.state,
+    ...(silentConnections > 0 && { silentConnections }),
   };
 }
 

@@ -62,6 +62,7 @@ const ACTION_SENTENCES: { readonly [Name in ActionName]: (result: ActionResult) 
     const groups = (body.groups as readonly string[][]).map(formatList);
     return `partitioned ${groups.join(' from ')}${groups.length === 1 ? ' from the other members' : ''}`;
   },
+  incident: ({ summary = '' }) => summary,
   heal: ({ body }) =>
     body.all === true
       ? 'cleared all faults; every member serves'

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatSize } from '../../lab/space.js';
-import { ActionButton, AmountPicker } from '../components/action.js';
+import { ActionButton, ActionPicker } from '../components/action.js';
 import { HealButton } from '../components/heal-button.js';
 import { formatCount, formatMs } from '../format/numbers.js';
 import { selected } from '../lab/store.js';
@@ -108,7 +108,7 @@ function DiskActions({ name: member, disk }: MemberState) {
     <details>
       <summary>Disk faults{active !== '' && `: ${active}`}</summary>
       <div class="actions">
-        <AmountPicker
+        <ActionPicker
           label="Fsync delay"
           value={delayMs.value}
           options={FSYNC_DELAYS}
@@ -117,7 +117,7 @@ function DiskActions({ name: member, disk }: MemberState) {
           <ActionButton action="disk" body={{ member, delayMs: delayMs.value }}>
             Delay fsync
           </ActionButton>
-        </AmountPicker>
+        </ActionPicker>
         <ActionButton action="disk" body={{ member, full: true }}>
           Fill the disk
         </ActionButton>
@@ -172,7 +172,7 @@ function LinkInspector({
             Cut
           </ActionButton>
         )}
-        <AmountPicker
+        <ActionPicker
           label="Message delay"
           value={ms.value}
           options={LINK_DELAYS}
@@ -181,8 +181,8 @@ function LinkInspector({
           <ActionButton action="delay" body={{ ...ends, ms: ms.value }} disabled={!isCut && delayMs === ms.value}>
             Delay
           </ActionButton>
-        </AmountPicker>
-        <AmountPicker
+        </ActionPicker>
+        <ActionPicker
           label="Drop rate"
           value={permille.value}
           options={DROP_RATES}
@@ -195,7 +195,7 @@ function LinkInspector({
           >
             Drop messages
           </ActionButton>
-        </AmountPicker>
+        </ActionPicker>
       </div>
     </section>
   );

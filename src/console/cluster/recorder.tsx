@@ -1,7 +1,8 @@
 /** The cluster-wide actions, and the recorded actions as a test that can be copied. */
 import { useSignal } from '@preact/signals';
+import { INCIDENT_NAMES, type IncidentName } from '../../base/incidents.js';
 import type { ClusterState } from '../../lab/responses.js';
-import { ActionButton, AmountPicker, language, setLanguage } from '../components/action.js';
+import { ActionButton, ActionPicker, language, setLanguage } from '../components/action.js';
 import { askFirst } from '../components/confirm.js';
 import { CopyButton } from '../components/copy-button.js';
 import { HealAllButton, HealButton } from '../components/heal-button.js';
@@ -13,6 +14,7 @@ import { recording } from '../lab/store.js';
 import { Storage } from './storage.js';
 
 const MEMBERS_MAX = 7;
+const INCIDENT_OPTIONS = INCIDENT_NAMES.map(name => [name, name] as const);
 const ADVANCE_OPTIONS = [10, 60, 600, 3600].map(seconds => [seconds, formatDuration(seconds)] as const);
 
 export function Recorder(state: ClusterState) {
@@ -34,13 +36,14 @@ export function Recorder(state: ClusterState) {
 function ClusterActions(state: ClusterState) {
   const { checkpoint, clock, members } = state;
   const seconds = useSignal(60);
+  const incident = useSignal<IncidentName>('restart');
   return (
     <section>
       <h2>Whole cluster</h2>
       <div class="actions">
         <HealButton {...state} />
         <HealAllButton {...state} />
-        <AmountPicker
+        <ActionPicker
           label="Time to advance"
           value={seconds.value}
           options={ADVANCE_OPTIONS}
@@ -49,7 +52,17 @@ function ClusterActions(state: ClusterState) {
           <ActionButton action="advance" body={{ seconds: seconds.value }}>
             Advance the clock
           </ActionButton>
-        </AmountPicker>
+        </ActionPicker>
+        <ActionPicker
+          label="Incident"
+          value={incident.value}
+          options={INCIDENT_OPTIONS}
+          onSelect={value => (incident.value = value)}
+        >
+          <ActionButton action="incident" body={{ name: incident.value }}>
+            Cause an incident
+          </ActionButton>
+        </ActionPicker>
         <ActionButton action="checkpoint">Take a checkpoint</ActionButton>
         {checkpoint !== null && (
           <>

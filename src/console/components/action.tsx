@@ -75,22 +75,32 @@ export function RowButton({ action, body = {}, disabled = false, verb, subject }
   );
 }
 
-interface AmountPickerProps {
+interface ActionPickerProps<Value> {
   readonly label: string;
-  readonly value: number;
-  readonly options: readonly (readonly [value: number, text: string])[];
-  readonly onSelect: (value: number) => void;
+  readonly value: Value;
+  readonly options: readonly (readonly [value: Value, text: string])[];
+  readonly onSelect: (value: Value) => void;
   readonly children: ComponentChildren;
 }
 
-/** An action button with a drop-down for its amount. */
-export function AmountPicker({ label, value, options, onSelect, children }: AmountPickerProps) {
+/** An action button with a drop-down for its argument. */
+export function ActionPicker<Value extends number | string>({
+  label,
+  value,
+  options,
+  onSelect,
+  children,
+}: ActionPickerProps<Value>) {
   return (
     <div class="amount">
       {children}
-      <select aria-label={label} value={value} onChange={event => onSelect(Number(event.currentTarget.value))}>
-        {options.map(([amount, text]) => (
-          <option key={amount} value={amount}>
+      <select
+        aria-label={label}
+        value={value}
+        onChange={event => onSelect(options[event.currentTarget.selectedIndex]?.[0] ?? value)}
+      >
+        {options.map(([option, text]) => (
+          <option key={option} value={option}>
             {text}
           </option>
         ))}

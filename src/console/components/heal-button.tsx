@@ -9,6 +9,7 @@ export function HealButton(state: ClusterState) {
     <ActionButton action="heal" disabled={!hasNetworkFaults(state)}>
       Heal all links{hasProxyFaults(state) && ' and proxies'}
       {state.rules.length > 0 && ', remove all rules'}
+      {state.silentConnections !== undefined && ', close silent connections'}
     </ActionButton>
   );
 }
@@ -25,7 +26,7 @@ export function HealAllButton(state: ClusterState) {
 
 function hasNetworkFaults(state: ClusterState): boolean {
   const hasLinkFaults = state.links.some(({ cut, delayMs, dropRate }) => cut || delayMs > 0 || dropRate > 0);
-  return hasLinkFaults || hasProxyFaults(state) || state.rules.length > 0;
+  return hasLinkFaults || hasProxyFaults(state) || state.rules.length > 0 || state.silentConnections !== undefined;
 }
 
 function hasProxyFaults({ proxies }: ClusterState): boolean {

@@ -1,4 +1,6 @@
 /** The questions that the console asks before an action that loses data or ends a member's thread. */
+
+import { INCIDENTS, type IncidentName } from '../../base/incidents.js';
 import type { ActionName, AnyBody } from '../../lab/actions.js';
 import { formatDuration } from './numbers.js';
 
@@ -27,6 +29,8 @@ export function findQuestion(action: ActionName, body: AnyBody): Question | unde
       );
     case 'remove':
       return ask('Remove', `${member}`, 'It leaves the cluster permanently.');
+    case 'incident':
+      return ask('Cause', `the incident ${body.name}`, INCIDENTS[body.name as IncidentName].effect);
     case 'restore':
       return ask('Restore', 'the checkpoint', 'Every change since the checkpoint is lost.');
     case 'release':

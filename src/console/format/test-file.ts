@@ -53,7 +53,10 @@ export function generateTest(language: Language, events: readonly RecordedEvent[
 
 /** Returns true if the leader changed, and false if the same member was reelected. */
 function isLeaderChange(recording: readonly RecordedEvent[], event: NewLeader): boolean {
-  const before = findCause(recording, event)?.leader;
+  const cause = findCause(recording, event);
+  // An incident waits for a leader itself, and the previous one may win.
+  if (cause?.action === 'incident') return false;
+  const before = cause?.leader;
   return before !== undefined && before !== null && before !== event.leader;
 }
 

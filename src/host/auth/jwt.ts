@@ -28,13 +28,14 @@ interface VerifiedToken {
 const RSA_BITS_MIN = 2_048;
 
 export class JwtTokens {
-  /** How far `cluster.advance()` has moved the clock of the tokens ahead of the wall clock. */
+  /** How far `cluster.advance()` and `expireAll` have moved the clock of the tokens ahead of the wall clock. */
   clockOffsetMs = 0;
   readonly #method: SignMethod;
   readonly #ttlMs: number;
   /** Undefined if the tokens are issued elsewhere and only verified here. */
   readonly #signingKey: KeyObject | undefined;
   readonly #verifyingKey: KeyObject;
+  #issued = 0;
 
   /** Reads the keys. Throws StartError if they are missing or do not fit the method. */
   constructor({ method, publicKeyPath, privateKeyPath, ttlMs }: JwtOptions) {
@@ -72,11 +73,20 @@ export class JwtTokens {
 
   /** Creates a token for a user who has just logged in. */
   sign(userName: string, revision: number): Promise<string> {
+    this.#issued += 1;
     const expiresSeconds = Math.floor((this.nowMs + this.#ttlMs) / 1_000);
     return new SignJWT({ username: userName, revision })
       .setProtectedHeader({ alg: this.#method, typ: 'JWT' })
       .setExpirationTime(expiresSeconds)
       .sign(this.#signingKey as KeyObject);
+  }
+
+  /** Moves the clock past the expiry of every issued token. Returns how many were issued since the last call. */
+  expireAll(): number {
+    const issued = this.#issued;
+    this.#issued = 0;
+    this.clockOffsetMs += this.#ttlMs;
+    return issued;
   }
 
   /** The content of a token; undefined if it is not a token, is expired, or was not signed with the key. */

@@ -7,6 +7,7 @@
 import { StartError } from '../../base/start-error.js';
 import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
+import type { Interceptor } from '../intercept/interceptor.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';
@@ -37,9 +38,10 @@ export interface Checkpoint {
   release(): Promise<void>;
 }
 
-/** The programs that keep their state in the cluster, and therefore forbid a restore. */
-interface Dependents {
+interface CheckpointUsers {
+  /** The programs that keep their state in the cluster, and therefore forbid a restore. */
   readonly dependents: readonly { createRestoreError(): Error }[];
+  readonly interceptor: Pick<Interceptor, 'skipRevision'>;
 }
 
 export class Checkpoints {
@@ -47,7 +49,9 @@ export class Checkpoints {
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
-  readonly #internals: Dependents;
+  readonly #internals: CheckpointUsers;
+  /** The checkpoints that are not released or provisional, oldest first. */
+  readonly #live = new Set<Checkpoint>();
   #number = 0;
 
   constructor(
@@ -55,7 +59,7 @@ export class Checkpoints {
     membership: MembershipManager,
     { tokens }: HostAuth,
     session: bigint,
-    internals: Dependents,
+    internals: CheckpointUsers,
   ) {
     this.#requests = requests;
     this.#membership = membership;
@@ -64,11 +68,26 @@ export class Checkpoints {
     this.#internals = internals;
   }
 
-  /** A provisional checkpoint holds back no compaction until its first restore, which fails after a compaction. */
-  create({ isProvisional = false } = {}): Promise<Checkpoint> {
+  /** The checkpoints that can be restored, oldest first. */
+  get live(): Checkpoint[] {
+    return [...this.#live];
+  }
+
+  /** Throws if a program on the cluster forbids a restore. */
+  checkRestorable(): void {
+    const [dependent] = this.#internals.dependents;
+    if (dependent !== undefined) throw dependent.createRestoreError();
+  }
+
+  /**
+   * A provisional checkpoint holds back no compaction until its first restore, which fails after a compaction. With
+   * `backdateTo`, the keys are those of that revision, or of the oldest one that is not compacted.
+   */
+  create({ isProvisional = false, backdateTo = 0 } = {}): Promise<Checkpoint> {
     const requests = this.#requests;
     return requests.enqueue(async () => {
-      const { revision } = await this.#propose({ keep: true, is_provisional: isProvisional }).catch(error => {
+      const request = { keep: true, is_provisional: isProvisional, backdate_to: backdateTo };
+      const { revision } = await this.#propose(request).catch(error => {
         // The entry may still be committed, and its checkpoint would then hold back compactions without an owner.
         void requests.sendEventually({ session: this.#session, release: this.#number });
         throw error;
@@ -76,17 +95,27 @@ export class Checkpoints {
       const number = this.#number;
       const memberIds = this.#membership.members.map(({ id }) => id);
       const tokenOffsetMs = this.#tokens?.clockOffsetMs ?? 0;
-      return {
-        revision: Number(revision),
-        restore: () => requests.enqueue(() => this.#restore(number, memberIds, tokenOffsetMs)),
-        release: () => requests.enqueue(async () => void (await this.#propose({ release: number }))),
+      const restore = async (): Promise<void> => {
+        await this.#restore(number, memberIds, tokenOffsetMs);
+        for (const other of this.#live) if (other.revision > checkpoint.revision) this.#live.delete(other);
       };
+      const release = async (): Promise<void> => {
+        this.#live.delete(checkpoint);
+        await this.#propose({ release: number });
+      };
+      const checkpoint: Checkpoint = {
+        revision: Number(revision),
+        restore: () => requests.enqueue(restore),
+        release: () => requests.enqueue(release),
+      };
+      if (!isProvisional) this.#live.add(checkpoint);
+      return checkpoint;
     });
   }
 
   async #restore(number: number, memberIds: readonly string[], tokenOffsetMs: number): Promise<void> {
-    const [dependent] = this.#internals.dependents;
-    if (dependent !== undefined) throw dependent.createRestoreError();
+    this.checkRestorable();
+    this.#internals.interceptor.skipRevision(undefined);
     const { is_full: isFull } = await this.#propose({ restore: number });
     // A JWT that was valid at the checkpoint is valid again, as a simple token is.
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;

@@ -6,7 +6,7 @@
  *
  * The other files here implement its parts: acquiring resources (open.ts), membership changes (membership.ts), one
  * running member (supervisor.ts), the rings (mesh.ts, ring-reader.ts), faults and time (controls.ts),
- * checkpoints.ts and backups.ts. Operations that are not public are in internals.ts.
+ * incidents/, checkpoints.ts and backups.ts. Operations that are not public are in internals.ts.
  */
 import { resolve } from 'node:path';
 import { type InspectOptions, inspect } from 'node:util';
@@ -49,6 +49,8 @@ import { ClusterControls } from './controls.js';
 import { createSupervisor } from './create-supervisor.js';
 import { DamageReport } from './damage-report.js';
 import { forkedOptions, forkStores } from './fork.js';
+import { Incidents } from './incidents/incidents.js';
+import type { IncidentName, IncidentOptions, IncidentResult } from './incidents/types.js';
 import { ClusterInternals } from './internals.js';
 import { type AddMemberOptions, MembershipManager } from './membership.js';
 import { Mesh } from './mesh.js';
@@ -104,6 +106,7 @@ export class Cluster implements TestCluster {
   readonly #mesh: Mesh;
   readonly #controls: ClusterControls<MemberSupervisor>;
   readonly #checkpoints: Checkpoints;
+  readonly #incidents: Incidents;
   readonly #replacer: Replacer;
   readonly #recorder: Recorder;
   readonly #log: Log;
@@ -203,6 +206,7 @@ export class Cluster implements TestCluster {
       record,
       listProxies: () => this.proxies,
       isClosed: () => this.closed,
+      onHeal: () => this.#incidents.heal(),
       memberClient: port => this.#clientWith(SERVER_CONTEXT, port),
       awaited: keepAliveUntil,
     });
@@ -223,6 +227,19 @@ export class Cluster implements TestCluster {
       createCheckpoint: options => this.#checkpoints.create(options),
     });
     this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session, this.#internals);
+    this.#incidents = new Incidents(
+      {
+        controls: this.#controls,
+        members: membership.members,
+        interceptor: this.#interceptor,
+        checkpoints: this.#checkpoints,
+        tokens: auth.tokens,
+        client,
+        electionTimeoutMs,
+        isTemporary: resolved.dataDir === undefined,
+      },
+      record,
+    );
     this.#replacer = new Replacer({
       membership,
       requests,
@@ -452,6 +469,22 @@ export class Cluster implements TestCluster {
     return trace;
   }
 
+  /**
+   * Reproduces an event of production from which applications often fail to recover. The faults of `isolate-member` and
+   * `silent-connections` last until {@link Cluster.heal} or {@link Cluster.healAll}, which also end an outage early.
+   *
+   * @param name - The incident.
+   * @param options - The length of its outage, its member or its checkpoint.
+   * @returns Its effects, once it has happened and the cluster has a leader.
+   * @throws {@link StartError} with `KVORUM_INCIDENT_IMPOSSIBLE`, `KVORUM_NO_LEADER`, `KVORUM_INVALID_ARGUMENT`,
+   * `KVORUM_INVALID_OPTION` or an error of {@link Checkpoint.restore}; {@link EtcdError} if a write of the incident fails.
+   * @example
+   * const { leases } = await cluster.incident('lose-leases');
+   */
+  incident(name: IncidentName, options?: IncidentOptions): Promise<IncidentResult> {
+    return this.#pending.addTransfer(this.#incidents.cause(name, options));
+  }
+
   /** @inheritDoc */
   heal(): void;
   heal(...ignored: unknown[]): void {
@@ -593,6 +626,7 @@ export class Cluster implements TestCluster {
         hostDoorbell: this.#hostDoorbell,
       }) ?? startMembers(members, this.#damage, this.#controls.topology, this.#membership));
       await loadInitialKeys?.(this.#internals.client());
+      await this.#incidents.noteStart(loadInitialKeys !== undefined);
     } catch (error) {
       throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
     }
@@ -634,6 +668,7 @@ export class Cluster implements TestCluster {
   }
 
   async #close(): Promise<void> {
+    this.#incidents.heal();
     for (const dependent of this.#internals.dependents) await dependent.stop().catch(() => {});
     this.#interceptor.close();
     this.#proxies.close();

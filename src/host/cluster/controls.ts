@@ -37,6 +37,8 @@ type ControlsContext<Member> = TopologyContext<Member> &
   ClusterClockContext<Member> & {
     readonly interceptor: Interceptor;
     readonly listProxies: () => readonly TestProxy[];
+    /** Ends the faults that only this kind of cluster has. */
+    readonly onHeal?: () => void;
     /** Records what the user did to the cluster, for the report of a failed test. */
     readonly record: (event: string) => void;
   };
@@ -125,9 +127,10 @@ export class ClusterControls<Member extends HostedMember> {
 
   heal(ignored: readonly unknown[]): void {
     checkNoArgument('heal()', ignored, 'it heals every link, and setLinkFaults(from, to, {}) heals one');
-    const { network, interceptor, listProxies, record } = this.#context;
+    const { network, interceptor, listProxies, record, onHeal } = this.#context;
     record('the network healed');
     network.heal();
+    onHeal?.();
     interceptor.removeRules();
     for (const proxy of listProxies()) proxy.heal();
     this.clock.resendReport();

@@ -9,6 +9,7 @@ import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Interception } from '../endpoint/in-process.js';
+import type { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import type { Checkpoint } from './checkpoints.js';
@@ -66,6 +67,10 @@ export class ClusterInternals {
   /** Throws StartError if the data directory is lost. Call this before changing a file in it. */
   checkDirectory(): void {
     this.#context.directory.checkOwned();
+  }
+
+  get interceptor(): Interceptor {
+    return this.#context.interception.interceptor;
   }
 
   /** The programs that are attached to the cluster. */

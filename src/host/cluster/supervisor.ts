@@ -33,6 +33,7 @@ import type { ServingCluster } from '../endpoint/router.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { GrpcCounts } from '../grpc/counts.js';
+import type { Silencer } from '../grpc/server.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
@@ -200,6 +201,10 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
 
   get isListening(): boolean {
     return this.#endpoint.isListening;
+  }
+
+  get silencer(): Silencer | undefined {
+    return this.#endpoint.silencer;
   }
 
   get isExposed(): boolean {

@@ -28,14 +28,14 @@ import type { GatewayContext } from '../gateway/gateway.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
 import { countedService } from '../grpc/counted-call.js';
 import { GrpcCounts } from '../grpc/counts.js';
-import { createGrpcListener, type GrpcListener } from '../grpc/server.js';
+import { openDeferred } from '../grpc/deferred-call.js';
+import { createGrpcListener, type GrpcListener, type Silencer } from '../grpc/server.js';
 import type { MemberHandle } from '../member/handle.js';
 import { HealthCounts } from '../metrics/health-counts.js';
 import { MemberView } from '../metrics/member-view.js';
 import type { HttpSettings } from '../resolve-options.js';
 import type { TlsFront } from '../tls/front.js';
 import type { OpenTls } from '../tls/open.js';
-import { openDeferred } from './deferred-call.js';
 import { ExtraAddress } from './extra-address.js';
 import { listenAt } from './listening.js';
 import { MetricsListener } from './metrics-listener.js';
@@ -165,6 +165,11 @@ export class Endpoint {
 
   get isListening(): boolean {
     return this.#listener !== undefined;
+  }
+
+  /** Undefined while the endpoint is not listening. */
+  get silencer(): Silencer | undefined {
+    return this.#listener;
   }
 
   get advertisedUrls(): string[] {

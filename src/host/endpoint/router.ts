@@ -42,12 +42,12 @@ import {
   requiresLeader,
   type Service,
 } from '../grpc/call.js';
+import { openDeferred } from '../grpc/deferred-call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { checkAdmission } from '../member/call.js';
 import type { MemberHandle } from '../member/handle.js';
 import type { MemberPort, Waiter } from '../member/port.js';
-import { openDeferred } from './deferred-call.js';
 import { inProcessClient } from './in-process.js';
 import { PacedCall } from './paced-call.js';
 import { StreamCall } from './stream-call.js';

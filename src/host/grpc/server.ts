@@ -46,6 +46,9 @@ export interface GrpcListenerOptions {
   readonly onDrop?: (() => void) | undefined;
 }
 
+/** The part of a listener that the incident `silent-connections` uses. */
+export type Silencer = Pick<GrpcListener, 'silence' | 'closeSilent' | 'silentConnections'>;
+
 export interface GrpcListener {
   /**
    * Listens. Port 0 means a free port; without a port, `host` is the path of a unix socket. Rejects with the system's
@@ -62,6 +65,10 @@ export interface GrpcListener {
   /** Stops responding on gRPC connections, pings and new connections included. Plain HTTP connections continue. */
   freeze(): void;
   thaw(): void;
+  /** Makes the open connections deliver nothing, in either direction, until `closeSilent` closes them. */
+  silence(): void;
+  closeSilent(): void;
+  silentConnections(): number;
   /** Resolves when everything that the clients have sent so far has been handled, except for those that are cut off. */
   roundTrip(): Promise<void>;
   /** The number of open HTTP/2 connections. */
@@ -136,6 +143,9 @@ export function createGrpcListener(options: GrpcListenerOptions): GrpcListener {
   return {
     freeze: () => listener.freeze(isPlain),
     thaw: () => listener.thaw(),
+    silence: () => listener.silence(),
+    closeSilent: () => listener.closeSilent(),
+    silentConnections: () => listener.silentConnections,
     roundTrip: () => listener.roundTrip(socket => findProxy(socket)?.isCut === true),
     listen: (host, port) => listener.listen(host, port),
     attach: (socket, protocol, commonName) => {

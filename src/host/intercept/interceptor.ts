@@ -1,20 +1,22 @@
 /**
- * The point at which rules and traces see the calls of applications: gRPC and the JSON gateway through the router, and
- * in-process clients through channel.ts. The requests that kvorum makes for itself use clients without interception;
- * over sockets they are marked by their metadata.
+ * The point at which rules, traces and incidents see the calls of applications: gRPC and the JSON gateway through the
+ * router, and in-process clients through channel.ts. The requests that kvorum makes for itself use clients without
+ * interception; over sockets they are marked by their metadata.
  *
  *     intercepts(info) ? intercept(call, ..., service) : service(call)
  */
 
 import { StartError } from '../../base/start-error.js';
 import type { Clock } from '../../runtime/clock.js';
+import { createDeferred } from '../../runtime/deferred.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { METHODS, Method, type MethodInfo } from '../../wire/methods.js';
 import { INTERNAL_METADATA } from '../../wire/request-hints.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
+import { openDeferred } from '../grpc/deferred-call.js';
 import { InterceptedKeepAlives } from './keep-alive-stream.js';
 import { checkTraceOptions, proxyName, resolveRuleOptions } from './options.js';
-import { type Origin, Registry } from './registry.js';
+import { type Observer, type OpenStream, type Origin, Registry } from './registry.js';
 import { InterceptedRequest } from './single-request.js';
 import type { RequestMatcher, RequestMethod, Rule, RuleOptions, Trace, TraceOptions } from './types.js';
 import { InterceptedWatches } from './watch-stream.js';
@@ -28,6 +30,8 @@ export class Interceptor {
   readonly #registry: Registry;
   readonly #checkProxy: (name: string) => void;
   #isClosed = false;
+  /** Present while new calls wait. */
+  #resumed: Promise<void> | undefined;
 
   /** `checkProxy` throws if there is no proxy of that name. `keepAlive` gets the promises that users wait for. */
   constructor(clock: Clock, checkProxy: (name: string) => void, keepAlive = keepAliveUntil) {
@@ -38,6 +42,33 @@ export class Interceptor {
   /** The rules that can still fire, or for which a request still waits. */
   get rules(): Rule[] {
     return [...this.#registry.rules];
+  }
+
+  /** The open watch and keep-alive streams. */
+  get streams(): OpenStream[] {
+    return [...this.#registry.streams];
+  }
+
+  /** Makes new calls wait until `work` has settled. Two suspensions must not overlap. */
+  async whileSuspended<Result>(work: () => Promise<Result>): Promise<Result> {
+    const { promise, resolve } = createDeferred();
+    this.#resumed = promise;
+    try {
+      return await work();
+    } finally {
+      this.#resumed = undefined;
+      resolve();
+    }
+  }
+
+  /** Makes a watch that starts at `revision` start after it. A restore reuses revisions, so it must clear this. */
+  skipRevision(revision: number | undefined): void {
+    this.#registry.skippedRevision = revision;
+  }
+
+  /** Sets or removes the only observer. */
+  setObserver(observer: Observer | undefined): void {
+    this.#registry.setObserver(observer);
   }
 
   inject(options: RuleOptions): Rule {
@@ -66,12 +97,15 @@ export class Interceptor {
 
   /** Returns whether a new call must go through `intercept`. Streams always do, because a rule may come later. */
   intercepts(method: Method): boolean {
-    if (this.#registry.isActive) return METHOD_NUMBERS.has(method);
+    if (this.#registry.isActive || this.#resumed !== undefined) return METHOD_NUMBERS.has(method);
     return (method === Method.Watch || method === Method.LeaseKeepAlive) && !this.#isClosed;
   }
 
   /** Opens a call with `service`, unless a rule prevents that. */
-  intercept(call: Call, { method, name }: MethodInfo, origin: Origin, service: Service): CallListener {
+  intercept(call: Call, info: MethodInfo, origin: Origin, service: Service): CallListener {
+    if (this.#resumed !== undefined)
+      return openDeferred(call, this.#resumed, () => this.intercept(call, info, origin, service));
+    const { method, name } = info;
     if (call.metadata.get(INTERNAL_METADATA) === 'true') return service(call);
     if (method === Method.Watch) return new InterceptedWatches(call, this.#registry, origin).open(service);
     if (method === Method.LeaseKeepAlive) return new InterceptedKeepAlives(call, this.#registry, origin).open(service);

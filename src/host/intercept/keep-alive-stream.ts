@@ -22,8 +22,9 @@ export class InterceptedKeepAlives extends InterceptedStream {
   /** Those of them that wait for the member's response, in order. */
   readonly #unanswered = new Set<Renewal>();
 
-  /** Returns whether renewals wait for a rule, or would from now on. `advance` then lets their leases expire. */
+  /** Returns whether renewals are blocked, or would be from now on. `advance` then lets their leases expire. */
   isStalled(): boolean {
+    if (!this.registry.streams.has(this)) return true;
     const next = createSummary('keep-alive', 'LeaseKeepAlive');
     const waiting = [...this.#unrecorded].filter(renewal => !this.#unanswered.has(renewal));
     if (waiting.some(({ passage }) => passage.rule?.options.hold === true && passage.response === undefined))

@@ -1,4 +1,4 @@
-/** The rules and traces of one cluster. */
+/** The rules, traces and open streams of one cluster. */
 
 import { escapeBytes } from '../../base/escape.js';
 import { formatLeaseId } from '../../base/lease-id.js';
@@ -9,7 +9,7 @@ import { Bag, type BagItem } from './bag.js';
 import type { RequestSummary, ResponseSummary } from './request.js';
 import { InjectedRule } from './rule.js';
 import { RequestTrace } from './trace.js';
-import type { RequestInfo, ResolvedRuleOptions, TraceOptions, TraceRecord } from './types.js';
+import type { RequestInfo, RequestKey, ResolvedRuleOptions, TraceOptions, TraceRecord } from './types.js';
 
 /** The client of a call, and the member that it calls. */
 export interface Origin {
@@ -31,16 +31,53 @@ export interface Passage extends BagItem {
   response: ResponseSummary | undefined;
 }
 
+/** An open watch or keep-alive stream, as incidents see it. */
+export interface OpenStream {
+  readonly origin: Origin;
+  /** Absent in a keep-alive stream. */
+  readonly watcherCount?: number;
+  /** Closes the client's connection. */
+  disconnect(): void;
+  /** Ends the stream at the member, without telling the client. */
+  abandon(): void;
+  /** Cancels the watchers as if they had fallen behind a compaction at `revision`. The stream stays open. */
+  cancelWatchers?(revision: number): void;
+}
+
+/** A watcher that a member has created. Its stream keeps the mutable properties current. */
+export interface WatcherState {
+  readonly range: RequestKey;
+  readonly member: string;
+  /** Whether the request has no start revision. */
+  readonly isFromNow: boolean;
+  /** The first revision that the watcher delivers. */
+  readonly firstRevision: number;
+  /** The revision of its last events or progress notification. It is current only while there is an observer. */
+  deliveredRevision: number;
+  /** `closed` by the client, `canceled` by the server, or `broken` with its stream. */
+  state: 'open' | 'closed' | 'canceled' | 'broken';
+}
+
+/** Receives more of the clients' activity than a trace records. */
+export interface Observer {
+  onFinished(passage: Passage, failure: ErrorStatus | undefined): void;
+  onWatcher(watcher: WatcherState): void;
+}
+
 export class Registry {
-  /** Whether there is a rule or a trace. Otherwise requests bypass interception. */
+  /** Whether there is a rule, a trace or an observer. Otherwise requests bypass interception. */
   isActive = false;
-  /** Whether there is a rule, or a trace of watch events. Otherwise events are not decoded. */
+  /** Whether there is a rule, an observer, or a trace of watch events. Otherwise events are not decoded. */
   inspectsEvents = false;
   /** The intercepted calls with one request that have not finished. */
   readonly inFlight = new Bag<Passage>();
   /** In the order of their creation. Both lists are replaced, never changed, so they can be iterated at any time. */
   rules: readonly InjectedRule[] = [];
   traces: readonly RequestTrace[] = [];
+  readonly streams = new Set<OpenStream>();
+  observer: Observer | undefined;
+  /** A revision that has only a write of kvorum's own. A watch that asks to start there starts after it. */
+  skippedRevision: number | undefined;
   readonly #clock: Clock;
   readonly #keepAlive: typeof keepAliveUntil;
   #lastRuleId = 0;
@@ -76,6 +113,11 @@ export class Registry {
     return trace;
   }
 
+  setObserver(observer: Observer | undefined): void {
+    this.observer = observer;
+    this.#set(this.rules, this.traces);
+  }
+
   begin(request: RequestSummary, origin: Origin): Passage {
     return { request, origin, arrivedMs: this.#clock.nowMs(), rule: undefined, response: undefined, bagIndex: 0 };
   }
@@ -94,6 +136,7 @@ export class Registry {
 
   /** Records a request that has finished, with `failure` unless it succeeded. */
   record(passage: Passage, failure?: ErrorStatus): void {
+    this.observer?.onFinished(passage, failure);
     let record: TraceRecord | undefined;
     for (const trace of this.traces) {
       if (!trace.accepts(passage.request, passage.origin.proxy, failure !== undefined)) continue;
@@ -133,8 +176,9 @@ export class Registry {
   #set(rules: readonly InjectedRule[], traces: readonly RequestTrace[]): void {
     this.rules = rules;
     this.traces = traces;
-    this.isActive = rules.length + traces.length > 0;
-    this.inspectsEvents = rules.length > 0 || traces.some(trace => trace.includes('event'));
+    const inspectsAll = rules.length > 0 || this.observer !== undefined;
+    this.isActive = inspectsAll || traces.length > 0;
+    this.inspectsEvents = inspectsAll || traces.some(trace => trace.includes('event'));
   }
 }
 

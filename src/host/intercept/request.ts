@@ -27,6 +27,8 @@ export interface RequestSummary {
   lease: bigint;
   /** Whether kvorum's client has made the request for itself. Nothing matches it then. */
   isInternal: boolean;
+  /** Whether the request reads only the size or one key of a range, as clients do to learn the revision. */
+  isProbe: boolean;
   /** The errors with which etcd can fail this request, as `ERROR_BITS`. */
   errors: number;
 }
@@ -37,7 +39,7 @@ export function createSummary(
   keys: RequestKey[] = [],
   errors = METHOD_ERRORS[method],
 ): RequestSummary {
-  return { kind, method, keys, name: undefined, lease: 0n, isInternal: false, errors };
+  return { kind, method, keys, name: undefined, lease: 0n, isInternal: false, isProbe: false, errors };
 }
 
 /** Returns a key with its own copy of the bytes. */
@@ -72,6 +74,8 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
       const { key, rangeEnd, serializable, revision } = range;
       summary.isInternal = readHintField(bytes, HintField.Internal) !== undefined;
       summary.name = findNameOfOwnerRead(range);
+      const readsOneKey = range.limit === 1 && rangeEnd.length > 0 && range.sortTarget !== SortTarget.Create;
+      summary.isProbe = range.countOnly || readsOneKey;
       summary.keys = [copyKey('get', key, rangeEnd)];
       summary.errors = (serializable ? ERRORS.local : ERRORS.read) | (revision > 0 ? ERRORS.history : 0);
       return;
@@ -200,18 +204,22 @@ export interface ResponseSummary {
   readonly succeeded?: boolean | undefined;
   /** The lease that was granted or renewed. */
   readonly lease?: bigint | undefined;
+  /** Whether a renewal has found no lease. */
+  readonly isLeaseGone?: boolean;
 }
 
 const HEADER_TAG = 0x0a;
 const REVISION_TAG = 0x18;
 const SECOND_VARINT_TAG = 0x10;
 
-/** Summarizes a member's response. Only its first two fields are read, so the size of a range does not matter. */
+/** Summarizes a member's response. Only its first fields are read, so the size of a range does not matter. */
 export function summarizeResponse(method: RequestMethod, bytes: Uint8Array): ResponseSummary {
   const reader = new ProtoReader(bytes);
   const revision = (reader.more() && reader.tag() === HEADER_TAG && readRevision(reader)) || undefined;
   if (method !== 'Txn' && method !== 'LeaseGrant' && method !== 'LeaseKeepAlive') return { revision };
   const value = reader.more() && reader.tag() === SECOND_VARINT_TAG ? reader.bigint64() : 0n;
+  // Only the TTL can follow, and is omitted if it is 0.
+  if (method === 'LeaseKeepAlive') return { revision, lease: value, isLeaseGone: !reader.more() };
   return method === 'Txn' ? { revision, succeeded: value !== 0n } : { revision, lease: value };
 }
 

@@ -8,17 +8,18 @@
 import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { type Call, type CallListener, type CancelReason, NOOP_LISTENER, type Service } from '../grpc/call.js';
+import { DISCONNECTED } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
 import { ALL_LANES, OrderedQueue, type StartWait } from './ordered-queue.js';
-import type { Origin, Passage, Registry } from './registry.js';
+import type { OpenStream, Origin, Passage, Registry } from './registry.js';
 import type { InjectedRule } from './rule.js';
 
 /** Limit on waiting messages that credit does not cover: requests, and the responses to them. */
 const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 
-export abstract class InterceptedStream implements CallListener, Responder {
+export abstract class InterceptedStream implements CallListener, Responder, OpenStream {
   protected readonly registry: Registry;
-  protected readonly origin: Origin;
+  readonly origin: Origin;
   protected readonly requests = new OrderedQueue();
   protected readonly responses = new OrderedQueue(() => this.#resumeService());
   protected inner: CallListener = NOOP_LISTENER;
@@ -36,9 +37,19 @@ export abstract class InterceptedStream implements CallListener, Responder {
   }
 
   open(service: Service): this {
+    this.registry.streams.add(this);
     const inner = service(new InnerCall(this.#call, this));
     if (!this.#hasEnded) this.inner = inner;
     return this;
+  }
+
+  disconnect(): void {
+    this.abandon();
+    failCall(this.#call, DISCONNECTED);
+  }
+
+  abandon(): void {
+    this.#close(DISCONNECTED).cancel('client');
   }
 
   // Client side (CallListener).
@@ -142,6 +153,7 @@ export abstract class InterceptedStream implements CallListener, Responder {
     const { inner } = this;
     if (this.#hasEnded) return inner;
     this.#hasEnded = true;
+    this.registry.streams.delete(this);
     this.inner = NOOP_LISTENER;
     this.requests.discard();
     this.responses.discard();

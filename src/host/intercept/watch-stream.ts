@@ -12,7 +12,7 @@ import { decode, encode, type Message } from '../../wire/schema.js';
 import { INVALID_WATCH_ID } from '../../wire/watch.js';
 import { ERRORS, injectedStatus } from './failures.js';
 import { ALL_LANES } from './ordered-queue.js';
-import type { Passage } from './registry.js';
+import type { Passage, WatcherState } from './registry.js';
 import { copyKey, createSummary, readRevision } from './request.js';
 import { InterceptedStream } from './stream.js';
 import type { RequestKey } from './types.js';
@@ -24,6 +24,8 @@ interface Watcher {
   creation: Passage | undefined;
   /** A rule has canceled the watcher, so its client gets no further response. */
   isCompacted: boolean;
+  /** Present if there was an observer when the watcher was created. */
+  observed?: WatcherState;
 }
 
 /** The fields of a WatchResponse that precede its events. */
@@ -54,6 +56,20 @@ export class InterceptedWatches extends InterceptedStream {
   /** The fragments of an incomplete response. */
   #fragments: Uint8Array[] = [];
 
+  /** The last response that has created a watcher. Its header identifies the member. */
+  #lastCreated = EMPTY_BYTES;
+
+  get watcherCount(): number {
+    return this.#watchers.size - this.#compactedCount;
+  }
+
+  cancelWatchers(revision: number): void {
+    const response = encode(RESPONSE, { header: { ...decode(RESPONSE, this.#lastCreated).header, revision } });
+    for (const [id, watcher] of this.#watchers) {
+      if (!watcher.isCompacted) this.#compact(id, watcher, this.#begin('request', [watcher.range], 0), response);
+    }
+  }
+
   protected override get hasPartialResponse(): boolean {
     return this.#fragments.length > 0;
   }
@@ -70,7 +86,7 @@ export class InterceptedWatches extends InterceptedStream {
     const deliver = (): void => {
       const error = rule?.options.error;
       this.#creating.push({ range, startRevision: Number(create.start_revision), creation, isCompacted: false });
-      if (error === undefined) this.inner.message(request);
+      if (error === undefined) this.inner.message(this.#withoutSkippedRevision(create) ?? request);
       // The member refuses this request, so the refusal has its place among the `created` responses.
       else if (error === 'invalid-token')
         this.inner.message(encode(REQUEST, { create_request: { start_revision: -1 } }));
@@ -93,12 +109,43 @@ export class InterceptedWatches extends InterceptedStream {
     if (response.isFragment) return;
     const messages = this.#fragments;
     this.#fragments = [];
+    if (this.registry.observer !== undefined) this.#noteDelivery(response);
     this.#onEvents(response, messages);
   }
 
   protected override onEnd(status: ErrorStatus): void {
     for (const { creation } of this.#creating.splice(0)) if (creation) this.registry.record(creation, status);
+    const state = status.grpcCode === GrpcCode.Canceled ? 'closed' : 'broken';
+    for (const watcher of this.#watchers.values()) markEnded(watcher, state);
     this.#watchers.clear();
+  }
+
+  /** Returns the request that replaces `create`, if that would deliver a write of kvorum's own. */
+  #withoutSkippedRevision(create: Message<'etcdserverpb.WatchCreateRequest'>): Uint8Array | undefined {
+    if (Number(create.start_revision) !== this.registry.skippedRevision) return undefined;
+    return encode(REQUEST, { create_request: { ...create, start_revision: create.start_revision + 1n } });
+  }
+
+  #observe(watcher: Watcher, createdRevision: number): void {
+    const { observer } = this.registry;
+    if (observer === undefined) return;
+    const { range, startRevision } = watcher;
+    const firstRevision = startRevision || createdRevision + 1;
+    watcher.observed = {
+      range,
+      member: this.origin.member,
+      isFromNow: startRevision === 0,
+      firstRevision,
+      deliveredRevision: 0,
+      state: 'open',
+    };
+    observer.onWatcher(watcher.observed);
+  }
+
+  #noteDelivery({ id, revision }: ResponseHead): void {
+    for (const watcher of id === INVALID_WATCH_ID ? this.#watchers.values() : [this.#watchers.get(id)]) {
+      if (watcher?.observed !== undefined) watcher.observed.deliveredRevision = revision;
+    }
   }
 
   #onCreated(response: ResponseHead, received: Uint8Array): void {
@@ -113,7 +160,11 @@ export class InterceptedWatches extends InterceptedStream {
       creation.response = isCanceled ? undefined : { revision };
       this.registry.record(creation, isRejected ? INVALID_TOKEN : isCanceled ? toStatus(reason) : undefined);
     }
-    if (watcher !== undefined && !isCanceled) this.#watchers.set(id, watcher);
+    if (watcher !== undefined && !isCanceled) {
+      this.#watchers.set(id, watcher);
+      this.#lastCreated = received;
+      this.#observe(watcher, revision);
+    }
     this.responses.push(this.responses.blocks(id) ? ALL_LANES : id, message.length, () => this.send(message, true));
     if (watcher === undefined || isCanceled) return;
     watcher.creation = undefined;
@@ -129,6 +180,7 @@ export class InterceptedWatches extends InterceptedStream {
     this.#watchers.delete(id);
     if (watcher?.isCompacted === true) this.#compactedCount -= 1;
     const failure = isCompacted ? COMPACTED : reason === '' ? undefined : toStatus(reason);
+    if (watcher !== undefined) markEnded(watcher, failure === undefined ? 'closed' : 'canceled');
     // The client has asked for the cancellation. It wants no more events, and may wait for this response.
     if (failure === undefined) this.responses.discard(id);
     this.responses.push(id, message.length, () => {
@@ -172,6 +224,7 @@ export class InterceptedWatches extends InterceptedStream {
   #compact(id: bigint, watcher: Watcher, passage: Passage, response: Uint8Array): void {
     const { header } = decode(RESPONSE, response);
     watcher.isCompacted = true;
+    markEnded(watcher, 'canceled');
     if (this.#watchers.get(id) === watcher) {
       this.#compactedCount += 1;
       this.inner.message(encode(REQUEST, { cancel_request: { watch_id: id } }));
@@ -191,6 +244,10 @@ export class InterceptedWatches extends InterceptedStream {
   #begin(kind: 'request' | 'event', keys: RequestKey[], errors: number): Passage {
     return this.registry.begin(createSummary(kind, 'Watch', keys, errors), this.origin);
   }
+}
+
+function markEnded({ observed }: Watcher, state: WatcherState['state']): void {
+  if (observed?.state === 'open') observed.state = state;
 }
 
 /** Returns undefined for any other request, and for a malformed one, which makes the member end the stream. */

@@ -1,5 +1,6 @@
 /**
- * The lab's requests to one member: advancing time, checking that it serves, and creating the stores of a forked cluster.
+ * The lab's requests to one member: advancing time, expiring tokens, checking that it serves, and creating the stores of
+ * a forked cluster.
  *
  * Only leases, tokens and auto-compaction see the time jump. Raft, request timeouts and the network use real time, so a
  * jump does not depose the leader.
@@ -108,6 +109,13 @@ export class LabCalls {
       else call.reply(EMPTY_BYTES);
     };
     reads.add(new CallRead(call, respond));
+  }
+
+  /** Invalidates all simple tokens, and responds with their number. */
+  expireTokens(call: OpenCall): void {
+    const { tokens } = this.#context.open.state.applier.auth;
+    call.reply(encode('kvorumpb.LabResponse', { expired_tokens: tokens.size }));
+    tokens.clear();
   }
 
   /** Advances the cluster's clock by one step. Confirms leadership first, so that a deposed leader does not do so. */

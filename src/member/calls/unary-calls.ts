@@ -261,6 +261,7 @@ export class UnaryCalls {
     else if (listKeptAlive !== undefined) this.#context.lab.listKeptAlive(call, cutStreams);
     else if (request.report_ended !== undefined) this.#context.lab.reportEndedLeases(call, cutStreams);
     else if (request.check_serving !== undefined) this.#context.lab.checkServing(call);
+    else if (request.expire_tokens !== undefined) this.#context.lab.expireTokens(call);
     else if (fork !== undefined) this.#context.lab.fork(call, fork);
     else if (keep === undefined) return this.#propose(InternalField.Lab, call, payload, nowMs);
     else return this.#proposeCheckpoint(call, request, nowMs);

@@ -144,8 +144,10 @@ export class Checkpoints {
     }
     if (isRepeated) return checkpoint === undefined ? GONE : { checkpoint };
     if (request.keep !== undefined) {
+      const wanted = Number(request.backdate_to) || now.revision;
+      const revision = Math.min(Math.max(wanted, now.compactRevision), now.revision);
       const created = this.#create(
-        { session, number, ...now, isProvisional: request.is_provisional },
+        { session, number, ...now, revision, isProvisional: request.is_provisional },
         request.lease_times,
       );
       if (created === undefined) return TOO_LARGE;

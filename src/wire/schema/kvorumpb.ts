@@ -13,7 +13,7 @@ export const kvorumpb = {
     release: [5, 'uint32', 'oneof verb'],
     /** Releases the checkpoints of other sessions. */
     release_others: [6, 'bool', 'oneof verb'],
-    /** The next five actions are handled by the receiving member and are not written to the log. */
+    /** The next six actions are handled by the receiving member and are not written to the log. */
     pass: [7, 'kvorumpb.PassTime', 'oneof verb'],
     fork: [8, 'kvorumpb.Fork', 'oneof verb'],
     list_held: [10, 'bool', 'oneof verb'],
@@ -21,12 +21,19 @@ export const kvorumpb = {
     report_ended: [13, 'bool', 'oneof verb'],
     /** Succeeds once the member has applied everything that is committed, unless it rejects writes for lack of space. */
     check_serving: [14, 'bool', 'oneof verb'],
+    /** Invalidates the member's simple tokens. */
+    expire_tokens: [15, 'bool', 'oneof verb'],
     /** Sent with `pass`, `list_held` and `report_ended`: the streams that a proxy or a rule cuts off. */
     cut_streams: [12, 'uint64', 'packed'],
     /** Sent with `keep`: the remaining lease times, which only the leader knows. */
     lease_times: [9, 'kvorumpb.LeaseTimes'],
     /** Sent with `keep`: the checkpoint holds back no compaction until it is first restored. */
     is_provisional: [20, 'bool'],
+    /**
+     * Sent with `keep`: the checkpoint has the keys of this earlier revision, or of the oldest one that is not compacted.
+     * Only temporary clusters use it, so no other release reads it from a log.
+     */
+    backdate_to: [21, 'int64'],
   },
   /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
@@ -75,6 +82,7 @@ export const kvorumpb = {
     expired: [7, 'int64', 'packed'],
     /** Set with `rejection` if the checkpoint no longer exists. */
     is_gone: [8, 'bool'],
+    expired_tokens: [9, 'uint32'],
   },
   'kvorumpb.Checkpoint': {
     session: [1, 'uint64'],

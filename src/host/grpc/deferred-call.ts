@@ -1,9 +1,9 @@
 /**
- * A call that cannot be opened yet, because its token is being verified or the member is not ready. The client's
- * messages are buffered until then.
+ * A call that cannot be opened yet, because its token is being verified, the member is not ready, or an incident
+ * keeps the clients out. The client's messages are buffered until then.
  */
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import type { Call, CallListener, CancelReason } from '../grpc/call.js';
+import type { Call, CallListener, CancelReason } from './call.js';
 
 /**
  * Limit on the buffered bytes of all deferred calls, equal to a member's backlog limit. Calls beyond it are rejected.
@@ -25,7 +25,7 @@ export function openDeferred<Principal>(
 
 class DeferredCall<Principal> implements CallListener {
   readonly #call: Call;
-  #listener: CallListener | undefined;
+  #listener: (CallListener & Pick<Call, 'isStalled'>) | undefined;
   #messages: Uint8Array[] = [];
   #bytes = 0;
   #halfClosed = false;
@@ -42,7 +42,7 @@ class DeferredCall<Principal> implements CallListener {
     if (this.#listener !== undefined) return this.#listener.message(bytes);
     if (this.#finished) return;
     if (waitingBytes + bytes.length > WAITING_BYTES_MAX) return this.#end(EtcdErrorCode.RequestTooManyRequests);
-    this.#messages.push(bytes.slice());
+    this.#messages.push(new Uint8Array(bytes));
     this.#bytes += bytes.length;
     waitingBytes += bytes.length;
   }
@@ -60,6 +60,11 @@ class DeferredCall<Principal> implements CallListener {
 
   drain(): void {
     this.#listener?.drain?.();
+  }
+
+  /** Returns whether the opened call is an intercepted stream that a fault blocks. */
+  isStalled(): boolean {
+    return this.#listener?.isStalled?.() === true;
   }
 
   #begin(listener: CallListener): void {

@@ -1,0 +1,120 @@
+/** The incidents in which the cluster loses leases, tokens, history or data. */
+import { randomUUID } from 'node:crypto';
+import { plural } from '../../../base/prose.js';
+import { StartError } from '../../../base/start-error.js';
+import { type EtcdClient, type EtcdError, GrpcCode } from '../../../client/client.js';
+import type { Checkpoint } from '../checkpoints.js';
+import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
+import { formatWatches, restart } from './outages.js';
+
+/** The TTL of the leases that incidents grant. */
+const TTL_SECONDS = 60;
+/** Far fewer than make a member reject requests. */
+const REVOCATIONS_IN_FLIGHT = 256;
+
+/** An expiry is a revocation that the leader proposes. As in etcd, a client learns of it at its next renewal. */
+export async function loseLeases({ client, controls }: IncidentContext): Promise<Effects> {
+  const ids = await client.leases();
+  await revokeLeases(client, ids);
+  await controls.requests.catchUp();
+  return { leases: ids.length, summary: `expired ${plural(ids.length, 'lease')}` };
+}
+
+export async function expireTokens(context: IncidentContext): Promise<Effects> {
+  const tokens = context.tokens?.expireAll() ?? (await expireSimpleTokens(context));
+  return { tokens, summary: `expired ${plural(tokens, 'token')}` };
+}
+
+/**
+ * A watch resumes one revision after the last that it has seen, and fails only if the compaction is above that. The
+ * store therefore needs two more revisions, which a put and a delete provide while no client is served.
+ */
+export function compactWatches({ client, controls, interceptor }: IncidentContext): Promise<Effects> {
+  return interceptor.whileSuspended(async () => {
+    // The lease removes the key if a later step fails.
+    const { id: lease } = await client.leaseGrant({ ttlSeconds: TTL_SECONDS });
+    const streams = interceptor.streams.filter(({ watcherCount }) => watcherCount !== undefined);
+    const watches = countWatches(streams);
+    for (const stream of streams) stream.disconnect();
+    const key = `kvorum-incident/${randomUUID()}`;
+    await client.put(key, '', { lease });
+    const { revision } = await client.delete(key);
+    await client.leaseRevoke(lease);
+    // A compaction retains the deletions of its own revision.
+    interceptor.skipRevision(revision);
+    await client.compact(revision);
+    await controls.requests.catchUp();
+    return { watches, summary: `disconnected ${formatWatches(watches)}, and compacted at revision ${revision}` };
+  });
+}
+
+/** The restore of a checkpoint cancels watches, so it happens after the restart, before any client is served again. */
+export async function restoreBackup(context: IncidentContext): Promise<Effects> {
+  const { client, interceptor } = context;
+  const checkpoint = findCheckpoint(context);
+  return await interceptor.whileSuspended(async () => {
+    const restarted = await restart(context);
+    const [from, leasesBefore] = await Promise.all([readRevision(client), client.leases()]);
+    await (checkpoint?.restore() ?? restoreInitialKeys(context));
+    // A backup has no simple tokens. JWTs outlast a restore.
+    const tokens = await expireSimpleTokens(context);
+    const to = await readRevision(client);
+    const remaining = new Set(await client.leases());
+    const leases = leasesBefore.filter(id => !remaining.has(id)).length;
+    const summary = `went back from revision ${from} to ${to}, lost ${plural(leases, 'lease')}, and ${restarted.summary}`;
+    return { ...restarted, leases, tokens, lostRevisions: from - to, summary };
+  });
+}
+
+/** Returns the store's revision, by a linearizable read. */
+export async function readRevision(client: EtcdClient): Promise<number> {
+  return (await client.getAll('\0', { countOnly: true })).revision;
+}
+
+/** Returns the checkpoint to restore; undefined if a temporary cluster has none. Throws StartError. */
+function findCheckpoint({ checkpoints, checkpoint: given, isTemporary }: IncidentContext): Checkpoint | undefined {
+  checkpoints.checkRestorable();
+  const checkpoint = given ?? checkpoints.live.at(-1);
+  if (checkpoint === undefined && !isTemporary) {
+    const remedy = 'create one first, with cluster.checkpoint() or kvorum lab checkpoint';
+    throw impossible(`restore-backup discards data, so a cluster with a data directory needs a checkpoint; ${remedy}`);
+  }
+  if (checkpoint === undefined || checkpoints.live.includes(checkpoint)) return checkpoint;
+  const message = 'the checkpoint was released, or is not of this cluster; pass the result of cluster.checkpoint()';
+  throw new StartError('KVORUM_CHECKPOINT_RELEASED', message);
+}
+
+/** Only keys have a history. The users therefore stay, and the leases are derived from the restored keys. */
+async function restoreInitialKeys({ client, checkpoints, initialRevision }: IncidentContext): Promise<void> {
+  const checkpoint = await checkpoints.create({ backdateTo: initialRevision });
+  await checkpoint.restore().finally(() => checkpoint.release());
+  const attached = new Set<bigint>();
+  for await (const { lease } of client.stream({ prefix: '' })) if (lease) attached.add(lease);
+  const existing = new Set(await client.leases());
+  for (const id of attached) if (!existing.has(id)) await client.leaseGrant({ id, ttlSeconds: TTL_SECONDS });
+  await revokeLeases(
+    client,
+    [...existing].filter(id => !attached.has(id)),
+  );
+}
+
+async function revokeLeases(client: EtcdClient, ids: readonly bigint[]): Promise<void> {
+  const revoke = (id: bigint) =>
+    client.leaseRevoke(id).catch((error: EtcdError) => {
+      if (error.code !== GrpcCode.NotFound) throw error;
+    });
+  for (let at = 0; at < ids.length; at += REVOCATIONS_IN_FLIGHT) {
+    await Promise.all(ids.slice(at, at + REVOCATIONS_IN_FLIGHT).map(revoke));
+  }
+}
+
+/** Returns the number of the tokens. Each member has its own copy of them. */
+async function expireSimpleTokens({ controls: { requests }, members }: IncidentContext): Promise<number> {
+  const request = { expire_tokens: true };
+  const counts = [0];
+  const reached = await requests.catchUp(async member =>
+    counts.push((await requests.send(member, request)).expired_tokens),
+  );
+  for (const member of members) if (!reached.includes(member)) requests.post(member, request);
+  return Math.max(...counts);
+}
