@@ -138,7 +138,7 @@ export function formatKeys({ kind, method, keys }: RequestInfo): string {
 }
 
 /** Returns `key`, `prefix*`, `from..to` or `from..`. */
-function formatRange({ key, rangeEnd }: RequestKey): string {
+export function formatRange({ key, rangeEnd }: RequestKey): string {
   const first = truncate(escapeBytes(key));
   if (rangeEnd.length === 0) return first;
   if (isOpenEnded(rangeEnd)) return isOpenEnded(key) ? '*' : `${first}..`;

@@ -29,6 +29,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   console: async () => (await import('./console/command.js')).consoleCommand,
   reclaim: async () => (await import('./reclaim/command.js')).reclaimCommand,
   exec: async () => (await import('./exec/command.js')).execCommand,
+  drill: async () => (await import('./drill/command.js')).drillCommand,
   fixture: async () => (await import('./fixture/command.js')).fixtureCommand,
   pool: async () => (await import('./pool/command.js')).poolCommand,
   member: async () => (await import('./member/command.js')).memberCommand,

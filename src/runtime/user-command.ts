@@ -22,10 +22,15 @@ export async function runUserCommand(
   options: Omit<SpawnOptions, 'cwd'>,
   onSpawn?: (pid: number) => void,
 ): Promise<CommandExit> {
-  const child = (platform.hasBatchFiles ? spawnOnWindows : spawn)(command, args, options);
+  const child = spawnUserCommand(command, args, options);
   if (child.pid !== undefined) onSpawn?.(child.pid);
   const [code, signal] = (await once(child, 'exit')) as [number, null] | [null, NodeJS.Signals];
   return code === null ? { exitCode: 128 + constants.signals[signal], signal } : { exitCode: code, signal: undefined };
+}
+
+/** Like `spawn`, but also runs the batch files of Windows. */
+export function spawnUserCommand(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
+  return (platform.hasBatchFiles ? spawnOnWindows : spawn)(command, args, options);
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   type RuleOptions,
   type Trace,
 } from 'kvorum';
+import { INCIDENT_NAMES } from '../../src/base/incidents.js';
 import type { Prng } from '../../src/base/prng.js';
 import { Method } from '../../src/wire/methods.js';
 
@@ -63,6 +64,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     context.cluster.inject({ ...pick(context, rules), times: pick(context, [2, Number.POSITIVE_INFINITY]) });
     context.background(context.client.put('intercepted', 'v'));
   },
+  incident: context => context.cluster.incident(pick(context, INCIDENT_NAMES)),
   heal: ({ cluster }) => cluster.heal(),
   healAll: ({ cluster }) => cluster.healAll(),
   diskFaults: context =>

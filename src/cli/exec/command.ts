@@ -8,12 +8,10 @@
  * temporary data. On Windows, the system terminates the command.
  */
 
-import { randomUUID } from 'node:crypto';
 import { invalidOption } from '../../base/start-error.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
 import { Workspace } from '../../host/workspace/workspace.js';
-import type { LabServer } from '../../lab/server.js';
 import { watchPackageManager } from '../../runtime/package-manager.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
@@ -29,6 +27,7 @@ import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
 import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
+import { environmentFor } from './environment.js';
 
 /** The flags that `start` does not have. */
 const ownFlags = {
@@ -37,7 +36,7 @@ const ownFlags = {
 } as const satisfies FlagTable;
 
 /** For the help only: these flags of `start` have other defaults or effects here. */
-const commonFlags = {
+export const commonFlags = {
   members: { kind: 'integer', default: 3, help: 'number of members' },
   'data-dir': { kind: 'text', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
   port: { kind: 'integer', help: 'port of the first member (default: free ports for all)' },
@@ -106,27 +105,6 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
     run(command, rest, { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment }, workspace, print);
   if (seed === undefined) return await runCommand(cluster.endpoints);
   return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);
-}
-
-/** Returns this process's environment with the cluster's variables set and those of any other cluster removed. */
-function environmentFor(cluster: Cluster, urls: readonly string[], lab: LabServer | undefined): NodeJS.ProcessEnv {
-  const endpoints = urls.join(',');
-  const { ca, cert, key } = cluster.tls?.files ?? {};
-  return {
-    ...process.env,
-    KVORUM_ENDPOINTS: endpoints,
-    KVORUM_LAB: lab?.variable,
-    ETCDCTL_ENDPOINTS: endpoints,
-    ETCDCTL_API: '3',
-    ETCDCTL_CACERT: ca,
-    ETCDCTL_CERT: cert,
-    ETCDCTL_KEY: key,
-    ETCDCTL_USER: undefined,
-    ETCDCTL_PASSWORD: undefined,
-    // Go's test cache misses the variables that TestMain reads, but always compares this one, whose unknown settings Go
-    // ignores. -count=1 in GOFLAGS would hide those of `go env -w`, and break a Makefile's `go build $(GOFLAGS)`.
-    GODEBUG: [process.env.GODEBUG, `kvorumrun=${randomUUID()}`].filter(Boolean).join(','),
-  };
 }
 
 /** Runs the command and returns its exit code, or 128 plus the signal number, as shells do. */

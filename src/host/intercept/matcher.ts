@@ -34,9 +34,16 @@ function copyBytes(text: string | Uint8Array): Uint8Array {
 }
 
 /** Two ranges share a key if both contain the greater of their first keys. */
-function overlaps(left: KeyRange, right: KeyRange): boolean {
+export function overlaps(left: KeyRange, right: KeyRange): boolean {
   const first = compareBytes(left.key, right.key) > 0 ? left.key : right.key;
   return endsAfter(left, first) && endsAfter(right, first);
+}
+
+/** Returns whether `outer` has every key of `inner`. */
+export function covers(outer: KeyRange, inner: KeyRange): boolean {
+  if (compareBytes(outer.key, inner.key) > 0) return false;
+  if (inner.rangeEnd.length === 0 || isOpenEnded(outer.rangeEnd)) return endsAfter(outer, inner.key);
+  return !isOpenEnded(inner.rangeEnd) && compareBytes(outer.rangeEnd, inner.rangeEnd) >= 0;
 }
 
 function endsAfter({ key, rangeEnd }: KeyRange, other: Uint8Array): boolean {

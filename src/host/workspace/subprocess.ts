@@ -1,5 +1,5 @@
 /** A program that a workspace runs: its output, its exit, and how it is stopped. */
-import type { ChildProcess } from 'node:child_process';
+import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
@@ -25,6 +25,8 @@ export interface RunOptions {
    * @default true
    */
   readonly hasOwnSession?: boolean;
+  /** Replaces Node's `spawn`. */
+  readonly spawn?: (program: string, args: readonly string[], options: SpawnOptions) => ChildProcess;
 }
 
 export interface Exit {
@@ -93,6 +95,11 @@ export class Subprocess {
     return this.#child.pid;
   }
 
+  /** The last lines of its output so far that are not empty. */
+  get lastLines(): string[] {
+    return [...this.#lastLines];
+  }
+
   /** Resolves with the next line of output that matches. Rejects with the last line if the program exits first. */
   waitForLine(pattern: RegExp): Promise<string> {
     return new Promise((resolve, reject) => {
@@ -134,8 +141,9 @@ export class Subprocess {
   }
 }
 
-function spawnWithOutput([program, ...args]: Command, { env, cwd, logFile }: RunOptions, detached: boolean) {
-  const { spawn } = loadBuiltIn<typeof import('node:child_process')>('node:child_process');
+function spawnWithOutput([program, ...args]: Command, options: RunOptions, detached: boolean) {
+  const { env, cwd, logFile } = options;
+  const spawn = options.spawn ?? loadBuiltIn<typeof import('node:child_process')>('node:child_process').spawn;
   const output = logFile === undefined ? 'pipe' : openEmptyLog(logFile);
   try {
     return spawn(program, args, { env, cwd, stdio: ['pipe', output, output], detached, windowsHide: true });

@@ -1,0 +1,34 @@
+/** The drill's own reads and writes, which are not part of the program's activity. */
+import { escapeBytes } from '../../base/escape.js';
+import { type EtcdClient, EtcdError } from '../../client/client.js';
+import { readRevision } from '../../host/cluster/incidents/losses.js';
+import { realClock } from '../../runtime/real-clock.js';
+import type { Activity } from './activity.js';
+
+/** The age of the backup. The program must not reach its old revision again before it can notice the restore. */
+const BACKUP_AGE_REVISIONS = 1_000;
+const FILLER_KEY = 'kvorum-incident/backup';
+
+/** Reads the revision and the program's leased keys into `activity`. Returns false if an election has prevented that. */
+export async function sampleStore(client: EtcdClient, activity: Activity): Promise<boolean> {
+  const atMs = realClock.nowMs();
+  const readKeys = async (lease: bigint) => {
+    const { keyBytes = [], grantedTtlSeconds = 0 } = (await client.leaseTimeToLive(lease, { keys: true })) ?? {};
+    return keyBytes.map(key => ({ name: escapeBytes(key), lease, ttlMs: 1_000 * grantedTtlSeconds }));
+  };
+  try {
+    const revision = await readRevision(client);
+    const leases = (await client.leases()).filter(id => activity.leases.has(id));
+    activity.onSample({ atMs, revision, keys: (await Promise.all(leases.map(readKeys))).flat() });
+    return true;
+  } catch (error) {
+    if (error instanceof EtcdError) return false;
+    throw error;
+  }
+}
+
+/** Raises the revision, as the other clients of a production cluster do after a backup. */
+export async function ageBackup(client: EtcdClient): Promise<void> {
+  await Promise.all(Array.from({ length: BACKUP_AGE_REVISIONS - 1 }, () => client.put(FILLER_KEY, '')));
+  await client.delete(FILLER_KEY);
+}

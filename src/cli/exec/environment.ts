@@ -1,0 +1,29 @@
+/** The variables in which the commands of `exec` and `drill` find their cluster. */
+import { randomUUID } from 'node:crypto';
+import type { Cluster } from '../../host/cluster/cluster.js';
+import type { LabServer } from '../../lab/server.js';
+
+/** Returns this process's environment with the cluster's variables set and those of any other cluster removed. */
+export function environmentFor(
+  cluster: Cluster,
+  urls: readonly string[],
+  lab: LabServer | undefined,
+): NodeJS.ProcessEnv {
+  const endpoints = urls.join(',');
+  const { ca, cert, key } = cluster.tls?.files ?? {};
+  return {
+    ...process.env,
+    KVORUM_ENDPOINTS: endpoints,
+    KVORUM_LAB: lab?.variable,
+    ETCDCTL_ENDPOINTS: endpoints,
+    ETCDCTL_API: '3',
+    ETCDCTL_CACERT: ca,
+    ETCDCTL_CERT: cert,
+    ETCDCTL_KEY: key,
+    ETCDCTL_USER: undefined,
+    ETCDCTL_PASSWORD: undefined,
+    // Go's test cache misses the variables that TestMain reads, but always compares this one, whose unknown settings Go
+    // ignores. -count=1 in GOFLAGS would hide those of `go env -w`, and break a Makefile's `go build $(GOFLAGS)`.
+    GODEBUG: [process.env.GODEBUG, `kvorumrun=${randomUUID()}`].filter(Boolean).join(','),
+  };
+}

@@ -1,0 +1,82 @@
+/** Drills of real services: each incident finds its typical bug, and does not blame the corrected service. */
+import assert from 'node:assert/strict';
+import { copyFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { INCIDENT_NAMES, type IncidentName } from '../../../src/base/incidents.js';
+import type { TrialResult } from '../../../src/cli/drill/report.js';
+import { shellQuote } from '../../../src/host/data/files.js';
+import { readOutput, runKvorum } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { packageRoot } from '../../support/package-root.js';
+import { createGoModule, requirePeer } from '../../support/peers.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
+
+const script = (name: string): string[] => [process.execPath, join(import.meta.dirname, name)];
+const WITH_USERS = ['--bcrypt-cost=4', '--setup', script('enable-auth.js').map(shellQuote).join(' ')];
+/** A drill mostly waits. */
+const CONCURRENT = { concurrency: 5 };
+
+type Reasons = Readonly<Record<IncidentName, RegExp>>;
+
+const GATEWAY_REASONS: Reasons = {
+  restart: /config\/ ended, and was not created again/,
+  'lose-leases': /services\/api\/\w+ was not registered again/,
+  'compact-watches': /config\/ skipped to revision/,
+  'expire-tokens': /failed with an invalid token/,
+  'lose-quorum': /config\/ ended, and was not created again/,
+  'isolate-member': /config\/ did not move from the isolated member/,
+  'silent-connections': /config\/ did not move to a new connection/,
+  'restore-backup': /config\/ resumed at revision/,
+};
+const GO_REASONS: Reasons = {
+  ...GATEWAY_REASONS,
+  restart: /services\/api\/\w+ was not re/,
+  'compact-watches': /config\/ was canceled, and not created again/,
+};
+
+/** Expects a failure with `reason`, or else a recovery. */
+async function expectDrill(name: IncidentName, args: readonly string[], reason?: RegExp): Promise<void> {
+  const flags = ['--json', '--incident', name, ...(reason ? ['--timeout=12s'] : [])];
+  const env = { LOGS_IN: args.includes('--setup') ? '1' : undefined };
+  const { code, stdout, stderr } = await runKvorum(['drill', ...flags, ...args], {
+    env,
+    timeoutMs: SLOW_STEP_TIMEOUT_MS,
+  });
+  assert.notEqual(stdout, '', stderr);
+  const [{ verdict, reasons, watches, keys }] = JSON.parse(stdout).incidents as [TrialResult];
+  assert.deepEqual([code, verdict], reason ? [1, 'failed'] : [0, 'recovered'], stdout);
+  if (reason) assert.match(reasons.join('\n'), reason);
+  else assert.deepEqual([watches, keys.length], [['config/*'], 1]);
+}
+
+async function testService(t: TestContext, args: readonly string[], reasons?: Reasons): Promise<void> {
+  // The longest incidents first.
+  const tests = INCIDENT_NAMES.toReversed().flatMap(name => {
+    const all = name === 'expire-tokens' ? [...WITH_USERS, ...args] : args;
+    return [
+      t.test(`${name}: the correct service recovers`, () => expectDrill(name, all)),
+      reasons && t.test(`${name}: the typical bug fails`, () => expectDrill(name, [...all, name], reasons[name])),
+    ];
+  });
+  await Promise.all(tests);
+}
+
+test('drills of a service on the JSON gateway', CONCURRENT, t =>
+  testService(t, ['--watch-progress-notify-interval=1s', '--', ...script('gateway-service.js')], GATEWAY_REASONS),
+);
+
+test("drills of a service on Go's client", CONCURRENT, async t => {
+  if (requirePeer(t, 'go') === undefined) return;
+  const cwd = temporaryDirectory(t);
+  createGoModule(cwd);
+  copyFileSync(join(packageRoot, 'test', 'cli', 'drill', 'service.go'), join(cwd, 'main.go'));
+  for (const args of [['vet'], ['build', '-ldflags=-s -w', '-o', 'service']])
+    await readOutput('go', [...args, '.'], { cwd, timeoutMs: SLOW_STEP_TIMEOUT_MS });
+  await testService(t, ['--', join(cwd, 'service')], GO_REASONS);
+});
+
+test("drills of the example on kvorum's client, with TLS and users", CONCURRENT, t => {
+  const service = join(packageRoot, 'examples', 'registry', 'service.js');
+  return testService(t, ['--tls', ...WITH_USERS, '--', process.execPath, service, 'root', 'secret']);
+});

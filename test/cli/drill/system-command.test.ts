@@ -1,0 +1,99 @@
+/** `kvorum drill` as a command: its output, flags, errors and cleanup. */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { drillCommand } from '../../../src/cli/drill/command.js';
+import type { TrialResult } from '../../../src/cli/drill/report.js';
+import { shellQuote } from '../../../src/host/data/files.js';
+import { KVORUM, runKvorum, startKvorum } from '../../support/command.js';
+import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
+import { needsPosix, temporaryDirectoryVariables } from '../../support/platform.js';
+import { eventually } from '../../support/wait.js';
+
+const SERVICE = ['--', process.execPath, join(import.meta.dirname, 'gateway-service.js')];
+const node = (...args: string[]): string => [process.execPath, ...args].map(shellQuote).join(' ');
+
+async function drill(...args: string[]): Promise<TrialResult & { readonly code: number | null }> {
+  const { code, stdout, stderr } = await runKvorum(['drill', '--json', ...args]);
+  assert.equal(stderr, '');
+  return { code, ...JSON.parse(stdout).incidents[0] };
+}
+
+describe('kvorum drill', { concurrency: 3 }, () => {
+  test('reports a failure with its requests, output, remedy and command', async () => {
+    const flags = ['--incident=expire-tokens', '--incident', 'restart', '--timeout=3s'];
+    const { code, stdout } = await runKvorum(['drill', ...flags, ...SERVICE, 'restart']);
+    assert.equal(code, 1);
+    assert.match(stdout, /^expire-tokens {7}not applicable: the program does not log in\nrestart {13}FAILED {2}\w/);
+    assert.match(stdout, /Last requests:\n.* Watch config\/\*.*Last output:\n.*Usual remedy:\n/s);
+    assert.match(stdout, /^ +kvorum drill --incident restart \S*--timeout=3s\S* -- .* restart$/m);
+  });
+
+  test('runs --check after the recovery, with the members that have a quorum', async () => {
+    const check = node('-e', "console.log(process.env.KVORUM_ENDPOINTS.split(',').length);process.exitCode=3");
+    const { code, verdict, reasons, checkOutput } = await drill(
+      '--incident=isolate-member',
+      '--check',
+      check,
+      ...SERVICE,
+    );
+    assert.deepEqual([code, verdict, reasons, checkOutput], [1, 'failed', ['--check exited with code 3'], ['2']]);
+  });
+
+  test('keeps the data of --setup in the backup', async () => {
+    const check = node(KVORUM, 'put', 'seed', '--ignore-value');
+    const { code, verdict } = await drill(
+      '--incident=restore-backup',
+      '--setup',
+      node(KVORUM, 'put', 'seed', 'v'),
+      '--check',
+      check,
+      ...SERVICE,
+    );
+    assert.deepEqual([code, verdict], [0, 'recovered']);
+  });
+
+  test('reports a program that exits in an incident, without failing', async () => {
+    const { code, verdict } = await drill('--incident=compact-watches', '--', process.execPath, KVORUM, 'watch', 'k');
+    assert.deepEqual([code, verdict], [0, 'exited']);
+  });
+
+  test('reports an incident that one member cannot have as not applicable', async () => {
+    const { code, verdict } = await drill('--incident=lose-quorum', '--members=1', ...SERVICE);
+    assert.deepEqual([code, verdict], [0, 'not-applicable']);
+  });
+
+  for (const [title, args, message] of [
+    ['never connects', ['--', process.execPath, '-p', '"\\x07bell"'], /did not connect.*KVORUM_ENDPOINTS.*\\abell/s],
+    ['exits before the incident', ['--', process.execPath, KVORUM, 'get', 'k'], /before the incident/],
+    ['has a failing setup', ['--setup', 'exit 4', ...SERVICE], /--setup exited with code 4/],
+  ] as const) {
+    test(`fails without a verdict if the program ${title}`, async () => {
+      const { code, stdout, stderr } = await runKvorum(['drill', ...args]);
+      assert.deepEqual([code, stdout], [1, '']);
+      assert.match(stderr, message);
+    });
+  }
+
+  test('rejects invalid flags, and the flags of exec that would falsify it', async () => {
+    const print = { out: assert.fail, error: assert.fail };
+    for (const flag of ['--incident=x', '--timeout=0', '--data-dir=d', '--chaos', '--kubernetes']) {
+      await assert.rejects(drillCommand([flag, ...SERVICE], print), { code: 'KVORUM_INVALID_OPTION' });
+    }
+    await assert.rejects(drillCommand([], print), { code: 'KVORUM_INVALID_OPTION' });
+  });
+
+  test('leaves no process or file after Ctrl-C', needsPosix('sends SIGINT'), async t => {
+    const temporary = temporaryDirectory(t);
+    const pidFile = join(temporaryDirectory(t), 'pid');
+    writeFileSync(pidFile, '');
+    const args = ['drill', '--', 'sh', '-c', 'echo $$ >"$0"; exec sleep 600', pidFile];
+    const running = startKvorum(t, args, { env: temporaryDirectoryVariables(temporary) });
+    const pid = await eventually(() => Number(readFileSync(pidFile, 'utf8')));
+    assert.notDeepEqual(listTemporaryFiles(temporary), []);
+    assert.equal((await running.stop('SIGINT')).code, 130);
+    assert.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
+    assert.deepEqual(listTemporaryFiles(temporary), []);
+  });
+});
