@@ -83,6 +83,18 @@ func TestRegisterRecognizesItsOwnWriteAfterALostResponse(t *testing.T) {
 	}
 }
 
+func TestANameIsFreeAfterItsLeaseWasLost(t *testing.T) {
+	t.Parallel()
+	c := kvorumtest.New(t)
+	client := connect(t, c.Endpoints...)
+	register(t, client, "api", "10.0.0.1")
+
+	c.Incident("lose-leases")
+
+	register(t, client, "api", "10.0.0.2")
+	wantAddress(t, client, "api", "10.0.0.2")
+}
+
 func connect(t *testing.T, endpoints ...string) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints})

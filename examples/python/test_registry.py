@@ -53,3 +53,13 @@ def test_register_recognizes_its_write_after_a_lost_response(cluster: Cluster) -
     assert cluster.lab("GET", "rules")["rules"] == []
     with pytest.raises(NameTakenError):
         registry.register("api", "10.0.0.2")
+
+
+def test_a_name_is_free_after_its_lease_was_lost(cluster: Cluster) -> None:
+    registry = Registry(cluster.endpoints)
+    registry.register("api", "10.0.0.1")
+
+    assert cluster.incident("lose-leases")["leases"] == 1
+
+    registry.register("api", "10.0.0.2")
+    assert registry.lookup("api") == "10.0.0.2"

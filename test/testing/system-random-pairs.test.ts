@@ -191,7 +191,7 @@ test('after any sequence of operations, a reset fixture equals a new cluster', {
   const fresh = await startCluster(OPTIONS);
   await setup({ cluster: fresh, client: fresh.client() });
   const expected = await observe(fresh).finally(() => fresh.close());
-  // In the integration tier, every operation begins a sequence. SEEDS=1-1000 covers every ordered pair.
+  // In the integration tier, every operation begins a sequence. SEEDS=1-1024 covers every ordered pair.
   const all = seeds(3, 3 + NAMES.length);
   const count = Math.min(FIXTURES_MAX, Math.ceil(all.length / 10));
   const fixtures = Array.from({ length: count }, (_, fixture) => {

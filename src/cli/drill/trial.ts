@@ -23,6 +23,7 @@ import { platform } from '../../runtime/platform.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import { spawnUserCommand } from '../../runtime/user-command.js';
+import { EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from '../exec/command.js';
 import { environmentFor } from '../exec/environment.js';
 import { Activity } from './activity.js';
 import { type Baseline, explainNotApplicable, findBaseline, STEADY_MS } from './baseline.js';
@@ -138,7 +139,7 @@ class Trial {
     const baseline = await this.#sampleUntil(nowMs => {
       const isConnected = this.#activity.firstSuccessMs !== undefined;
       if (this.#exit !== undefined || (!isConnected && nowMs >= deadlineMs)) {
-        throw commandFailed(this.#explainFailedStart(limitMs), program.lastLines);
+        throw commandFailed(this.#explainFailedStart(program, limitMs), program.lastLines);
       }
       this.#showProgress(`waiting for the program to ${isConnected ? 'become steady' : 'connect'}`);
       return findBaseline(this.#activity, nowMs, timeoutMs, ignoredKeys);
@@ -147,7 +148,7 @@ class Trial {
     return baseline;
   }
 
-  #explainFailedStart(limitMs: number): string {
+  #explainFailedStart({ pid }: Subprocess, limitMs: number): string {
     const [program] = this.#drill.command;
     const ending = this.#exit?.description;
     if (this.#activity.firstSuccessMs !== undefined) {
@@ -156,6 +157,10 @@ class Trial {
     const error = [...this.#activity.seconds.values()].at(-1)?.lastError;
     if (error !== undefined)
       return `every request of ${program} failed (${error}); create its users and data with --setup`;
+    const code = this.#exit?.code;
+    if (pid === undefined || code === EXIT_NOT_FOUND || code === EXIT_NOT_EXECUTABLE) {
+      return `cannot run ${program}: it ${ending}; check its path and its permissions`;
+    }
     const when = ending === undefined ? `within ${limitMs / 1_000} s` : `and ${ending}`;
     return `${program} did not connect ${when}; ${ENDPOINTS_ADVICE}`;
   }

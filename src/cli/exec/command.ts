@@ -67,8 +67,8 @@ const help: HelpText = {
 const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGBREAK'] as const;
 
 /** The exit codes of a shell for a command that does not exist, and for one that cannot be executed. */
-const EXIT_NOT_FOUND = 127;
-const EXIT_NOT_EXECUTABLE = 126;
+export const EXIT_NOT_FOUND = 127;
+export const EXIT_NOT_EXECUTABLE = 126;
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
 export async function execCommand(args: readonly string[], print: Printer): Promise<number> {

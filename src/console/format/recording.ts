@@ -44,10 +44,16 @@ export interface Expiry {
   readonly leases: number;
 }
 
-export type RecordedEvent = RecordedAction | Write | NewLeader | Expiry;
+interface IncidentEffects {
+  readonly kind: 'incident';
+  readonly at: number;
+  readonly summary: string;
+}
 
-export const isOutcome = (event: RecordedEvent): event is NewLeader | Expiry =>
-  event.kind === 'leader' || event.kind === 'expired';
+type Outcome = NewLeader | Expiry | IncidentEffects;
+export type RecordedEvent = RecordedAction | Write | Outcome;
+
+export const isOutcome = (event: RecordedEvent): event is Outcome => event.kind !== 'action' && event.kind !== 'write';
 
 /** Appends an event. Outcomes that occur before the first action are not recorded. */
 export function appendEvent(recording: readonly RecordedEvent[], event: RecordedEvent): readonly RecordedEvent[] {
@@ -75,7 +81,8 @@ export function formatEventLine(language: Language, event: RecordedAction | Writ
 }
 
 /** Describes an outcome, such as `m2 leads term 3, 1.3 s later`. */
-export function describeOutcome(recording: readonly RecordedEvent[], event: NewLeader | Expiry): string {
+export function describeOutcome(recording: readonly RecordedEvent[], event: Outcome): string {
+  if (event.kind === 'incident') return event.summary;
   if (event.kind === 'expired') return `${plural(event.leases, 'lease')} expired`;
   const cause = findCause(recording, event);
   const later = cause === undefined ? '' : `, ${((event.at - cause.at) / 1000).toFixed(1)} s later`;

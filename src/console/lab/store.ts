@@ -97,7 +97,7 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
       votes.value = votes.value.filter(other => other !== vote);
     }, VOTE_ANIMATION_MS);
   },
-  lab({ phase, id, at = Date.now(), verb: action, body, expired, expiredCount, member, rule }: ActionEvent) {
+  lab({ phase, id, at = Date.now(), verb: action, body, expired, expiredCount, member, rule, summary }: ActionEvent) {
     if (phase === 'begun') {
       const { leader = null, members = [] } = state.value ?? {};
       record({ kind: 'action', id, at, action, body, leader, members: members.map(({ name }) => name) });
@@ -114,6 +114,7 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
     if (phase === 'done' && rule !== undefined) {
       recording.value = recording.value.map(event => (event === begun ? { ...event, rule } : event));
     }
+    if (summary !== undefined) record({ kind: 'incident', at, summary });
     if (expired !== undefined) record({ kind: 'expired', at, leases: expiredCount ?? expired.length });
   },
   writes(sample) {

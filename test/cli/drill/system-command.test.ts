@@ -66,6 +66,7 @@ describe('kvorum drill', { concurrency: 3 }, () => {
 
   for (const [title, args, message] of [
     ['never connects', ['--', process.execPath, '-p', '"\\x07bell"'], /did not connect.*KVORUM_ENDPOINTS.*\\abell/s],
+    ['does not exist', ['--', 'no-such-program'], /cannot run no-such-program/],
     ['exits before the incident', ['--', process.execPath, KVORUM, 'get', 'k'], /before the incident/],
     ['has a failing setup', ['--setup', 'exit 4', ...SERVICE], /--setup exited with code 4/],
   ] as const) {

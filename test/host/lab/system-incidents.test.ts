@@ -84,11 +84,11 @@ test('compact-watches fails every kind of watch, and one from the compact revisi
 });
 
 for (const kind of ['simple', 'jwt']) {
-  test(`expire-tokens invalidates a ${kind} token on every member, and no lease`, async t => {
+  test(`expire-tokens invalidates a ${kind} token on every member, and a restart only a simple one`, async t => {
     const secret = join(temporaryDirectory(t), 'secret');
     writeFileSync(secret, 'x'.repeat(32));
     const authToken = kind === 'jwt' ? `jwt,sign-method=HS256,priv-key=${secret}` : kind;
-    const cluster = await startTestCluster(t, { authToken, bcryptCost: 4 });
+    const cluster = await startTestCluster(t, { electionTimeoutMs: 5_000, authToken, bcryptCost: 4 });
     const client = cluster.client();
     const { id } = await client.leaseGrant({ ttlSeconds: 200 });
     await client.user.add('root', 'secret');
@@ -106,8 +106,11 @@ for (const kind of ['simple', 'jwt']) {
     assert.deepEqual(await readWith(token), [200, 200, 200]);
     assert.equal((await cluster.incident('expire-tokens')).tokens, 1);
     assert.deepEqual(await readWith(token), [401, 401, 401]);
-    assert.deepEqual(await readWith(await client.auth.authenticate('root', 'secret')), [200, 200, 200]);
+    const renewed = await client.auth.authenticate('root', 'secret');
+    assert.deepEqual(await readWith(renewed), [200, 200, 200]);
     assert.deepEqual(await client.leases(), [id]);
+    await cluster.incident('restart', BRIEF);
+    assert.deepEqual(await readWith(renewed), new Array(3).fill(kind === 'jwt' ? 200 : 401));
   });
 }
 

@@ -12,8 +12,9 @@ import { Scalar } from '../../../transport/metric-cells.js';
 import { checkOptionsArgument, invalidArgument, MEMBER, nullableRules } from '../../arguments.js';
 import { SerialQueue } from '../serial-queue.js';
 import { type Effects, type IncidentContext, type IncidentTarget, impossible } from './context.js';
-import { compactWatches, expireTokens, loseLeases, readRevision, restoreBackup } from './losses.js';
+import { compactWatches, loseLeases, readRevision, restoreBackup } from './losses.js';
 import { isolateMember, loseQuorum, restart, silenceConnections } from './outages.js';
+import { expireTokens } from './tokens.js';
 import type { IncidentName, IncidentOptions, IncidentResult } from './types.js';
 
 const STEPS: Readonly<Record<IncidentName, (context: IncidentContext) => Promise<Effects>>> = {

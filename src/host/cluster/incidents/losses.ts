@@ -1,4 +1,4 @@
-/** The incidents in which the cluster loses leases, tokens, history or data. */
+/** The incidents in which the cluster loses leases, history or data. */
 import { randomUUID } from 'node:crypto';
 import { plural } from '../../../base/prose.js';
 import { StartError } from '../../../base/start-error.js';
@@ -18,11 +18,6 @@ export async function loseLeases({ client, controls }: IncidentContext): Promise
   await revokeLeases(client, ids);
   await controls.requests.catchUp();
   return { leases: ids.length, summary: `expired ${plural(ids.length, 'lease')}` };
-}
-
-export async function expireTokens(context: IncidentContext): Promise<Effects> {
-  const tokens = context.tokens?.expireAll() ?? (await expireSimpleTokens(context));
-  return { tokens, summary: `expired ${plural(tokens, 'token')}` };
 }
 
 /**
@@ -50,19 +45,16 @@ export function compactWatches({ client, controls, interceptor }: IncidentContex
 
 /** The restore of a checkpoint cancels watches, so it happens after the restart, before any client is served again. */
 export async function restoreBackup(context: IncidentContext): Promise<Effects> {
-  const { client, interceptor } = context;
+  const { client } = context;
   const checkpoint = findCheckpoint(context);
-  return await interceptor.whileSuspended(async () => {
-    const restarted = await restart(context);
+  return await restart(context, async restarted => {
     const [from, leasesBefore] = await Promise.all([readRevision(client), client.leases()]);
     await (checkpoint?.restore() ?? restoreInitialKeys(context));
-    // A backup has no simple tokens. JWTs outlast a restore.
-    const tokens = await expireSimpleTokens(context);
     const to = await readRevision(client);
     const remaining = new Set(await client.leases());
     const leases = leasesBefore.filter(id => !remaining.has(id)).length;
     const summary = `went back from revision ${from} to ${to}, lost ${plural(leases, 'lease')}, and ${restarted.summary}`;
-    return { ...restarted, leases, tokens, lostRevisions: from - to, summary };
+    return { ...restarted, leases, lostRevisions: from - to, summary };
   });
 }
 
@@ -106,15 +98,4 @@ async function revokeLeases(client: EtcdClient, ids: readonly bigint[]): Promise
   for (let at = 0; at < ids.length; at += REVOCATIONS_IN_FLIGHT) {
     await Promise.all(ids.slice(at, at + REVOCATIONS_IN_FLIGHT).map(revoke));
   }
-}
-
-/** Returns the number of the tokens. Each member has its own copy of them. */
-async function expireSimpleTokens({ controls: { requests }, members }: IncidentContext): Promise<number> {
-  const request = { expire_tokens: true };
-  const counts = [0];
-  const reached = await requests.catchUp(async member =>
-    counts.push((await requests.send(member, request)).expired_tokens),
-  );
-  for (const member of members) if (!reached.includes(member)) requests.post(member, request);
-  return Math.max(...counts);
 }

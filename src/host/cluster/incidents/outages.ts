@@ -7,6 +7,7 @@ import { poll } from '../../../runtime/retry.js';
 import { RETRY_MS } from '../lab-requests.js';
 import type { MemberSupervisor } from '../supervisor.js';
 import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
+import { expireSimpleTokens } from './tokens.js';
 
 const RESTART_MS = 1_000;
 /** Above etcd's request timeout of 7 s, and the usual TTLs of registrations. */
@@ -14,16 +15,26 @@ const NO_QUORUM_MS = 20_000;
 /** A leader steps down within two election timeouts, and ends the streams that require one after three more. */
 const NO_QUORUM_ELECTION_TIMEOUTS = 6;
 
-export async function restart(context: IncidentContext): Promise<Effects> {
+/** `beforeServing` runs when the members are back and no client is served yet, and returns the complete effects. */
+export async function restart(
+  context: IncidentContext,
+  beforeServing = async (restarted: Effects) => restarted,
+): Promise<Effects> {
   const { interceptor, durationMs = RESTART_MS } = context;
   const running = context.members.filter(({ running, removed }) => running && !removed);
   const watches = countWatches(interceptor.streams);
   await Promise.all(running.map(member => member.kill()));
   await waitUnlessHealed(context, durationMs);
-  await Promise.all(running.map(member => member.start()));
-  await waitForQuorum(context);
-  const members = running.map(({ name }) => name);
-  return { members, watches, summary: `restarted ${formatList(members)}, which had ${formatWatches(watches)}` };
+  return await interceptor.whileSuspended(async () => {
+    await Promise.all(running.map(member => member.start()));
+    await waitForQuorum(context);
+    const members = running.map(({ name }) => name);
+    const summary = `restarted ${formatList(members)}, which had ${formatWatches(watches)}`;
+    const effects = await beforeServing({ members, watches, summary });
+    // etcd keeps simple tokens only in memory. Here, the replay of the log or a checkpoint can bring them back.
+    await expireSimpleTokens(context);
+    return effects;
+  });
 }
 
 export async function loseQuorum(context: IncidentContext): Promise<Effects> {

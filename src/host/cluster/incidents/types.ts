@@ -39,7 +39,7 @@ export interface IncidentResult {
   readonly watches: number;
   /** Number of leases that were lost. */
   readonly leases: number;
-  /** Number of auth tokens that have expired. */
+  /** Number of auth tokens that `expire-tokens` has invalidated. */
   readonly tokens: number;
   /** Number of connections that have become silent. */
   readonly connections: number;

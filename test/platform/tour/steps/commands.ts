@@ -1,7 +1,7 @@
 /** Steps for the commands `kvorum` and `kvorum-etcd`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -46,6 +46,18 @@ export const COMMAND_STEPS = {
     const { server, endpoints } = await startServer(['--data-dir', 'with keys', '--initial-keys', 'keys.yaml']);
     assert.equal(await get(endpoints[0], 'greeting'), Buffer.from('héllo').toString('latin1'));
     await server.stop();
+  },
+
+  /** The setup runs in the system's shell, and the service behind a script. */
+  async drill() {
+    writeFileSync(
+      'service.mjs',
+      `import { connect } from 'kvorum/client';
+      await connect({ endpoints: process.env.KVORUM_ENDPOINTS.split(',') }).mirror({ prefix: 'config/' });`,
+    );
+    const flags = ['--members', '1', '--incident', 'compact-watches', '--setup', 'echo done> setup.txt'];
+    assert.match(await kvorum(['drill', ...flags, '--', ...wrapScript('service.mjs')]), /^compact-watches +recovered/m);
+    assert.match(readFileSync('setup.txt', 'utf8'), /done/);
   },
 
   /** On Windows, npm is a batch file. */

@@ -83,6 +83,17 @@ class RegistryTest {
     }
   }
 
+  @Test
+  void nameIsFreeAfterItsLeaseWasLost() throws Exception {
+    try (Registry registry = connect(cluster.endpoints())) {
+      assertTrue(registry.register("api", "10.0.0.1"));
+
+      cluster.incident("lose-leases");
+
+      assertTrue(registry.register("api", "10.0.0.2"));
+    }
+  }
+
   private static Registry connect(List<URI> endpoints) {
     return new Registry(endpoints, Duration.ofMinutes(1));
   }
