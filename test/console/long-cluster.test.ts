@@ -1,6 +1,7 @@
 /** The Cluster view in a real browser against a real cluster: status, actions and their recording, and the headline. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { connect } from '../../src/client/index.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
 import { openLab } from '../../src/lab/server.js';
 import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
@@ -153,4 +154,23 @@ test('the console counts leases and watches beyond one page, and its headline re
   }, /database space exceeded/);
   await waitForHeadline('unavailable', /^Writes are rejected: the NOSPACE alarm is active/);
   await page.getByText('Release checkpoint c1, then run kvorum reclaim to free space.').waitFor();
+});
+
+test('the console causes an incident, and shows its silent connections until the heal', async t => {
+  const browser = await openBrowser(t);
+  if (browser === undefined) return;
+  await using own = await Cluster.start({ members: 1 });
+  const ownLab = await openLab(own);
+  t.after(() => ownLab.close());
+  using client = connect({ endpoints: own.endpoints });
+  await client.get('k');
+  const { page } = await openPage(browser, ownLab.url);
+  await page.getByLabel('Incident', { exact: true }).selectOption('silent-connections');
+  await page.getByRole('button', { name: 'Cause an incident' }).click();
+  await page.getByRole('button', { name: 'Cause', exact: true }).click();
+  await page.getByText('silenced 1 connection with 0 watches').waitFor();
+  const fault = page.getByText(/1 connection is silent/).first();
+  await fault.waitFor();
+  await page.getByRole('button', { name: 'Undo all faults' }).first().click();
+  await fault.waitFor({ state: 'detached' });
 });

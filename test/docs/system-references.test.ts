@@ -146,7 +146,7 @@ async function readCliFlags(): Promise<Set<string>> {
     help('exec'),
     help('pool'),
     ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(subcommand => help(subcommand)),
-    ...['compact', 'defrag', 'reclaim', 'stop'].map(subcommand => help(subcommand)),
+    ...['compact', 'defrag', 'reclaim', 'drill', 'stop'].map(subcommand => help(subcommand)),
     help('member'),
     help('snapshot'),
     help('export'),

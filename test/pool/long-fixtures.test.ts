@@ -95,7 +95,7 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
   await project.run(findBlock('sh', 'fixture pytest'));
   await project.run('mypy --strict .');
   await project.write('test_first.py', findBlock('python', 'def test_'));
-  assert.match(await project.run('pytest -n 2 -W error'), /\b8 passed/);
+  assert.match(await project.run('pytest -n 2 -W error'), /\b9 passed/);
 
   // As in a project that has its own conftest.py.
   await project.run('mv conftest.py kvorumtest.py');
@@ -116,7 +116,7 @@ test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checksty
   project.env.KVORUM_BIN = join(elsewhere, 'node_modules/kvorum/dist/lib/src/cli/main.js');
   await project.run(findBlock('sh', 'fixture junit').replace('kvorum ', '"$KVORUM_BIN" '));
   await project.write('src/test/java/FirstTest.java', findBlock('java', 'class FirstTest'));
-  assert.match(await project.run('mvn -B checkstyle:check test'), /Tests run: 8, Failures: 0, Errors: 0, Skipped: 0/);
+  assert.match(await project.run('mvn -B checkstyle:check test'), /Tests run: 9, Failures: 0, Errors: 0, Skipped: 0/);
 
   await project.write('src/test/java/Failing.java', FAILING_JAVA);
   const failed = await project.run('mvn -B test -Dtest=Failing', { fails: true });

@@ -125,11 +125,11 @@ function readClusterOptions(texts: FlagTexts, hasTls: boolean) {
   return clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
 }
 
-/** Returns a signal whose reason is the name of the process's signal. After a second one, the watchdog cleans up. */
+/** Returns a signal whose reason is the name of the process's signal. Under npm, one Ctrl-C can arrive twice. */
 function listenForInterruption(): Disposable & { readonly signal: AbortSignal } {
   const controller = new AbortController();
   const stop = (name: NodeJS.Signals): void => controller.abort(name);
-  for (const name of STOP_SIGNALS) process.once(name, stop);
+  for (const name of STOP_SIGNALS) process.on(name, stop);
   const stopWatchingParent = watchPackageManager(() => stop('SIGTERM'));
   return {
     signal: controller.signal,

@@ -9,7 +9,7 @@ import { spawn } from 'node:child_process';
 import type { IncidentName } from '../../base/incidents.js';
 import { StartError } from '../../base/start-error.js';
 import { formatRange, formatTraceRecord } from '../../base/trace-record.js';
-import type { EtcdClient } from '../../client/client.js';
+import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { orAborted } from '../../client/scope.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { readRevision } from '../../host/cluster/incidents/losses.js';
@@ -52,7 +52,7 @@ const CONNECT_TIMEOUT_MS_MIN = 15_000;
 const CHECK_TIMEOUT_MS_MIN = 60_000;
 const REQUESTS_SHOWN = 10;
 const ENDPOINTS_ADVICE =
-  "make it read KVORUM_ENDPOINTS or ETCDCTL_ENDPOINTS, pass them with sh -c 'PROGRAM --etcd $KVORUM_ENDPOINTS', " +
+  "make it read KVORUM_ENDPOINTS or ETCDCTL_ENDPOINTS, pass them with sh -c 'PROGRAM --endpoints $KVORUM_ENDPOINTS', " +
   'or serve its fixed port with --port 2379';
 
 /** Rejects with StartError if the setup fails or the program does not become steady, or with the signal's reason. */
@@ -63,6 +63,10 @@ export async function runTrial(name: IncidentName, drill: Drill): Promise<TrialR
   const lab = drill.wantsLab ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster) : undefined;
   try {
     return await new Trial(name, drill, { workspace, cluster, lab }).run();
+  } catch (cause) {
+    if (!(cause instanceof EtcdError)) throw cause;
+    const message = `the cluster failed during ${name}: ${cause.message}; run with --log-level info to see why`;
+    throw new StartError('KVORUM_COMMAND_FAILED', message, { cause });
   } finally {
     // A program that deregisters at its exit needs a cluster that responds.
     cluster.heal();
@@ -136,7 +140,11 @@ class Trial {
     const { timeoutMs, ignoredKeys } = this.#drill;
     const limitMs = Math.max(timeoutMs, CONNECT_TIMEOUT_MS_MIN);
     const deadlineMs = realClock.nowMs() + limitMs;
+    let previousMs = realClock.nowMs();
     const baseline = await this.#sampleUntil(nowMs => {
+      // A program that has waited for a stalled cluster is not steady.
+      if (nowMs - previousMs > STEADY_MS / 2) this.#activity.changedMs = nowMs;
+      previousMs = nowMs;
       const isConnected = this.#activity.firstSuccessMs !== undefined;
       if (this.#exit !== undefined || (!isConnected && nowMs >= deadlineMs)) {
         throw commandFailed(this.#explainFailedStart(program, limitMs), program.lastLines);

@@ -14,7 +14,7 @@ const COMMANDS: readonly Row[] = [
   ['reclaim', 'free space; its steps are compact, defrag and alarm'],
   ['member', 'list, add, remove, promote, replace and recover members'],
   ['snapshot, migrate', 'save, check and restore snapshots, and migrate to etcd'],
-  ['lab, trace, drill', 'inject faults, print requests, test a service in incidents'],
+  ['lab, trace, drill', 'inject faults, print requests, and drill a service'],
   ['kubernetes', 'install the programs that --kubernetes runs'],
   ['bench, dashboards', 'benchmark a cluster, and show it in Grafana'],
 ];

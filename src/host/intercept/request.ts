@@ -74,6 +74,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
       const { key, rangeEnd, serializable, revision } = range;
       summary.isInternal = readHintField(bytes, HintField.Internal) !== undefined;
       summary.name = findNameOfOwnerRead(range);
+      // The oldest or the previous key is all that a participant in a lock or election needs of its range.
       const readsOneKey = range.limit === 1 && rangeEnd.length > 0 && range.sortTarget !== SortTarget.Create;
       summary.isProbe = range.countOnly || readsOneKey;
       summary.keys = [copyKey('get', key, rangeEnd)];

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	requestTimeout = 2 * time.Second
+	requestTimeout = 5 * time.Second
 	retryDelay     = 300 * time.Millisecond
 )
 

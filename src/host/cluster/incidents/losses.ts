@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { plural } from '../../../base/prose.js';
 import { StartError } from '../../../base/start-error.js';
 import { type EtcdClient, type EtcdError, GrpcCode } from '../../../client/client.js';
+import { EtcdErrorCode, etcdError } from '../../../wire/errors.js';
 import type { Checkpoint } from '../checkpoints.js';
 import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
 import { formatWatches, restart } from './outages.js';
@@ -15,7 +16,7 @@ const REVOCATIONS_IN_FLIGHT = 256;
 /** An expiry is a revocation that the leader proposes. As in etcd, a client learns of it at its next renewal. */
 export async function loseLeases({ client, controls }: IncidentContext): Promise<Effects> {
   const ids = await client.leases();
-  await revokeLeases(client, ids);
+  await controls.requests.withLeader(() => revokeLeases(client, ids));
   await controls.requests.catchUp();
   return { leases: ids.length, summary: `expired ${plural(ids.length, 'lease')}` };
 }
@@ -26,18 +27,17 @@ export async function loseLeases({ client, controls }: IncidentContext): Promise
  */
 export function compactWatches({ client, controls, interceptor }: IncidentContext): Promise<Effects> {
   return interceptor.whileSuspended(async () => {
-    // The lease removes the key if a later step fails.
-    const { id: lease } = await client.leaseGrant({ ttlSeconds: TTL_SECONDS });
     const streams = interceptor.streams.filter(({ watcherCount }) => watcherCount !== undefined);
     const watches = countWatches(streams);
     for (const stream of streams) stream.disconnect();
     const key = `kvorum-incident/${randomUUID()}`;
-    await client.put(key, '', { lease });
-    const { revision } = await client.delete(key);
-    await client.leaseRevoke(lease);
-    // A compaction retains the deletions of its own revision.
-    interceptor.skipRevision(revision);
-    await client.compact(revision);
+    const revision = await controls.requests.withLeader(async () => {
+      const deletedAt = await putAndDelete(client, key);
+      // A compaction retains the deletions of its own revision.
+      interceptor.skipRevision(deletedAt);
+      await client.compact(deletedAt);
+      return deletedAt;
+    });
     await controls.requests.catchUp();
     return { watches, summary: `disconnected ${formatWatches(watches)}, and compacted at revision ${revision}` };
   });
@@ -61,6 +61,18 @@ export async function restoreBackup(context: IncidentContext): Promise<Effects> 
 /** Returns the store's revision, by a linearizable read. */
 export async function readRevision(client: EtcdClient): Promise<number> {
   return (await client.getAll('\0', { countOnly: true })).revision;
+}
+
+/** Returns the revision of the deletion. A lease removes the key if that step fails. */
+async function putAndDelete(client: EtcdClient, key: string): Promise<number> {
+  const { id: lease } = await client.leaseGrant({ ttlSeconds: TTL_SECONDS }).catch((error: EtcdError) => {
+    if (error.message !== etcdError(EtcdErrorCode.NoSpace).message) throw error;
+    throw new StartError('KVORUM_NO_SPACE', 'compact-watches must write, but the store is full; free space first');
+  });
+  await client.put(key, '', { lease });
+  const { revision } = await client.delete(key);
+  await client.leaseRevoke(lease);
+  return revision;
 }
 
 /** Returns the checkpoint to restore; undefined if a temporary cluster has none. Throws StartError. */
