@@ -33,6 +33,7 @@ interface StoredKey {
 
 export interface LeasedKey extends StoredKey {
   readonly sinceMs: number;
+  readonly isRenewed: boolean;
   /** The changes of its lease. Some programs grant a new lease in place of each renewal. */
   readonly regrants: Recurrence | undefined;
 }
@@ -62,6 +63,8 @@ export class Activity implements Observer {
   readonly leases = new Map<bigint, Recurrence | undefined>();
   /** The keys of those leases in the last sample, by name. */
   keys = new Map<string, LeasedKey>();
+  /** The keys that were renewed, and have been deleted since. */
+  readonly releasedKeys: LeasedKey[] = [];
   /** The arrival of the last successful request of each method. */
   readonly succeededMs = new Map<RequestMethod, number>();
   /** The arrival of the last request of each method that had an invalid token. */
@@ -126,8 +129,15 @@ export class Activity implements Observer {
     for (const key of keys) {
       const { sinceMs = atMs, lease = key.lease, regrants } = previous.get(key.name) ?? {};
       this.changedMs = Math.max(this.changedMs, sinceMs);
-      this.keys.set(key.name, { ...key, sinceMs, regrants: lease === key.lease ? regrants : recur(regrants, atMs) });
+      const isRenewed = this.leases.get(key.lease) !== undefined;
+      this.keys.set(key.name, {
+        ...key,
+        sinceMs,
+        isRenewed,
+        regrants: lease === key.lease ? regrants : recur(regrants, atMs),
+      });
     }
+    for (const key of previous.values()) if (key.isRenewed && !this.keys.has(key.name)) this.releasedKeys.push(key);
   }
 
   #count(method: RequestMethod, failure: ErrorStatus | undefined): void {

@@ -23,6 +23,8 @@ export interface Baseline {
 
 /** A program is steady after this time without a new watch or leased key. */
 export const STEADY_MS = 2_000;
+/** A program may replace a watcher or a key once, as after its start. From this number on, they form a series. */
+export const SERIES_LENGTH_MIN = 2;
 /** The wait for a program that has no watch or leased key yet, or that keeps using new ones. */
 const START_MS_MAX = 8_000;
 /** Clients renew a lease after a third of its TTL. */
@@ -71,9 +73,9 @@ export function explainNotApplicable(name: IncidentName, baseline: Baseline, has
   return isPolling || hasCheck ? undefined : 'the program is idle after its start; test it with --check';
 }
 
-/** A program may replace a watcher once, as after its start, but one that does so twice has a habit. */
+/** Returns whether the program closes its watchers in turn. */
 export function areShortLived(watchers: readonly Watcher[]): boolean {
-  return watchers.filter(({ state }) => state === 'closed').length >= 2;
+  return watchers.filter(({ state }) => state === 'closed').length >= SERIES_LENGTH_MIN;
 }
 
 function toExpectedWatch(watched: WatchedRange): ExpectedWatch[] {

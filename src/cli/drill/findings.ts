@@ -4,7 +4,7 @@ import type { IncidentName } from '../../base/incidents.js';
 import { formatRange } from '../../base/trace-record.js';
 import { covers, overlaps } from '../../host/intercept/matcher.js';
 import { type Activity, type LeasedKey, NEVER, secondOf, type WatchedRange, type Watcher } from './activity.js';
-import { areShortLived, type Baseline, type ExpectedWatch } from './baseline.js';
+import { areShortLived, type Baseline, type ExpectedWatch, SERIES_LENGTH_MIN } from './baseline.js';
 
 export interface Evidence {
   readonly name: IncidentName;
@@ -65,6 +65,9 @@ function checkKeys({ baseline, activity, beganMs, endedMs, timeoutMs }: Evidence
     const same = activity.keys.get(name);
     if (same !== undefined && isAlive(same)) return [];
     if (takeFirst(added, key => isAlive(key) && isRenamed(name, key.name))) return [];
+    // A lock that the program takes and releases in turn need not be held at this moment.
+    const released = activity.releasedKeys.filter(key => key.sinceMs >= endedMs && isSameSeries(name, key.name));
+    if (released.length >= SERIES_LENGTH_MIN) return [];
     const failure = same === undefined ? `${name} was not registered again` : `the lease of ${name} was not renewed`;
     return problem(`${failure} within ${timeoutMs / 1_000} s`);
   });
@@ -83,6 +86,14 @@ function checkWatches(evidence: Evidence): Finding[] {
       countWorking({ ...expected, watched }, evidence) >= expected.count;
     if (works(expected.watched)) return name === 'expire-tokens' ? [] : checkContinuity(expected, evidence);
     if (takeFirst(added, other => isRenamed(key, escapeBytes(other.range.key)) && works(other))) return [];
+    const series = [...added].filter(other => isSameSeries(key, escapeBytes(other.range.key)));
+    if (
+      continuesInTurn(
+        series.flatMap(({ watchers }) => watchers),
+        evidence,
+      )
+    )
+      return [];
     const text = `${describeWatch(expected)} ${explainLoss(expected, evidence)}`;
     // `compact-watches` reports a program that ignores a cancellation.
     const isOtherBug = name === 'expire-tokens' && !activity.tokenRejectedMs.has('Watch');
@@ -95,11 +106,12 @@ function isSound({ state, member, isInFuture }: Watcher, { activity }: Evidence)
   return (state === 'open' || state === 'closed') && isInFuture === false && member !== activity.isolatedMember;
 }
 
+function continuesInTurn(watchers: readonly Watcher[], evidence: Evidence): boolean {
+  return areShortLived(watchers.filter(each => each.createdMs >= evidence.endedMs && isSound(each, evidence)));
+}
+
 function isShortNow({ watched, isShort }: ExpectedWatch, evidence: Evidence): boolean {
-  return (
-    isShort ||
-    areShortLived(watched.watchers.filter(each => each.createdMs >= evidence.endedMs && isSound(each, evidence)))
-  );
+  return isShort || continuesInTurn(watched.watchers, evidence);
 }
 
 function countWorking(expected: ExpectedWatch, evidence: Evidence): number {
@@ -194,6 +206,11 @@ function isRenamed(before: string, after: string): boolean {
   const [old, now] = [before, after].map(key => key.split('/')) as [string[], string[]];
   const isSame = (segment: string, at: number): boolean => segment === now[at] || /\d/.test(segment + now[at]);
   return old.length === now.length && old.slice(0, -1).every(isSame);
+}
+
+/** Like {@link isRenamed}, but a last segment that differs must look like an id too. */
+function isSameSeries(before: string, after: string): boolean {
+  return before === after || (/\d[^/]*\/?$/.test(before) && isRenamed(before, after));
 }
 
 /** Removes the first item that matches, and returns whether there was one. */

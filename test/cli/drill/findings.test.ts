@@ -164,6 +164,24 @@ testProgram('a series of short watches', inTurn, [
   ['stops', 'restart', s => s, 'problem'],
 ]);
 
+const jobs =
+  (folder: string): Steps =>
+  s =>
+    s.watch(0, `${folder}/2`).end('closed').watch(0, `${folder}/3`).end('closed');
+testProgram('a watch on one job after another', s => s.watch(0, 'jobs/1'), [
+  ['continues', 'restart', jobs('jobs'), ''],
+  ['stops while others continue', 'restart', jobs('others'), 'problem'],
+]);
+
+function holdBriefly(script: Script, lease: bigint): Script {
+  script.register(lease, `lock/${lease}`).renew(lease).wait(100).keys.clear();
+  return script.wait(100);
+}
+testProgram('a lock', s => s.register(1n, 'lock/1').renew(1n), [
+  ['is taken and released in turn', 'lose-leases', s => holdBriefly(holdBriefly(s, 2n), 3n), ''],
+  ['returns only once', 'lose-leases', s => holdBriefly(s, 2n), 'problem'],
+]);
+
 const registered: Steps = s => s.register(1n).renew(1n);
 testProgram('a registration', registered, [
   ['is renewed', 'restart', s => s.renew(1n), ''],
