@@ -91,6 +91,10 @@ act('revoke', lease=ids[0])
 assert act('advance', seconds=700)['expired'] == [ids[1]]
 assert [item['key'] for item in read('keys')['items']] == ['kept']
 
+requests.post(f'{lab}/v3/lease/grant', json={'TTL': 600})
+assert act('incident', name='lose-leases')['leases'] == 1
+assert read('leases')['leases'] == []
+
 assert act('load', rate=10, seconds=60)['prefix'] == read('state')['load']['prefix']
 act('stop-load')
 assert [item['key'] for item in read('keys')['items']] == ['kept']

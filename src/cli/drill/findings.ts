@@ -87,13 +87,8 @@ function checkWatches(evidence: Evidence): Finding[] {
     if (works(expected.watched)) return name === 'expire-tokens' ? [] : checkContinuity(expected, evidence);
     if (takeFirst(added, other => isRenamed(key, escapeBytes(other.range.key)) && works(other))) return [];
     const series = [...added].filter(other => isSameSeries(key, escapeBytes(other.range.key)));
-    if (
-      continuesInTurn(
-        series.flatMap(({ watchers }) => watchers),
-        evidence,
-      )
-    )
-      return [];
+    const successors = series.flatMap(({ watchers }) => watchers);
+    if (continuesInTurn(successors, evidence)) return [];
     const text = `${describeWatch(expected)} ${explainLoss(expected, evidence)}`;
     // `compact-watches` reports a program that ignores a cancellation.
     const isOtherBug = name === 'expire-tokens' && !activity.tokenRejectedMs.has('Watch');
