@@ -116,7 +116,11 @@ export class Subprocess {
   /** Stops the program, and resolves when it has exited. */
   async stop(): Promise<void> {
     this.#signal(this.#stopSignal);
-    const timer = realClock.setTimeout(() => this.#signal('SIGKILL'), STOP_TIMEOUT_MS);
+    const timer = realClock.setTimeout(() => {
+      this.#signal('SIGKILL');
+      // A descendant that the signals have missed would keep the pipes open, and `exited` pending.
+      for (const pipe of this.#child.stdio) pipe?.destroy();
+    }, STOP_TIMEOUT_MS);
     await keepAliveUntil(this.exited);
     timer.close();
   }
