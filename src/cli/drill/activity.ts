@@ -95,12 +95,13 @@ export class Activity implements Observer {
     const createdMs = this.#nowMs();
     // Not a copy, because the stream updates the object.
     const watcher = Object.assign(state, { createdMs });
-    const watched = this.ranges.get(idOf(range)) ?? { range, sinceMs: createdMs, watchers: [] };
+    const id = idOf(range);
+    const watched = this.ranges.get(id) ?? { range, sinceMs: createdMs, watchers: [] };
     if (watched.watchers.length === 0) this.changedMs = createdMs;
     // A retry loop can create thousands of these in a second.
     if (watched.watchers.slice(-2).filter(({ state }) => state === 'canceled').length === 2) watched.watchers.pop();
     watched.watchers.push(watcher);
-    this.ranges.set(idOf(range), watched);
+    this.ranges.set(id, watched);
     this.#unsampled.push(watcher);
     this.watchMember = member;
   }
@@ -157,7 +158,8 @@ export class Activity implements Observer {
     this.firstSuccessMs ??= nowMs;
     this.succeededMs.set(method, Math.max(arrivedMs, this.succeededMs.get(method) ?? NEVER));
     for (const range of isProbe ? [] : keys.filter(({ operation }) => operation === 'get')) {
-      this.reads.set(idOf(range), { range, firstMs: this.reads.get(idOf(range))?.firstMs ?? nowMs, lastMs: nowMs });
+      const id = idOf(range);
+      this.reads.set(id, { range, firstMs: this.reads.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
     }
     const lease = response?.lease ?? request.lease;
     if (method === 'LeaseRevoke') this.leases.delete(lease);

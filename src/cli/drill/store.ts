@@ -1,7 +1,7 @@
 /** The drill's own reads and writes, which are not part of the program's activity. */
 import { escapeBytes } from '../../base/escape.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
-import { readRevision } from '../../host/cluster/incidents/losses.js';
+import { readRevision } from '../../host/cluster/revision.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { Activity } from './activity.js';
 

@@ -12,8 +12,9 @@ import { formatRange, formatTraceRecord } from '../../base/trace-record.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { orAborted } from '../../client/scope.js';
 import { Cluster } from '../../host/cluster/cluster.js';
-import { readRevision } from '../../host/cluster/incidents/losses.js';
+import { countWatches } from '../../host/cluster/incidents/context.js';
 import type { IncidentResult } from '../../host/cluster/incidents/types.js';
+import { readRevision } from '../../host/cluster/revision.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { Command } from '../../host/data/watchdog.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
@@ -39,7 +40,7 @@ export interface Drill {
   readonly check: string | undefined;
   readonly timeoutMs: number;
   readonly wantsLab: boolean;
-  /** The leased keys for whose renewal an earlier trial has waited in vain. */
+  /** The leased keys that an earlier trial has ignored. Later trials do not wait for their renewal. */
   readonly ignoredKeys: Set<string>;
   /** Aborted when the user interrupts the drill. */
   readonly signal: AbortSignal;
@@ -211,7 +212,7 @@ class Trial {
     const { watchMember, leaseMember } = this.#activity;
     const isIsolation = this.#name === 'isolate-member';
     // Without an open watch, the cluster does not know which member the program uses.
-    const needsMember = isIsolation && !interceptor.streams.some(({ watcherCount }) => watcherCount);
+    const needsMember = isIsolation && countWatches(interceptor.streams) === 0;
     this.#affected = await cluster.incident(this.#name, needsMember ? { member: watchMember ?? leaseMember } : {});
     if (isIsolation) this.#activity.isolatedMember = this.#affected.members[0];
     if (this.#name !== 'expire-tokens') return;

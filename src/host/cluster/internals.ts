@@ -17,6 +17,7 @@ import type { ClusterControls } from './controls.js';
 import type { PendingChanges } from './pending-changes.js';
 import type { Recorder } from './recorder.js';
 import { ResourceScope } from './resource-scope.js';
+import { readRevision } from './revision.js';
 import type { MemberRef, MemberSupervisor } from './supervisor.js';
 import type { HealAllOptions, TestProxy } from './test-cluster.js';
 
@@ -156,7 +157,7 @@ export class ClusterInternals {
   /** Returns a hash of each running member's data, by member name. In a healthy cluster all are equal. */
   async hashes(): Promise<ReadonlyMap<string, number>> {
     const { members, controls, clientWith } = this.#context;
-    const { revision } = await this.client().getAll('\0', { countOnly: true });
+    const revision = await readRevision(this.client());
     const active = members.filter(({ running, paused }) => running && !paused);
     const hashes = active.map(async member => {
       const { name, handle } = member;

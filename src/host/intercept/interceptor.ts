@@ -66,8 +66,8 @@ export class Interceptor {
     this.#registry.skippedRevision = revision;
   }
 
-  /** Sets or removes the only observer. */
-  setObserver(observer: Observer | undefined): void {
+  /** Sets the only observer. */
+  setObserver(observer: Observer): void {
     this.#registry.setObserver(observer);
   }
 

@@ -113,7 +113,7 @@ export class Registry {
     return trace;
   }
 
-  setObserver(observer: Observer | undefined): void {
+  setObserver(observer: Observer): void {
     this.observer = observer;
     this.#set(this.rules, this.traces);
   }

@@ -5,6 +5,7 @@ import { StartError } from '../../../base/start-error.js';
 import { type EtcdClient, type EtcdError, GrpcCode } from '../../../client/client.js';
 import { EtcdErrorCode, etcdError } from '../../../wire/errors.js';
 import type { Checkpoint } from '../checkpoints.js';
+import { readRevision } from '../revision.js';
 import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
 import { formatWatches, restart } from './outages.js';
 
@@ -56,11 +57,6 @@ export async function restoreBackup(context: IncidentContext): Promise<Effects> 
     const summary = `went back from revision ${from} to ${to}, lost ${plural(leases, 'lease')}, and ${restarted.summary}`;
     return { ...restarted, leases, lostRevisions: from - to, summary };
   });
-}
-
-/** Returns the store's revision, by a linearizable read. */
-export async function readRevision(client: EtcdClient): Promise<number> {
-  return (await client.getAll('\0', { countOnly: true })).revision;
 }
 
 /** Returns the revision of the deletion. A lease removes the key if that step fails. */
