@@ -8,12 +8,13 @@
  * them has the same effect. The state is never ahead of the log: reconcile raises the commit index to what was applied.
  */
 import { join } from 'node:path';
+import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';
 import { electionTicksOf, type MemberBoot, type MemberIdentity } from '../transport/control.js';
 import { Histogram, MetricCells, Scalar } from '../transport/metric-cells.js';
 import { type Applier, createApplier } from './apply/applier.js';
 import { QUOTA_BYTES_DEFAULT } from './apply/quota.js';
-import { Checkpoints, type KeySpaceRevisions } from './lab/checkpoints.js';
+import { Checkpoints, type RestoredCheckpoint } from './lab/checkpoints.js';
 import { forceCommit, readConfChanges } from './log/forced-entries.js';
 import type { RaftLogOptions } from './log/log-open.js';
 import { RaftLog } from './log/raft-log.js';
@@ -22,6 +23,7 @@ import { forcedChanges } from './membership/forced-cluster.js';
 import { type AppliedConfChange, Members } from './membership/members.js';
 import { migrateDirectory } from './migration.js';
 import type { IndexSnapshot } from './mvcc/index-snapshot.js';
+import { replaceKeySpace } from './mvcc/key-space-copy.js';
 import { Mvcc } from './mvcc/mvcc.js';
 import { Raft } from './raft/raft.js';
 import type { Entry, SnapshotMetadata } from './raft/types.js';
@@ -223,13 +225,16 @@ export function replaceState(open: OpenMember, received: OpenState): void {
  * Rolls the key space and all in-memory state back to a checkpoint whose small tables were just restored. No copy of
  * the store or its index may be in progress.
  */
-export function rollBackState(open: OpenMember, { revision, compactRevision }: KeySpaceRevisions): void {
+export function rollBackState(open: OpenMember, { revision, compactRevision, copy }: RestoredCheckpoint): void {
   const { boot, cells, state } = open;
   const { store, checkpoints, applier: previous } = state;
-  previous.mvcc.rollBack(revision, compactRevision);
+  if (copy === undefined) previous.mvcc.rollBack(revision, compactRevision);
+  else replaceKeySpace(store, copy, compactRevision);
   const members = new Members(store, boot.settings.maxLearners);
-  const keySpace = { mvcc: previous.mvcc, attachments: previous.lessor.attachments };
-  open.state = { store, members, checkpoints, applier: createApplier(boot, store, members, cells, keySpace) };
+  const keySpace = copy === undefined ? { mvcc: previous.mvcc, attachments: previous.lessor.attachments } : undefined;
+  const applier = createApplier(boot, store, members, cells, keySpace);
+  assert(applier.currentRevision === revision, 'a restore returns to the revision of its checkpoint', { revision });
+  open.state = { store, members, checkpoints, applier };
   holdCompactions(open.state);
 }
 

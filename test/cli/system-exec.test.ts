@@ -76,7 +76,7 @@ test('under exec --lab, every reset returns to the initial keys, whatever the te
     assert.equal((await requestLab(lab, '/lab/reset', { post: {} })).status, 200);
     return (await client.getAll({ prefix: '' })).kvs.map(({ key, value }) => `${key}=${value}`);
   };
-  await client.put('left', 'behind');
+  await client.compact((await client.put('left', 'behind')).revision, { physical: true });
   assert.deepEqual(await resetAndRead(), ['mode=test']);
   await client.compact((await client.put('mode', 'changed')).revision, { physical: true });
   await requestLab(lab, '/lab/disk', { post: { member: 'm1', full: true } });

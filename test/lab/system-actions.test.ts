@@ -152,33 +152,47 @@ test('reset fails without a saved state, and otherwise clears the faults and res
   assert.equal(((await requestLab(lab.variable, '/lab/state')).body as { load: unknown }).load, null);
 });
 
-test('a provisional checkpoint holds back compactions only from its first restore on, also after a restart', async t => {
+test('a provisional checkpoint lets compactions remove its records, and is restored after them and a restart', async t => {
   const { cluster } = await startTestLab(t, { members: 1 });
   const client = cluster.client();
   const [member] = listMembers(cluster) as [MemberSupervisor];
-  const restart = () => member.stop().then(() => member.start());
-  const overwriteAndCompact = async (): Promise<void> => {
-    await client.put('key', 'second');
+  await client.put('key', 'first');
+  await client.put('key', 'second');
+  const checkpoint = await cluster.internals.createProvisionalCheckpoint();
+  for (let round = 0; round < 2; round += 1) {
+    await member.stop().then(() => member.start());
+    const removedBefore = member.handle.metrics.get(Scalar.compactedRecords);
     await client.compact((await client.put('key', 'third')).revision, { physical: true });
-  };
+    await eventually(
+      () => member.handle.metrics.get(Scalar.compactedRecords),
+      records => records === removedBefore + 2,
+    );
+    await checkpoint.restore();
+    assert.equal((await client.get('key'))?.value, 'second');
+    assert.equal((await client.get('key', { revision: 2 }))?.value, 'first');
+  }
+});
+
+test('a provisional checkpoint that is too large for a copy survives compactions after its first restore', async t => {
+  const { cluster } = await startTestLab(t, { members: 1 });
+  const client = cluster.client();
+  const overwriteAndCompact = async () =>
+    client.compact((await client.put('key', 'later')).revision, { physical: true });
+  for (let count = 0; count < 33; count += 1) await client.put('large', Buffer.alloc(1 << 20));
   await client.put('key', 'first');
   const used = await cluster.internals.createProvisionalCheckpoint();
   await used.restore();
-  await restart();
+  await cluster.member('m1').stop();
+  await cluster.member('m1').start();
   await overwriteAndCompact();
   await used.restore();
   assert.equal((await client.get('key'))?.value, 'first');
   await used.release();
 
   const unused = await cluster.internals.createProvisionalCheckpoint();
-  await restart();
   await overwriteAndCompact();
-  await eventually(
-    () => member.handle.metrics.get(Scalar.compactedRecords),
-    records => records === 2,
-  );
   await assert.rejects(unused.restore(), { code: 'KVORUM_CHECKPOINT_RELEASED' });
-  assert.equal((await client.get('key'))?.value, 'third');
+  assert.equal((await client.get('key'))?.value, 'later');
 });
 
 test("with Kubernetes, reset returns to its latest remaining checkpoint, and never uses the cluster's", async () => {

@@ -31,6 +31,7 @@ export const EVENTS = [
   'checkpoints taken',
   'checkpoints at the revision of another',
   'checkpoints restored',
+  'checkpoints restored from a copy',
   'checkpoints released',
   'clock jumps',
   'pages with missing entries',

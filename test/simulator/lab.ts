@@ -23,6 +23,8 @@ interface Checkpoint {
   readonly leaseTimes: ReadonlyMap<bigint, number>;
   /** `unknown`: an older checkpoint of the same revision was restored, which releases this one after a compaction. */
   state: 'exists' | 'released' | 'unknown';
+  /** The records of a provisional checkpoint. */
+  readonly copy: Uint8Array | undefined;
 }
 
 const SESSION = 1n;
@@ -132,14 +134,17 @@ export class Lab {
     const { caller } = this.#context;
     const seenRevision = caller.revision;
     const leaseTimes = this.#leaseClients.beginCheckpoint();
-    this.#propose({ keep: true }, ({ revision, rejection }) => {
+    const isProvisional = this.#checkpoints.length % 3 === 1;
+    this.#propose({ keep: true, is_provisional: isProvisional }, ({ revision, rejection, copy }) => {
       if (rejection !== '') throw new Violation('checkpoints', `cannot take a checkpoint: ${rejection}`);
       if (revision < seenRevision)
         throw new Violation('checkpoints', `a new checkpoint lacks revision ${seenRevision}`);
       const isTwin = this.#checkpoints.some(other => other.state === 'exists' && other.revision === revision);
       this.#context.events.count('checkpoints taken');
       if (isTwin) this.#context.events.count('checkpoints at the revision of another');
-      this.#checkpoints.push({ number: this.#number, revision, leaseTimes: leaseTimes(), state: 'exists' });
+      // The response to a retry has no copy after a compaction.
+      const state = isProvisional && copy === undefined ? 'unknown' : 'exists';
+      this.#checkpoints.push({ number: this.#number, revision, leaseTimes: leaseTimes(), state, copy });
       done();
     });
   };
@@ -176,7 +181,7 @@ export class Lab {
       const { timeline } = this.#context.caller;
       const requestedMs = timeline.nowMs;
       timeline.beginRestore(checkpoint.revision);
-      this.#propose({ restore: checkpoint.number }, ({ rejection, is_gone: isGone }) => {
+      this.#proposeRestore(checkpoint, ({ rejection, is_gone: isGone }) => {
         if (checkpoint.state === (isGone ? 'exists' : 'released')) {
           throw new Violation('checkpoints', `checkpoint ${checkpoint.number} is ${isGone ? 'gone' : 'not released'}`);
         }
@@ -187,6 +192,15 @@ export class Lab {
         done();
       });
     };
+  }
+
+  #proposeRestore({ number, copy }: Checkpoint, onResponse: (response: LabResponse) => void): void {
+    const request = { restore: number, has_copy: copy !== undefined };
+    this.#propose(request, response => {
+      if (!response.needs_copy) return onResponse(response);
+      this.#context.events.count('checkpoints restored from a copy');
+      this.#propose({ ...request, copy }, onResponse);
+    });
   }
 
   #restored({ number, revision, leaseTimes }: Checkpoint, requestedMs: number): void {
@@ -270,7 +284,9 @@ export class Lab {
   /** Sends a request that goes through the log. Its number makes retries idempotent. */
   #propose(action: LabRequest, onResponse: (response: LabResponse) => void): void {
     this.#number += 1;
-    this.#context.cluster.log(`lab request ${this.#number}: ${JSON.stringify(action)}`);
+    this.#context.cluster.log(
+      `lab request ${this.#number}: ${JSON.stringify({ ...action, copy: action.copy?.length })}`,
+    );
     this.#send({ session: SESSION, number: this.#number, ...action }, onResponse);
   }
 

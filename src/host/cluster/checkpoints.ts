@@ -38,6 +38,33 @@ export interface Checkpoint {
   release(): Promise<void>;
 }
 
+export interface CheckpointOptions {
+  /**
+   * Lets compactions free space, and makes a restore undo the growth of the store's file: the cluster then behaves as if
+   * it had no checkpoint. member/lab/checkpoints.ts has the exception for a large state.
+   */
+  readonly isProvisional?: boolean;
+  /** Whether the incident `restore-backup` may restore the checkpoint. True by default. */
+  readonly isBackup?: boolean;
+  /** The checkpoint has the keys of this revision, or of the oldest one that is not compacted. */
+  readonly backdateTo?: number;
+}
+
+/** The host's part of a checkpoint. */
+interface SavedState {
+  readonly number: number;
+  readonly memberIds: readonly string[];
+  readonly tokenOffsetMs: number;
+  /** The records of a provisional checkpoint. */
+  readonly copy: Uint8Array | undefined;
+  /** A restore defragments a larger file. */
+  readonly sizeBytesMax: number;
+}
+
+/** The growth of a file that a restore accepts. Every commit can add a few pages, whatever it writes. */
+const GROWTH_FACTOR = 1.1;
+const GROWTH_BYTES = 128 << 10;
+
 interface CheckpointUsers {
   /** The programs that keep their state in the cluster, and therefore forbid a restore. */
   readonly dependents: readonly { createRestoreError(): Error }[];
@@ -50,7 +77,6 @@ export class Checkpoints {
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
   readonly #internals: CheckpointUsers;
-  /** The checkpoints that are not released or provisional, oldest first. */
   readonly #live = new Set<Checkpoint>();
   #number = 0;
 
@@ -68,7 +94,7 @@ export class Checkpoints {
     this.#internals = internals;
   }
 
-  /** The checkpoints that can be restored, oldest first. */
+  /** The checkpoints that the incident `restore-backup` can restore, oldest first. */
   get live(): Checkpoint[] {
     return [...this.#live];
   }
@@ -79,24 +105,27 @@ export class Checkpoints {
     if (dependent !== undefined) throw dependent.createRestoreError();
   }
 
-  /**
-   * A provisional checkpoint holds back no compaction until its first restore, which fails after a compaction. With
-   * `backdateTo`, the keys are those of that revision, or of the oldest one that is not compacted.
-   */
-  create({ isProvisional = false, backdateTo = 0 } = {}): Promise<Checkpoint> {
+  create({ isProvisional = false, isBackup = true, backdateTo = 0 }: CheckpointOptions = {}): Promise<Checkpoint> {
     const requests = this.#requests;
     return requests.enqueue(async () => {
       const request = { keep: true, is_provisional: isProvisional, backdate_to: backdateTo };
-      const { revision } = await this.#propose(request).catch(error => {
+      const response = await this.#propose(request).catch(error => {
         // The entry may still be committed, and its checkpoint would then hold back compactions without an owner.
         void requests.sendEventually({ session: this.#session, release: this.#number });
         throw error;
       });
       const number = this.#number;
-      const memberIds = this.#membership.members.map(({ id }) => id);
-      const tokenOffsetMs = this.#tokens?.clockOffsetMs ?? 0;
+      const saved: SavedState = {
+        number,
+        memberIds: this.#membership.members.map(({ id }) => id),
+        tokenOffsetMs: this.#tokens?.clockOffsetMs ?? 0,
+        copy: response.copy,
+        sizeBytesMax: isProvisional
+          ? Number(response.size_bytes) * GROWTH_FACTOR + GROWTH_BYTES
+          : Number.POSITIVE_INFINITY,
+      };
       const restore = async (): Promise<void> => {
-        await this.#restore(number, memberIds, tokenOffsetMs);
+        await this.#restore(saved);
         for (const other of this.#live) if (other.revision > checkpoint.revision) this.#live.delete(other);
       };
       const release = async (): Promise<void> => {
@@ -104,23 +133,26 @@ export class Checkpoints {
         await this.#propose({ release: number });
       };
       const checkpoint: Checkpoint = {
-        revision: Number(revision),
+        revision: Number(response.revision),
         restore: () => requests.enqueue(restore),
         release: () => requests.enqueue(release),
       };
-      if (!isProvisional) this.#live.add(checkpoint);
+      if (isBackup) this.#live.add(checkpoint);
       return checkpoint;
     });
   }
 
-  async #restore(number: number, memberIds: readonly string[], tokenOffsetMs: number): Promise<void> {
+  async #restore({ number, memberIds, tokenOffsetMs, copy, sizeBytesMax }: SavedState): Promise<void> {
     this.checkRestorable();
     this.#internals.interceptor.skipRevision(undefined);
-    const { is_full: isFull } = await this.#propose({ restore: number });
+    const request = { restore: number, has_copy: copy !== undefined };
+    const response = await this.#propose(request);
+    if (response.needs_copy) await this.#propose({ ...request, copy });
     // A JWT that was valid at the checkpoint is valid again, as a simple token is.
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;
-    // The file keeps its size, so a nearly full store would reject writes at once.
-    await this.#requests.catchUp(isFull ? defragment : undefined);
+    // The file keeps its size, which counts against the quota.
+    const hasGrown = response.is_full || response.needs_copy || response.size_bytes > sizeBytesMax;
+    await this.#requests.catchUp(hasGrown ? defragment : undefined);
     const added = this.#membership.members.filter(({ id, removed }) => !removed && !memberIds.includes(id));
     for (const { id } of added) await this.#membership.remove(id);
   }
@@ -128,7 +160,9 @@ export class Checkpoints {
   async #propose(action: LabRequest): Promise<LabResponse> {
     this.#number += 1;
     const request = { session: this.#session, number: this.#number, ...action };
-    const response = await this.#requests.withLeader(leader => this.#requests.send(leader, request));
+    // A retry of a slow request with a large copy would only add to the members' work.
+    const options = action.copy === undefined ? undefined : { timeoutMs: this.#requests.topology.timeoutMs };
+    const response = await this.#requests.withLeader(leader => this.#requests.send(leader, request, options));
     if (response.rejection === '') return response;
     if (action.keep !== undefined && !response.is_gone) throw new StartError('KVORUM_NO_SPACE', response.rejection);
     throw new StartError(

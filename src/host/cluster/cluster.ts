@@ -214,6 +214,7 @@ export class Cluster implements TestCluster {
     this.#internals = new ClusterInternals({
       auth,
       members: membership.members,
+      membership,
       controls: this.#controls,
       recorder: this.#recorder,
       directory,

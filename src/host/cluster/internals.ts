@@ -1,7 +1,7 @@
 /** The operations on a cluster that the commands, the lab and the fixtures need beyond its public API. */
 
 import { StartError } from '../../base/start-error.js';
-import type { EtcdClient } from '../../client/client.js';
+import type { EtcdClient, Member } from '../../client/client.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
@@ -12,8 +12,9 @@ import type { Interception } from '../endpoint/in-process.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import type { Checkpoint } from './checkpoints.js';
+import type { Checkpoint, CheckpointOptions } from './checkpoints.js';
 import type { ClusterControls } from './controls.js';
+import type { MembershipManager } from './membership.js';
 import type { PendingChanges } from './pending-changes.js';
 import type { Recorder } from './recorder.js';
 import { ResourceScope } from './resource-scope.js';
@@ -33,6 +34,7 @@ interface Dependent {
 interface InternalsContext {
   readonly auth: HostAuth;
   readonly members: readonly MemberSupervisor[];
+  readonly membership: Pick<MembershipManager, 'listed'>;
   readonly controls: ClusterControls<MemberSupervisor>;
   readonly recorder: Recorder;
   readonly directory: DataDirectory;
@@ -43,7 +45,7 @@ interface InternalsContext {
   clientWith(context: CallContext, pinned?: MemberPort, interception?: Interception): EtcdClient;
   listProxies(): readonly TestProxy[];
   healAll(options: HealAllOptions): Promise<void>;
-  createCheckpoint(options: { isProvisional: boolean }): Promise<Checkpoint>;
+  createCheckpoint(options: CheckpointOptions): Promise<Checkpoint>;
 }
 
 export class ClusterInternals {
@@ -58,6 +60,11 @@ export class ClusterInternals {
   /** Whether `addMember`, `removeMember` or `promoteMember` has steps left. */
   get isChangingMembership(): boolean {
     return this.#context.pending.hasMembershipChange;
+  }
+
+  /** The members in the latest applied configuration. The host learns of a change before its client does. */
+  get listedMembers(): readonly Member[] {
+    return this.#context.membership.listed;
   }
 
   /** Resolves if the data directory is deleted, moved or replaced. The cluster logs that, and closes itself. */
@@ -105,9 +112,9 @@ export class ClusterInternals {
     return this.#context.healAll(options);
   }
 
-  /** Creates a checkpoint that has no effect on compactions unless it is restored, and is lost by one before that. */
-  createProvisionalCheckpoint(): Promise<Checkpoint> {
-    return this.#context.createCheckpoint({ isProvisional: true });
+  /** Saves the state with which tests start. The checkpoint belongs to no scope, and lets compactions free space. */
+  createProvisionalCheckpoint({ isBackup = false } = {}): Promise<Checkpoint> {
+    return this.#context.createCheckpoint({ isProvisional: true, isBackup });
   }
 
   /**

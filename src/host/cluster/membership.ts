@@ -145,6 +145,11 @@ export class MembershipManager {
     return this.#description;
   }
 
+  /** The members in the latest configuration that a member of this host has applied. */
+  get listed(): readonly Member[] {
+    return this.#listed;
+  }
+
   /** The hexadecimal ids of the voters in the latest configuration. */
   get voterIds(): string[] {
     return this.#listed.filter(({ isLearner }) => !isLearner).map(({ id }) => id.toString(16));

@@ -9,15 +9,16 @@
  * ordinary entry: term and index keep increasing. While a checkpoint exists, compactions above it succeed but remove
  * nothing.
  *
- * A provisional checkpoint may never be used, so it holds back no compaction, and cannot be restored after one. Its
- * first restore makes it an ordinary checkpoint.
+ * A provisional checkpoint holds back no compaction. Instead, the host keeps a copy of its records, and puts it into
+ * the entry of a restore that follows a compaction. If the records are too large for a copy, such a restore fails, and
+ * the first successful restore makes the checkpoint an ordinary one.
  *
  * The host retries a request whose outcome is unknown, and the first copy may still be applied later. The requests of
  * one host process (a session) have ascending numbers, and a number that is not above the last one has no effect.
  * Checkpoints expire with their session: the next leader releases them.
  *
- * Invariants: all records of a restored checkpoint's revision still exist. Membership belongs to Raft and is never
- * rolled back.
+ * Invariants: all records of a restored checkpoint's revision still exist, or are in the entry. Membership belongs to
+ * Raft and is never rolled back.
  */
 import { compareBytes, utf8Encode } from '../../base/bytes.js';
 import { BODY_BYTES_MAX } from '../../transport/layout.js';
@@ -37,7 +38,7 @@ interface CheckpointStorage {
   list(table: CheckpointTable | 'lab'): [key: Uint8Array, value: Uint8Array][];
 }
 
-export interface KeySpaceRevisions {
+interface KeySpaceRevisions {
   readonly revision: number;
   readonly compactRevision: number;
 }
@@ -50,9 +51,11 @@ interface Checkpoint extends KeySpaceRevisions {
   logins?: readonly Login[];
 }
 
-interface RestoredCheckpoint extends Checkpoint {
+export interface RestoredCheckpoint extends Checkpoint {
   /** The remaining time of the leases in milliseconds. */
   readonly timesLeft: ReadonlyMap<bigint, number>;
+  /** Set if the key space must be replaced with this copy, because a compaction may have removed its records. */
+  readonly copy: Uint8Array | undefined;
 }
 
 /** The outcome of a request. */
@@ -63,6 +66,7 @@ interface Outcome {
   readonly rejection?: string;
   /** Whether the request was rejected because the checkpoint no longer exists, not because of the membership. */
   readonly isGone?: boolean;
+  readonly needsCopy?: boolean;
 }
 
 type Request = Message<'kvorumpb.LabRequest'>;
@@ -72,7 +76,7 @@ const GONE: Outcome = {
   isGone: true,
 };
 const COMPACTED: Outcome = {
-  rejection: 'the state at the start was compacted; reset once before the first test, which retains that state',
+  rejection: 'the state at the start is too large for a copy, and was compacted; reset once before the first test',
   isGone: true,
 };
 const TOO_LARGE: Outcome = {
@@ -155,11 +159,15 @@ export class Checkpoints {
       return { checkpoint: created };
     }
     if (checkpoint === undefined) return GONE;
-    if (checkpoint.isProvisional && now.compactRevision > checkpoint.compactRevision) return COMPACTED;
-    const timesLeft = this.#restore(checkpoint, members);
+    const isCompacted = checkpoint.isProvisional && now.compactRevision > checkpoint.compactRevision;
+    if (isCompacted && !request.has_copy) return COMPACTED;
+    // An ordinary checkpoint that has retained the records may also need older ones, which the copy lacks.
+    const needsCopy = isCompacted && this.holdsAbove > checkpoint.compactRevision;
+    if (needsCopy && request.copy === undefined) return { needsCopy };
+    const timesLeft = this.#restore(checkpoint, members, request.has_copy);
     if (typeof timesLeft === 'string') return { rejection: timesLeft };
     this.#record({ session, number, restores: this.restores + 1 });
-    return { checkpoint, restored: { ...checkpoint, timesLeft } };
+    return { checkpoint, restored: { ...checkpoint, timesLeft, copy: needsCopy ? request.copy : undefined } };
   }
 
   /** Stores a checkpoint. Returns undefined if a snapshot could not transfer its row. */
@@ -180,7 +188,7 @@ export class Checkpoints {
    * Restores the small tables and returns the remaining time of the leases. If the members cannot be restored, returns
    * the reason and changes nothing.
    */
-  #restore(checkpoint: Checkpoint, members: Members): RestoredCheckpoint['timesLeft'] | string {
+  #restore(checkpoint: Checkpoint, members: Members, hasCopy: boolean): RestoredCheckpoint['timesLeft'] | string {
     const stored = this.#storage.get('lab', checkpointKey(checkpoint))?.slice();
     const row = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
     const { tables: copies, lease_times: times } = row;
@@ -188,7 +196,7 @@ export class Checkpoints {
     const rejection = members.restore(rowsOf('members').map(({ value }) => value));
     if (rejection !== undefined) return rejection;
     for (const table of RESTORED_TABLES) this.#restoreTable(table, rowsOf(table));
-    if (checkpoint.isProvisional) {
+    if (checkpoint.isProvisional && !hasCopy) {
       checkpoint.isProvisional = false;
       this.#storage.put(
         'lab',

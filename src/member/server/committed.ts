@@ -1,6 +1,7 @@
 /** Applies committed entries, and notifies the services that each one concerns. */
 import { assert } from '../../base/assert.js';
 import { ProtoError } from '../../base/proto.js';
+import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { decodeInternalRequest, InternalField, type InternalRequest, newInternalRequest } from '../../wire/internal.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
@@ -9,6 +10,7 @@ import { isAuthField } from '../apply/auth-requests.js';
 import type { Reply } from '../apply/reply.js';
 import { mayChangeAuth } from '../calls/startup-barrier.js';
 import { confChangeFields, memberMessage } from '../membership/members.js';
+import { copyKeySpace } from '../mvcc/key-space-copy.js';
 import { applyConfChange, holdCompactions, type OpenMember, rollBackState } from '../open.js';
 import type { Proposal } from '../pending/proposals.js';
 import { type Entry, EntryType } from '../raft/types.js';
@@ -20,6 +22,9 @@ import { publishApplied } from './status-cells.js';
 
 /** The requests that a member may propose because of what it found in the state. */
 const FINDING_FIELDS: readonly number[] = [InternalField.LeaseRevoke, InternalField.Alarm, InternalField.Compaction];
+
+/** The copy of a provisional checkpoint must fit into one log entry, which a member applies in one turn. */
+const COPY_BYTES_MAX = Math.min(32 << 20, BODY_BYTES_MAX);
 
 export class CommittedEntries {
   /** Whether this member is a learner in the applied configuration. */
@@ -146,7 +151,8 @@ export class CommittedEntries {
     if (mayChangeAuth(entry.data, request)) this.#open.log.writeDeferred();
     if (field === InternalField.Lab) {
       applier.applyEmpty(entry);
-      const outcome = this.#applyCheckpoint(decode('kvorumpb.LabRequest', entry.data, bodyStart, bodyEnd));
+      const labRequest = decode('kvorumpb.LabRequest', entry.data, bodyStart, bodyEnd);
+      const outcome = this.#applyCheckpoint(labRequest, proposal?.call !== undefined);
       return { ok: encode('kvorumpb.LabResponse', outcome) };
     }
     if (this.#predatesRestore(entry, request)) {
@@ -192,19 +198,24 @@ export class CommittedEntries {
     }
   }
 
-  /** Creates, releases or restores a checkpoint. */
-  #applyCheckpoint(request: Message<'kvorumpb.LabRequest'>): MessageInput<'kvorumpb.LabResponse'> {
-    const { applier, checkpoints, members } = this.#open.state;
-    const { auth } = applier;
+  /** Creates, releases or restores a checkpoint. `isAwaited` is whether this member sends the response. */
+  #applyCheckpoint(request: Message<'kvorumpb.LabRequest'>, isAwaited: boolean): MessageInput<'kvorumpb.LabResponse'> {
+    const { applier, checkpoints, members, store } = this.#open.state;
+    const { auth, mvcc } = applier;
+    const wantsCopy = isAwaited && request.keep !== undefined && request.is_provisional;
     // Members commit at different moments, so another one's file may be full while this one's is not.
     const wasFull = applier.alarmTypes().includes(AlarmType.NoSpace);
-    const { currentRevision: revision, compactRevision } = applier.mvcc;
-    const { checkpoint, restored, rejection, isGone } = checkpoints.apply(
+    const { currentRevision: revision, compactRevision } = mvcc;
+    const { checkpoint, restored, rejection, isGone, needsCopy } = checkpoints.apply(
       request,
       { revision, compactRevision },
       members,
     );
     holdCompactions(this.#open.state);
+    // The host compares later sizes with this one, which would otherwise grow with the next commit. All effects of the
+    // entry are in the buffer by now (S1).
+    if (wantsCopy) store.tryCommit();
+    const sizeBytes = store.sizeBytes() + store.pendingBytes;
     if (checkpoint !== undefined) checkpoint.logins ??= auth.logins();
     if (restored !== undefined) {
       const { indexSnapshots, leaseExpiry, publisher, host } = this.#services;
@@ -216,7 +227,17 @@ export class CommittedEntries {
       host.log('info', 'restored a checkpoint', { revision: restored.revision });
     }
     const isFull = wasFull || this.#open.state.applier.isNearlyFull;
-    return { revision: checkpoint?.revision, rejection, is_gone: isGone, is_full: isFull };
+    // A compaction may have been applied before a repeated request.
+    const canCopy = wantsCopy && checkpoint?.compactRevision === compactRevision;
+    return {
+      revision: checkpoint?.revision,
+      rejection,
+      is_gone: isGone,
+      is_full: isFull,
+      needs_copy: needsCopy,
+      size_bytes: sizeBytes,
+      copy: canCopy ? copyKeySpace(mvcc, checkpoint.revision, COPY_BYTES_MAX) : undefined,
+    };
   }
 
   /** Sends the member table to the host, which starts and stops threads to match it. */

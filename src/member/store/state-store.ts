@@ -377,11 +377,10 @@ export class StateStore {
     this.#indexSnapshotEndMain = Math.max(this.#lastMain, indexSnapshot?.revision ?? 0);
   }
 
-  /** Reads the referenced index snapshot. Returns undefined if it is missing or damaged. */
+  /** Reads the referenced index snapshot. Returns undefined if it is missing, damaged or outdated by a rollback. */
   readIndexSnapshot(): Uint8Array | undefined {
-    return this.#durableIndexSnapshot === undefined
-      ? undefined
-      : readIndexSnapshotFile(this.#files, this.#environment.directory, this.#durableIndexSnapshot);
+    const reference = this.#validIndexSnapshot;
+    return reference && readIndexSnapshotFile(this.#files, this.#environment.directory, reference);
   }
 
   /** The bytes that the next commit will put. */

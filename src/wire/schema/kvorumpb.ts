@@ -27,13 +27,17 @@ export const kvorumpb = {
     cut_streams: [12, 'uint64', 'packed'],
     /** Sent with `keep`: the remaining lease times, which only the leader knows. */
     lease_times: [9, 'kvorumpb.LeaseTimes'],
-    /** Sent with `keep`: the checkpoint holds back no compaction until it is first restored. */
+    /** Sent with `keep`: the checkpoint holds back no compaction, and the response has a copy of its keys. */
     is_provisional: [20, 'bool'],
     /**
      * Sent with `keep`: the checkpoint has the keys of this earlier revision, or of the oldest one that is not compacted.
      * Only temporary clusters use it, so no other release reads it from a log.
      */
     backdate_to: [21, 'int64'],
+    /** Sent with `restore`: the host has the copy of this provisional checkpoint, which therefore stays provisional. */
+    has_copy: [22, 'bool'],
+    /** Sent with `has_copy` after a response with `needs_copy`: a KeySpaceCopy. */
+    copy: [23, 'bytes', 'optional'],
   },
   /** The remaining time of each lease in milliseconds. A negative value means that its expiry is in progress. */
   'kvorumpb.LeaseTimes': { ids: [1, 'int64', 'packed'], left_ms: [2, 'int64', 'packed'] },
@@ -83,7 +87,15 @@ export const kvorumpb = {
     /** Set with `rejection` if the checkpoint no longer exists. */
     is_gone: [8, 'bool'],
     expired_tokens: [9, 'uint32'],
+    /** The KeySpaceCopy of a new provisional checkpoint, unless it is too large. */
+    copy: [10, 'bytes', 'optional'],
+    /** The restore has had no effect, and must be repeated with the copy. */
+    needs_copy: [11, 'bool'],
+    /** The size of the database file before a restore, including the changes that are not committed yet. */
+    size_bytes: [12, 'int64'],
   },
+  'kvorumpb.KeySpaceCopy': { records: [1, 'kvorumpb.CopiedRecord', 'repeated'] },
+  'kvorumpb.CopiedRecord': { main: [1, 'int64'], sub: [2, 'uint32'], tombstone: [3, 'bool'], value: [4, 'bytes'] },
   'kvorumpb.Checkpoint': {
     session: [1, 'uint64'],
     number: [2, 'uint32'],

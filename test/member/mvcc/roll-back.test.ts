@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { Attachments } from '../../../src/member/lease/attachments.js';
 import { Background } from '../../../src/member/mvcc/background.js';
+import { copyKeySpace, replaceKeySpace } from '../../../src/member/mvcc/key-space-copy.js';
 import { Mvcc } from '../../../src/member/mvcc/mvcc.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
@@ -64,5 +65,28 @@ test('a rollback undoes any writes and compactions, in memory and after a restar
       const reread = new Attachments();
       assert.deepEqual(contentOf(new Mvcc(store, reread), reread), before, `seed ${seed}, after a restart`);
     }
+  }
+});
+
+test('a copy restores the key space after compactions, even if it was made during one', () => {
+  for (let seed = 1; seed <= 30; seed += 1) {
+    const prng = new Prng(seed);
+    const store = new MemoryStateStore();
+    const attachments = new Attachments();
+    const mvcc = new Mvcc(store, attachments);
+    const background = new Background(mvcc);
+    for (let writes = seed === 1 ? 0 : prng.nextBelow(200); writes > 0; writes -= 1) write(mvcc, prng);
+    if (seed % 3 === 0) background.compact(1 + prng.nextBelow(mvcc.currentRevision));
+    background.step(20);
+    const { currentRevision, compactRevision } = mvcc;
+    const copy = copyKeySpace(mvcc, currentRevision, Number.POSITIVE_INFINITY) ?? assert.fail();
+    while (background.step(50));
+    const before = contentOf(mvcc, attachments);
+    for (let writes = 1 + prng.nextBelow(300); writes > 0; writes -= 1) write(mvcc, prng);
+    background.compact(mvcc.currentRevision);
+    for (let steps = prng.nextBelow(20); steps > 0; steps -= 1) background.step(50);
+    replaceKeySpace(store, copy, compactRevision);
+    const reread = new Attachments();
+    assert.deepEqual(contentOf(new Mvcc(store, reread), reread), before, `seed ${seed}`);
   }
 });
