@@ -1,9 +1,12 @@
 /** The next test finds a clean cluster, whatever the previous test did. */
 import assert from 'node:assert/strict';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { ClosedError, type Cluster, type ClusterMember, connect, GrpcCode } from 'kvorum';
 import { freePorts, isPortFree } from '../../src/host/endpoint/ports.js';
 import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
+import { Method } from '../../src/wire/methods.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
 
@@ -142,6 +145,38 @@ test('a failed test prints its name and its faults, and nothing of the reset bef
   ];
   assert.match(report, new RegExp(`^Failed test: survives a partition\n.*${events.join('.*')}`, 's'));
   assert.doesNotMatch(report, /restored a checkpoint|starting the member|healed/);
+});
+
+test('a compaction frees space in every test, and the reset after it keeps the clients of a hook', async t => {
+  const { etcd, hooks, nextTest } = manualFixture(t, { members: 1, setup });
+  await hooks.before();
+  const ofHook = etcd.client;
+  await ofHook.put('of-hook', '1');
+  await hooks.beforeEach();
+  for (let round = 0; round < 2; round += 1) {
+    assert.equal((await ofHook.getAll({ prefix: '' }, { revision: 2 })).count, 1);
+    assert.deepEqual(await allKeys(etcd), ['of-hook', 'seed']);
+    for (let count = 0; count < 20; count += 1) await ofHook.put('large', Buffer.alloc(100_000));
+    await ofHook.compact((await ofHook.delete({ prefix: '' })).revision, { physical: true });
+    await ofHook.channel.unary(Method.Defragment, new Uint8Array());
+    assert.ok((await ofHook.status()).dbSizeBytes < 500_000);
+    await nextTest();
+  }
+});
+
+test('a cluster is replaced when its file of initial keys has other contents, but not when the file is gone', async t => {
+  const initialKeys = join(temporaryDirectory(t), 'keys.yaml');
+  writeFileSync(initialKeys, 'a: "1"');
+  const { etcd, nextTest } = await startedFixture(t, { members: 1, initialKeys });
+  const { cluster } = etcd;
+  for (const change of [() => writeFileSync(initialKeys, 'a: "1"'), () => rmSync(initialKeys)]) {
+    change();
+    await nextTest();
+    assert.equal(etcd.cluster, cluster);
+  }
+  writeFileSync(initialKeys, 'b: "1"');
+  await nextTest();
+  assert.deepEqual(await allKeys(etcd), ['b']);
 });
 
 test('the fixture leaves the methods of the cluster as they are', async t => {

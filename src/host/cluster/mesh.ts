@@ -103,7 +103,10 @@ export class Mesh implements Network {
 
   heal(): void {
     this.#groups.clear();
-    for (const [from, { to }] of this.#nodes) for (const other of to.keys()) this.setFaults(from, other, {});
+    // Every reset of a fixture heals, and a change of a link wakes all members.
+    for (const [from, { to }] of this.#nodes) {
+      for (const [other, link] of to) if (new LinkFaultCells(link).isFaulty) this.setFaults(from, other, {});
+    }
   }
 
   setFaults(from: number, to: number, faults: Partial<Faults>): void {

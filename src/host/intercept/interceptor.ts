@@ -88,6 +88,11 @@ export class Interceptor {
     for (const rule of this.#registry.rules) rule.remove();
   }
 
+  /** Numbers the next rules from 1, as in a new cluster, unless a rule still exists. */
+  restartRuleIds(): void {
+    if (this.#registry.rules.length === 0) this.#registry.lastRuleId = 0;
+  }
+
   /** Fails the requests that wait for a rule, and ends the traces. */
   close(): void {
     this.#isClosed = true;

@@ -78,9 +78,9 @@ export class Registry {
   observer: Observer | undefined;
   /** A revision that has only a write of kvorum's own. A watch that asks to start there starts after it. */
   skippedRevision: number | undefined;
+  lastRuleId = 0;
   readonly #clock: Clock;
   readonly #keepAlive: typeof keepAliveUntil;
-  #lastRuleId = 0;
 
   constructor(clock: Clock, keepAlive: typeof keepAliveUntil) {
     this.#keepAlive = keepAlive;
@@ -88,9 +88,9 @@ export class Registry {
   }
 
   addRule(options: ResolvedRuleOptions): InjectedRule {
-    this.#lastRuleId += 1;
+    this.lastRuleId += 1;
     const onFinished = (): void => this.#set(without(this.rules, rule), this.traces);
-    const rule = new InjectedRule(this.#lastRuleId, options, this.#clock, this.#keepAlive, onFinished);
+    const rule = new InjectedRule(this.lastRuleId, options, this.#clock, this.#keepAlive, onFinished);
     this.#set([...this.rules, rule], this.traces);
     return rule;
   }

@@ -1,6 +1,7 @@
 /** Reads the files and directories of the option `manifests`, before anything starts. */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { isManifestFile, KUSTOMIZATION_FILES } from '../../base/manifest-files.js';
 import { explainFileError } from '../../base/start-error.js';
 import { readText } from './documents.js';
 
@@ -16,9 +17,6 @@ export interface ManifestInput {
   readonly path: string;
   readonly files: readonly ManifestFile[];
 }
-
-const MANIFEST_FILE = /\.(ya?ml|json)$/i;
-const KUSTOMIZATION_FILES = ['kustomization.yaml', 'kustomization.yml', 'Kustomization'];
 
 /** Returns the files in each path. A kustomization stands for its whole directory. Throws StartError. */
 export function readManifests(paths: readonly string[]): ManifestInput[] {
@@ -46,6 +44,6 @@ function readFiles(path: string, ancestors: readonly string[]): ManifestFile[] {
   return names
     .sort()
     .map(name => join(path, name))
-    .filter(child => MANIFEST_FILE.test(child) || statSync(child, { throwIfNoEntry: false })?.isDirectory())
+    .filter(child => isManifestFile(child) || statSync(child, { throwIfNoEntry: false })?.isDirectory())
     .flatMap(descend);
 }

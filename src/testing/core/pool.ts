@@ -90,7 +90,9 @@ export class ClusterPool {
   async prepare(slot: Slot, baseline: Baseline): Promise<RunningCluster> {
     await this.#closePredecessor();
     const previous = slot.running;
-    if (previous !== undefined && (await previous.reset(baseline))) return previous;
+    // A snapshot does not depend on the files, and a file that only the first start needed may have been deleted.
+    const isOutdated = baseline.snapshot === undefined && previous?.inputs.check() === 'changed';
+    if (previous !== undefined && !isOutdated && (await previous.reset(baseline))) return previous;
     slot.running = undefined;
     await previous?.close();
     const running = await this.#start(slot, baseline);

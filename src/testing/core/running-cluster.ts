@@ -13,6 +13,7 @@ import { retry, withTimeout } from '../../runtime/retry.js';
 import { ApiServerLog } from './api-server-log.js';
 import { type Baseline, takeSnapshot } from './baseline.js';
 import { ClusterLog } from './cluster-log.js';
+import { Inputs } from './inputs.js';
 import { RecentRequests } from './recent-requests.js';
 
 export type Scope = ReturnType<Cluster['internals']['openScope']>;
@@ -30,6 +31,7 @@ interface Saved {
 export class RunningCluster {
   readonly cluster: Cluster;
   readonly kubernetes: Kubernetes | undefined;
+  readonly inputs: Inputs;
   readonly #log: ClusterLog | undefined;
   /** What the clients did during a test. Under Kubernetes, the cluster's only client is the API server. */
   readonly #requests: RecentRequests | ApiServerLog;
@@ -39,29 +41,35 @@ export class RunningCluster {
   readonly #client: ReturnType<Cluster['client']>;
   /** Each entry was made on top of the previous one. */
   readonly #saved: Saved[] = [];
+  readonly #initialMembership: string;
   /** The scopes of suite hooks, which last until the end of the test file. */
   readonly #suiteScopes: Scope[] = [];
   #disposals: Promise<unknown> = Promise.resolve();
-  #initialMembership = '';
 
-  private constructor(cluster: Cluster, log: ClusterLog | undefined, kubernetes: Kubernetes | undefined) {
+  private constructor(
+    cluster: Cluster,
+    log: ClusterLog | undefined,
+    kubernetes: Kubernetes | undefined,
+    inputs: Inputs,
+  ) {
+    this.inputs = inputs;
     this.cluster = cluster;
     this.kubernetes = kubernetes;
     this.#log = log;
     this.#requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
     this.initialEndpoints = cluster.endpoints;
     this.#client = cluster.internals.client();
+    this.#initialMembership = this.#membership();
   }
 
   /** Starts a cluster, optionally with Kubernetes. Its log is collected unless `options` say where or what to log. */
   static async start(options: ClusterOptions, kubernetesOptions?: KubernetesOptions): Promise<RunningCluster> {
     const log = options.logOutputs === undefined && options.logLevel === undefined ? new ClusterLog() : undefined;
     try {
+      const inputs = new Inputs(options, kubernetesOptions);
       const cluster = { ...options, ...log?.options };
       const kubernetes = kubernetesOptions && (await startKubernetes({ ...kubernetesOptions, cluster }));
-      const running = new RunningCluster(kubernetes?.cluster ?? (await startCluster(cluster)), log, kubernetes);
-      running.#initialMembership = await running.#membership();
-      return running;
+      return new RunningCluster(kubernetes?.cluster ?? (await startCluster(cluster)), log, kubernetes, inputs);
     } catch (error) {
       log?.close();
       throw error;
@@ -87,8 +95,11 @@ export class RunningCluster {
 
   /** Records the current state as `baseline`. With `withSnapshot`, other clusters can start from it, too. */
   async save(baseline: Baseline, withSnapshot: boolean): Promise<void> {
-    const membership = await this.#membership();
-    this.#saved.push({ baseline, checkpoint: await (this.kubernetes ?? this.cluster).checkpoint(), membership });
+    const membership = this.#membership();
+    const { cluster, kubernetes } = this;
+    const checkpoint = await (kubernetes?.checkpoint() ??
+      cluster.internals.createProvisionalCheckpoint({ isBackup: true }));
+    this.#saved.push({ baseline, checkpoint, membership });
     if (!withSnapshot) return;
     baseline.snapshot = await takeSnapshot(this.cluster);
     baseline.hasCustomMembership = membership !== this.#initialMembership;
@@ -105,8 +116,8 @@ export class RunningCluster {
     const saved = this.#saved[at];
     if (saved === undefined) return false;
     try {
-      return await limitRecovery(async signal => {
-        if (!(await this.#recoverUnchanged(saved.membership, signal))) return false;
+      return await limitRecovery(async () => {
+        if (!(await this.#recoverUnchanged(saved.membership))) return false;
         for (const { checkpoint } of this.#saved.splice(at + 1))
           if ('release' in checkpoint) await checkpoint.release();
         await saved.checkpoint.restore();
@@ -120,7 +131,7 @@ export class RunningCluster {
   /** Rejects if the members' data differ. A cluster that a test closed, or left without a quorum for good, passes. */
   async compareMembers(): Promise<void> {
     const hashes = await limitRecovery(async signal => {
-      const isUnchanged = await this.#recoverUnchanged(this.#saved.at(-1)?.membership, signal);
+      const isUnchanged = await this.#recoverUnchanged(this.#saved.at(-1)?.membership);
       if (isUnchanged) return await retryAnyError(() => this.cluster.internals.hashes(), signal);
       if (this.cluster.closed) return undefined;
       // After a membership change, the members that are left may never have a quorum again.
@@ -137,6 +148,7 @@ export class RunningCluster {
   beginTest(): Scope {
     this.#log?.mark();
     this.#requests.mark();
+    this.cluster.internals.interceptor.restartRuleIds();
     return this.cluster.internals.openScope();
   }
 
@@ -169,29 +181,27 @@ export class RunningCluster {
     }
   }
 
-  /** Recovers the cluster. Returns false as soon as it turns out to be closed, or to have another membership. */
-  async #recoverUnchanged(membership: string | undefined, signal: AbortSignal): Promise<boolean> {
+  /** Recovers the cluster. Returns false if it is closed or has another membership, and so perhaps no quorum. */
+  async #recoverUnchanged(membership: string | undefined): Promise<boolean> {
     const { cluster } = this;
     // The last step of a change that the test has not awaited could affect the next test.
-    const isUnchanged = async (): Promise<boolean> =>
-      !cluster.closed && !cluster.internals.isChangingMembership && (await this.#membership()) === membership;
+    const isUnchanged = (): boolean =>
+      !cluster.closed && !cluster.internals.isChangingMembership && this.#membership() === membership;
     if (cluster.closed) return false;
     const healed = this.#heal();
-    // Checked meanwhile, because a changed cluster may have no quorum to recover with.
-    const check = retryAnyError(isUnchanged, signal);
-    if (!(await Promise.race([check, healed.then(() => check)]))) return false;
-    await healed;
-    return await retryAnyError(isUnchanged, signal);
+    healed.catch(() => {});
+    return isUnchanged() && (await healed.then(isUnchanged));
   }
 
   async #heal(): Promise<void> {
     await Promise.all([this.cluster.internals.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
   }
 
-  /** Describes the members, as the host and as the cluster list them. Needs no quorum. */
-  async #membership(): Promise<string> {
-    const listed = await this.#client.memberList({ serializable: true });
-    const members = listed.map(({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls}`);
+  /** Describes the members, as the host and as the cluster list them. */
+  #membership(): string {
+    const members = this.cluster.internals.listedMembers.map(
+      ({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls}`,
+    );
     return [...members.sort(), ...this.cluster.members.map(({ id }) => id)].join('\n');
   }
 }
