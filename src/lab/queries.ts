@@ -73,6 +73,12 @@ export const QUERIES = {
     fields: {
       after: { kind: 'count', description: 'wait for a term greater than this', isOptional: true, flag: 'after' },
       not: { kind: 'member', description: 'wait for a leader other than this member', isOptional: true, flag: 'not' },
+      failover: {
+        kind: 'boolean',
+        description: 'fail at once if too few members run to elect a successor of the leader',
+        isOptional: true,
+        flag: 'failover',
+      },
       timeoutMs,
     },
   },

@@ -225,6 +225,11 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     return this.handle.state === 'up';
   }
 
+  /** Whether the member runs, or is about to be started or restarted. */
+  get shouldRun(): boolean {
+    return this.#shouldRun && this.damage === undefined;
+  }
+
   get term(): number {
     return this.handle.cells.get(Cell.term);
   }
