@@ -15,5 +15,5 @@ function seemsToRunMembers(args: readonly string[]): boolean {
   const [subcommand = 'start'] = args;
   // The members of an --initial-cluster may run in another process.
   if (args.some(argument => /^--?(h|help|help-all|version|initial-cluster)(=|$)/.test(argument))) return false;
-  return subcommand === 'start' || subcommand === 'exec' || subcommand.startsWith('-');
+  return ['start', 'exec', 'pool'].includes(subcommand) || subcommand.startsWith('-');
 }

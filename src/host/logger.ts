@@ -78,10 +78,10 @@ export function openLog({ level, format, outputs }: LogSettings): Log {
   return log;
 }
 
-/** Returns a function that writes text to stdout as the log does: a stalled terminal does not block the cluster. */
-export function openStandardOutput(): (text: string) => void {
+/** Returns a function that writes text as the log does: a stalled terminal does not block the cluster. */
+export function openStandardOutput(name: 'stdout' | 'stderr' = 'stdout'): (text: string) => void {
   // The format `json` passes text through unchanged.
-  const target = new Target('stdout', 'json');
+  const target = new Target(name, 'json');
   return text => target.write(text);
 }
 

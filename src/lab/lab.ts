@@ -72,6 +72,8 @@ export interface LabOptions {
   readonly initial?: AnyCheckpoint | undefined;
   /** The proxy whose endpoints the lab reports in place of the members' own. */
   readonly proxy?: LabContext['proxy'];
+  /** Whether the cluster belongs to one test. A rule for a key then needs no login. */
+  readonly isPrivate?: boolean;
 }
 
 type QueryHandlers = {
@@ -110,7 +112,7 @@ export class Lab {
   };
   #lastActionId = 0;
 
-  constructor(cluster: Cluster, { kubernetes, initial, proxy }: LabOptions = {}) {
+  constructor(cluster: Cluster, { kubernetes, initial, proxy, isPrivate = false }: LabOptions = {}) {
     this.cluster = cluster;
     const load = new LoadGenerator(cluster, () => listMembers(cluster));
     this.#context = {
@@ -118,7 +120,7 @@ export class Lab {
       checkpoints: new Checkpoints(cluster, kubernetes, initial),
       proxy,
       load,
-      rules: new Rules(cluster),
+      rules: new Rules(cluster, isPrivate),
       advancedSeconds: 0,
     };
     const [writes, metrics] = [new WriteSampler(), new MetricsSampler()];

@@ -30,11 +30,14 @@ const POLL_INTERVAL_MS = 5;
 
 export class Rules {
   readonly #cluster: Cluster;
+  readonly #isPrivate: boolean;
   /** The latest rules that were added through the lab. `triggered` also needs those that have ended. */
   readonly #added: Rule[] = [];
 
-  constructor(cluster: Cluster) {
+  /** With `isPrivate`, the caller owns the cluster, and may add a rule for any key. */
+  constructor(cluster: Cluster, isPrivate: boolean) {
     this.#cluster = cluster;
+    this.#isPrivate = isPrivate;
   }
 
   get state(): RuleState[] {
@@ -48,7 +51,7 @@ export class Rules {
     }
     if (body.proxy !== undefined) findProxy(this.#cluster, body.proxy);
     const options = decodeMatcher({ ...body, times: always ? Number.POSITIVE_INFINITY : body.times });
-    if ((options.key ?? options.prefix) !== undefined) await access.require(options);
+    if (!this.#isPrivate && (options.key ?? options.prefix) !== undefined) await access.require(options);
     if (this.#cluster.rules.length >= RULES_MAX) {
       throw new LabError(409, 'rule', `there are already ${RULES_MAX} rules; remove them with kvorum lab clear-rules`);
     }

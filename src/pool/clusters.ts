@@ -1,150 +1,179 @@
 /**
- * The clusters of a pool. A cluster is started for a set of options, and is reused for the same options. The fixtures'
- * reset (testing/core) prepares it for each test, or finds that it has to be replaced.
+ * Assigns the clusters of a pool to its callers. A cluster is reused for callers with the same key, and growth.ts decides
+ * when a caller gets a new one.
  *
- * Invariants: a cluster has one user at a time. The clusters in use and the idle ones together stay within the limit.
+ * Invariants: a cluster has one user at a time. The clusters, including those that start or close, stay within the
+ * limit. Callers with the same key are served in their order.
  */
-import { StartError } from '../base/start-error.js';
-import { REGISTRY } from '../kubernetes/registry.js';
 import { LabError } from '../lab/error.js';
+import type { Clock, Timer } from '../runtime/clock.js';
 import { createDeferred } from '../runtime/deferred.js';
-import { realClock } from '../runtime/real-clock.js';
-import type { Baseline } from '../testing/core/baseline.js';
-import { RunningCluster } from '../testing/core/running-cluster.js';
-import type { LoanOptions } from './options.js';
+import { shouldGrow } from './growth.js';
 
 export interface PoolLimits {
-  readonly clustersMax: number;
+  /** Undefined if only the machine's resources limit the number of clusters. */
+  readonly clustersMax: number | undefined;
   /** How long a caller waits while all clusters are in use. */
   readonly timeoutMs: number;
 }
 
-interface PooledCluster {
-  /** The options in JSON. */
-  readonly key: string;
-  readonly running: RunningCluster;
-  /** The result of {@link describeUnrestoredData} at the start. */
-  readonly unrestored: string;
+export interface ReusableCluster {
+  /** Prepares the cluster for its next test. Resolves with false if it has to be replaced instead. */
+  reset(): Promise<boolean>;
+  close(): Promise<void>;
 }
 
-/** The state of a cluster after its start. */
-export const INITIAL: Baseline = {};
+/** A place for one cluster at a time. */
+interface Slot<Cluster> {
+  key: string;
+  /** Undefined while a cluster starts or closes. */
+  cluster: Cluster | undefined;
+  /** When the current test got the slot. Undefined while the slot is idle or has no cluster. */
+  lentAtMs: number | undefined;
+  startMs: number;
+}
 
-/** Any other failure of a start is that of an option, such as the path of a missing file. */
-const SYSTEM_FAILURES: readonly StartError['code'][] = [
-  'KVORUM_KUBERNETES_EXITED',
-  'KVORUM_KUBERNETES_TIMEOUT',
-  'KVORUM_LISTEN_FAILED',
-  'KVORUM_NO_LEADER',
-  'KVORUM_NO_SPACE',
-  'KVORUM_START_FAILED',
-  'KVORUM_UNSUPPORTED_ENVIRONMENT',
-];
+interface Caller<Cluster> {
+  readonly key: string;
+  readonly deadlineMs: number;
+  /** Gives the caller a slot that is no longer idle. */
+  admit(slot: Slot<Cluster>): void;
+  reject(error: unknown): void;
+}
 
-/** The API server's only key outside its registry. */
-const COMPACTION_KEY = 'compact_rev_key';
+/** Beyond this number, the least recently used idle cluster is closed. */
+const IDLE_MAX = 16;
+/** How often the pool checks, while callers wait, whether a loan is overdue or memory has become free. */
+const POLL_MS = 20;
 
-export class Clusters {
+export class Clusters<Cluster extends ReusableCluster> {
   readonly #limits: PoolLimits;
+  readonly #clock: Clock;
+  readonly #fitsAnother: (starting: number) => boolean;
+  readonly #busy = new Set<Slot<Cluster>>();
   /** The least recently used one is first. */
-  readonly #idle: PooledCluster[] = [];
-  /** Each function admits one waiting caller. The oldest is first. */
-  readonly #waiting = new Set<() => void>();
-  /** The number of admitted callers, including those whose cluster is not ready yet. */
-  #inUse = 0;
+  readonly #idle: Slot<Cluster>[] = [];
+  /** The oldest is first. */
+  readonly #waiting = new Set<Caller<Cluster>>();
+  #closing = 0;
+  #poll: Timer | undefined;
 
-  constructor(limits: PoolLimits) {
+  /** `fitsAnother` returns whether another cluster fits besides those that are starting. */
+  constructor(limits: PoolLimits, clock: Clock, fitsAnother: (starting: number) => boolean) {
     this.#limits = limits;
+    this.#clock = clock;
+    this.#fitsAnother = fitsAnother;
   }
 
-  /** Returns a cluster in its initial state. Rejects with LabError or StartError, or when `signal` ends the wait. */
-  async acquire(options: LoanOptions, signal: AbortSignal): Promise<PooledCluster> {
-    await this.#admit(signal);
+  /** Whether a cluster with this key exists or is starting. */
+  has(key: string): boolean {
+    return [...this.#busy, ...this.#idle].some(slot => slot.key === key);
+  }
+
+  /** Returns a reset cluster, or a new one. Rejects like `start`, with LabError, or when `signal` ends the wait. */
+  async acquire(key: string, start: () => Promise<Cluster>, signal: AbortSignal): Promise<Cluster> {
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = createDeferred<Cluster>();
+    const caller: Caller<Cluster> = {
+      key,
+      deadlineMs: this.#clock.nowMs() + this.#limits.timeoutMs,
+      admit: slot => void this.#prepare(slot, key, start).then(resolve, reject),
+      reject,
+    };
+    signal.addEventListener('abort', () => this.#waiting.delete(caller) && reject(signal.reason), { once: true });
+    this.#waiting.add(caller);
+    this.#admitCallers();
+    return await promise;
+  }
+
+  release(cluster: Cluster): void {
+    const slot = [...this.#busy].find(each => each.cluster === cluster) as Slot<Cluster>;
+    this.#busy.delete(slot);
+    slot.lentAtMs = undefined;
+    this.#idle.push(slot);
+    this.#admitCallers();
+    if (this.#idle.length > IDLE_MAX) void this.#closeOldest();
+  }
+
+  #admitCallers(): void {
+    const nowMs = this.#clock.nowMs();
+    // Measuring the resources is too slow to repeat for every caller.
+    let isFull = false;
+    for (const caller of this.#waiting) {
+      const isLate = nowMs >= caller.deadlineMs;
+      let slot = this.#takeIdle(caller.key);
+      if (slot === undefined && !isFull && (isLate || this.#shouldGrow(caller.key))) {
+        slot = this.#makeRoom();
+        isFull = slot === undefined;
+      }
+      if (slot === undefined && !isLate) continue;
+      this.#waiting.delete(caller);
+      if (slot === undefined) caller.reject(this.#createBusyError());
+      else caller.admit(slot);
+    }
+    this.#poll?.close();
+    if (this.#waiting.size > 0) this.#poll = this.#clock.setTimeout(() => this.#admitCallers(), POLL_MS);
+  }
+
+  /** Takes the most recently used cluster, whose code is the most optimized. */
+  #takeIdle(key: string): Slot<Cluster> | undefined {
+    const at = this.#idle.findLastIndex(slot => slot.key === key);
+    return at === -1 ? undefined : this.#idle.splice(at, 1)[0];
+  }
+
+  #shouldGrow(key: string): boolean {
+    const nowMs = this.#clock.nowMs();
+    const own = [...this.#busy].filter(slot => slot.key === key);
+    return shouldGrow(own.map(({ lentAtMs, startMs }) => ({ lentMs: nowMs - (lentAtMs ?? nowMs), startMs })));
+  }
+
+  /** Returns a new slot, or at the limit that of an idle cluster with another key. */
+  #makeRoom(): Slot<Cluster> | undefined {
+    const { clustersMax } = this.#limits;
+    const count = this.#busy.size + this.#idle.length + this.#closing;
+    const starting = [...this.#busy].filter(({ cluster }) => cluster === undefined).length;
+    const hasRoom = clustersMax === undefined ? count === 0 || this.#fitsAnother(starting) : count < clustersMax;
+    return hasRoom ? { key: '', cluster: undefined, lentAtMs: undefined, startMs: 0 } : this.#idle.shift();
+  }
+
+  async #prepare(slot: Slot<Cluster>, key: string, start: () => Promise<Cluster>): Promise<Cluster> {
+    const previous = slot.cluster;
+    this.#busy.add(slot);
     try {
-      return await this.#prepare(options);
+      if (previous !== undefined && slot.key === key) {
+        slot.lentAtMs = this.#clock.nowMs();
+        if (await previous.reset()) return previous;
+      }
+      Object.assign(slot, { key, cluster: undefined, lentAtMs: undefined });
+      await previous?.close();
+      const beganMs = this.#clock.nowMs();
+      slot.cluster = await start();
+      slot.lentAtMs = this.#clock.nowMs();
+      slot.startMs = slot.lentAtMs - beganMs;
+      return slot.cluster;
     } catch (error) {
-      this.#admitNext();
+      this.#busy.delete(slot);
       throw error;
     }
   }
 
-  release(cluster: PooledCluster): void {
-    this.#idle.push(cluster);
-    this.#admitNext();
+  async #closeOldest(): Promise<void> {
+    this.#closing += 1;
+    // The watchdog removes the files that a failed close leaves.
+    await this.#idle
+      .shift()
+      ?.cluster?.close()
+      .catch(() => {});
+    this.#closing -= 1;
   }
 
-  async #admit(signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
+  #createBusyError(): LabError {
     const { clustersMax, timeoutMs } = this.#limits;
-    if (this.#inUse < clustersMax) {
-      this.#inUse += 1;
-      return;
-    }
-    const { promise, resolve: admit, reject } = createDeferred();
-    const giveUp = (error: unknown): void => void (this.#waiting.delete(admit) && reject(error));
-    const timer = realClock.setTimeout(() => giveUp(busyError(this.#limits)), timeoutMs);
-    signal.addEventListener('abort', () => giveUp(signal.reason), { once: true });
-    this.#waiting.add(admit);
-    await promise.finally(() => timer.close());
+    const problem = `all ${this.#busy.size} clusters of the pool were in use for ${timeoutMs} ms`;
+    const [cause, remedy] =
+      clustersMax === undefined
+        ? [', and another one does not fit into memory or ulimit -n', 'give them the option threads: "one", or raise']
+        : ['', 'or raise KVORUM_POOL_MAX_CLUSTERS or'];
+    return new LabError(503, 'busy', `${problem}${cause}; run fewer tests at a time, ${remedy} KVORUM_POOL_TIMEOUT`);
   }
-
-  #admitNext(): void {
-    const [admit] = this.#waiting;
-    if (admit === undefined) {
-      this.#inUse -= 1;
-    } else {
-      this.#waiting.delete(admit);
-      admit();
-    }
-  }
-
-  async #prepare(options: LoanOptions): Promise<PooledCluster> {
-    const key = JSON.stringify(options);
-    const at = this.#idle.findLastIndex(idle => idle.key === key);
-    const isFull = this.#inUse + this.#idle.length > this.#limits.clustersMax;
-    const [previous] = at !== -1 || isFull ? this.#idle.splice(Math.max(at, 0), 1) : [];
-    if (previous?.key === key && (await reset(previous))) return previous;
-    await previous?.running.close();
-    return { key, ...(await start(options)) };
-  }
-}
-
-async function start({ cluster, kubernetes }: LoanOptions): Promise<Omit<PooledCluster, 'key'>> {
-  const running = await RunningCluster.start(cluster, kubernetes).catch(error => {
-    const isCausedByOptions = error instanceof StartError && !SYSTEM_FAILURES.includes(error.code);
-    throw isCausedByOptions ? new LabError(400, 'value', error.message) : error;
-  });
-  try {
-    await running.recover();
-    await running.save(INITIAL, false);
-    return { running, unrestored: await describeUnrestoredData(running) };
-  } catch (error) {
-    await running.close();
-    throw error;
-  }
-}
-
-/** Returns false if the cluster has to be replaced instead. */
-async function reset({ running, unrestored }: PooledCluster): Promise<boolean> {
-  return (
-    (await running.reset(INITIAL)) && (await describeUnrestoredData(running).catch(() => undefined)) === unrestored
-  );
-}
-
-/** Returns a text that changes with the data that a reset leaves alone: under Kubernetes, users and all other keys. */
-async function describeUnrestoredData({ cluster, kubernetes }: RunningCluster): Promise<string> {
-  if (kubernetes === undefined) return '';
-  using client = cluster.internals.client();
-  const { kvs } = await client.getAll({ prefix: '' }, { keysOnly: true });
-  const others = kvs.filter(({ key }) => !key.startsWith(REGISTRY) && key !== COMPACTION_KEY);
-  return JSON.stringify([await client.auth.status(), others.map(({ key, modRevision }) => [key, modRevision])]);
-}
-
-function busyError({ clustersMax, timeoutMs }: PoolLimits): LabError {
-  const remedy = 'run fewer tests at a time, or raise KVORUM_POOL_MAX_CLUSTERS or KVORUM_POOL_TIMEOUT';
-  return new LabError(
-    503,
-    'busy',
-    `all ${clustersMax} clusters of the pool were in use for ${timeoutMs} ms; ${remedy}`,
-  );
 }

@@ -7,16 +7,18 @@
  */
 import { randomUUID } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
+import { relative } from 'node:path';
 import type { ResourceScope } from '../host/cluster/resource-scope.js';
 import { ExtraAddress } from '../host/endpoint/extra-address.js';
 import { ProxyLink } from '../host/proxy/link.js';
 import { Relay } from '../host/proxy/relay.js';
 import type { Kubernetes } from '../kubernetes/types.js';
 import { openLab } from '../lab/server.js';
+import { listMembers } from '../lab/state.js';
 import { realClock } from '../runtime/real-clock.js';
 import { portOf } from '../testing/core/options.js';
 import type { RunningCluster } from '../testing/core/running-cluster.js';
-import { INITIAL } from './clusters.js';
+import { INITIAL } from './pooled-cluster.js';
 import type { UsedPorts } from './used-ports.js';
 
 const PROXY_NAME = 'default';
@@ -26,12 +28,14 @@ export interface Loan {
   readonly endpoints: readonly string[];
   /** The lab's URL with its token. */
   readonly lab: string;
-  /** Identifies the loan in `GET /clusters/ID/report`. */
+  /** Identifies the loan in the pool's routes. */
   readonly id: string;
   /** The paths of the generated certificates, with the option `tls`. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | undefined;
   /** The path of a kubeconfig, with the option `kubernetes`. */
   readonly kubeconfig: string | undefined;
+  /** The files and directories that the options name, relative to the pool's directory. A cache of results needs them. */
+  readonly inputs: readonly string[];
 }
 
 /** Opens the addresses for a test. They close with `scope`, which must be the open scope of the cluster. */
@@ -43,17 +47,21 @@ export async function openLoan(running: RunningCluster, scope: ResourceScope, us
   const lab = await openLab(cluster, undefined, {
     proxy,
     initial,
+    isPrivate: true,
     kubernetes: kubernetes && { initial, checkpoint: () => kubernetes.checkpoint() },
   });
   scope.add(() => lab.close());
   // The exit of the process would wait for a delayed fsync.
-  scope.add(() => cluster.members.map(member => member.disk({})));
+  scope.add(() => {
+    for (const { handle } of listMembers(cluster)) handle.diskFaults.set({});
+  });
   const recordPorts = (): void => usedPorts.add(cluster.proxies.flatMap(({ endpoints }) => endpoints));
   // An action can open further endpoints, and close them before the end of the test.
   lab.onAction(recordPorts);
   recordPorts();
   const kubeconfig = kubernetes && (await relayApiServer(kubernetes, id, scope, usedPorts));
-  return { endpoints: proxy.endpoints, lab: lab.variable, id, tls: cluster.tls?.files, kubeconfig };
+  const inputs = running.inputs.paths.map(path => relative('', path) || '.');
+  return { endpoints: proxy.endpoints, lab: lab.variable, id, tls: cluster.tls?.files, kubeconfig, inputs };
 }
 
 /** Opens a port that relays to the API server, and returns the path of a kubeconfig for that port. */

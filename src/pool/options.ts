@@ -31,7 +31,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
   'kubernetes.cluster': 'put the options of the cluster next to kubernetes',
 } satisfies { readonly [Name in keyof ClusterOptions | `kubernetes.${keyof KubernetesOptions}`]?: string };
 
-/** Throws StartError for an invalid option. As in `startCluster`, an option that is null counts as absent. */
+/** Throws StartError for an option that no pool takes. As in `startCluster`, an option that is null counts as absent. */
 export function parseLoanOptions({ kubernetes: wanted, ...given }: Readonly<Record<string, unknown>>): LoanOptions {
   if (typeof (wanted ?? false) !== 'boolean' && !isRecord(wanted)) {
     throw invalidOption(`kubernetes ${mustBe('true or an object, as in {"manifests":["crd"]}', wanted)}`);
@@ -42,9 +42,13 @@ export function parseLoanOptions({ kubernetes: wanted, ...given }: Readonly<Reco
   const unsupported = names.find(name => Object.hasOwn(UNSUPPORTED, name));
   if (unsupported !== undefined)
     throw invalidOption(`cannot set ${unsupported} in a pool: ${UNSUPPORTED[unsupported]}`);
+  // The default of `startKubernetes` is one member, but the fixtures' faults need a majority that survives.
+  return { cluster: kubernetes === undefined ? cluster : { members: OPTIONS.members.default, ...cluster }, kubernetes };
+}
+
+/** Throws StartError for an invalid option of the cluster. This takes too long to repeat it for every test. */
+export function checkClusterOptions({ cluster }: LoanOptions): void {
   if (resolveOptions(cluster).log.outputs.includes('stdout')) {
     throw invalidOption('cannot log to stdout in a pool, which prints its URL there; use stderr or a file');
   }
-  // The default of `startKubernetes` is one member, but the fixtures' faults need a majority that survives.
-  return { cluster: kubernetes === undefined ? cluster : { members: OPTIONS.members.default, ...cluster }, kubernetes };
 }

@@ -3,62 +3,100 @@
  *
  *     POST /clusters             responds with one line, and lends the cluster until the caller closes the response
  *     GET /clusters/ID/report    the log and the last requests of that loan, as text
+ *     DELETE /clusters/ID        ends the loan, and responds with its report
+ *
+ * A caller that names its test, as in `POST /clusters?test=NAME`, promises to end the loan with DELETE. If the loan ends
+ * otherwise, the test process has crashed or timed out, and cannot print the report. The pool then does.
  */
-import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { escapeLine } from '../base/escape.js';
 import { checkCredentials } from '../lab/access.js';
 import { LabError } from '../lab/error.js';
 import { type LocalServer, readBody, sendBody, serveLocally } from '../lab/local-server.js';
-import type { RunningCluster, Scope } from '../testing/core/running-cluster.js';
+import { realClock } from '../runtime/real-clock.js';
 import { Clusters, type PoolLimits } from './clusters.js';
 import { openLoan } from './loan.js';
-import { parseLoanOptions } from './options.js';
+import { checkClusterOptions, parseLoanOptions } from './options.js';
+import { type PooledCluster, startPooledCluster } from './pooled-cluster.js';
+import { fitsAnotherCluster } from './resources.js';
 import { UsedPorts } from './used-ports.js';
 
-/** Starts the server on a free port, or rejects with StartError. `close` ends the loans; clusters end with the process. */
-export async function openPool(limits: PoolLimits): Promise<LocalServer> {
-  const clusters = new Clusters(limits);
+const ROUTES = 'POST /clusters, GET /clusters/ID/report or DELETE /clusters/ID';
+
+interface OpenLoan {
+  /** The name of the test, if the caller has given one. */
+  readonly test: string | null;
+  report(): string;
+  /** Closes the loan's addresses and its response, and returns the cluster to the pool. */
+  end(): void;
+}
+
+/**
+ * Starts the server on a free port, or rejects with StartError. `close` ends the loans; clusters end with the process.
+ * `print` gets the reports of the tests that have not finished.
+ */
+export async function openPool(limits: PoolLimits, print: (text: string) => void): Promise<LocalServer> {
+  const clusters = new Clusters<PooledCluster>(limits, realClock, fitsAnotherCluster);
   const usedPorts = new UsedPorts();
   /** By the id of the loan. */
-  const lent = new Map<string, { readonly running: RunningCluster; readonly scope: Scope }>();
+  const loans = new Map<string, OpenLoan>();
 
-  async function lend(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async function lend(request: IncomingMessage, response: ServerResponse, test: string | null): Promise<void> {
     const closed = new AbortController();
     response.once('close', () => closed.abort());
-    const pooled = await clusters.acquire(parseLoanOptions(await readBody(request)), closed.signal);
+    const options = parseLoanOptions(await readBody(request));
+    const key = JSON.stringify(options);
+    if (!clusters.has(key)) checkClusterOptions(options);
+    const pooled = await clusters.acquire(key, () => startPooledCluster(options), closed.signal);
     const { running } = pooled;
     const scope = running.beginTest();
-    try {
-      const loan = await openLoan(running, scope, usedPorts);
-      lent.set(loan.id, { running, scope });
-      scope.add(() => lent.delete(loan.id));
-      response.writeHead(200, { 'Content-Type': 'application/x-ndjson', 'Cache-Control': 'no-store' });
-      response.write(`${JSON.stringify(loan)}\n`);
-      if (!closed.signal.aborted) await once(closed.signal, 'abort');
-    } finally {
+    const release = (): void => {
       running.closeScope(scope);
       clusters.release(pooled);
-    }
+    };
+    const loan = await openLoan(running, scope, usedPorts).catch(error => {
+      release();
+      throw error;
+    });
+    if (closed.signal.aborted) return release();
+    const end = (): void => {
+      loans.delete(loan.id);
+      release();
+      response.end();
+    };
+    loans.set(loan.id, { test, report: () => running.report(), end });
+    response.once('close', () => abandon(loan.id));
+    response.writeHead(200, { 'Content-Type': 'application/x-ndjson', 'Cache-Control': 'no-store' });
+    response.write(`${JSON.stringify(loan)}\n`);
   }
 
-  function sendReport(id: string, response: ServerResponse): void {
-    const running = lent.get(id)?.running;
-    if (running === undefined) {
+  function abandon(id: string): void {
+    const loan = loans.get(id);
+    const report = loan?.test ? loan.report() : '';
+    if (report !== '') print(`\nkvorum: the test ${escapeLine(loan?.test ?? '')} did not finish\n\n${report}`);
+    loan?.end();
+  }
+
+  function sendReport(id: string, response: ServerResponse): OpenLoan {
+    const loan = loans.get(id);
+    if (loan === undefined) {
       throw new LabError(404, 'cluster', `unknown cluster ${id}; read the report before you close the response`);
     }
-    sendBody(response, 200, running.report(), { 'Content-Type': 'text/plain; charset=utf-8' });
+    sendBody(response, 200, loan.report(), { 'Content-Type': 'text/plain; charset=utf-8' });
+    return loan;
   }
 
-  const server: LocalServer = await serveLocally(async (request, response, { pathname }) => {
+  const server: LocalServer = await serveLocally(async (request, response, { pathname, searchParams }) => {
     checkCredentials(request.headers, server.token);
     const route = `${request.method} ${pathname}`;
-    if (route === 'POST /clusters') return await lend(request, response);
-    const id = /^GET \/clusters\/([^/]+)\/report$/.exec(route)?.[1];
-    if (id !== undefined) return sendReport(id, response);
-    throw new LabError(404, 'path', `unknown route ${route}; use POST /clusters or GET /clusters/ID/report`);
+    const [, , id = ''] = pathname.split('/');
+    if (route === 'POST /clusters') await lend(request, response, searchParams.get('test'));
+    else if (route === `GET /clusters/${id}/report`) sendReport(id, response);
+    else if (route === `DELETE /clusters/${id}`) sendReport(id, response).end();
+    else throw new LabError(404, 'path', `unknown route ${route}; use ${ROUTES}`);
   });
   const close = async (): Promise<void> => {
-    for (const { running, scope } of lent.values()) running.closeScope(scope);
+    for (const id of loans.keys()) abandon(id);
     await server.close();
   };
   return { ...server, close };

@@ -56,6 +56,8 @@ export const platform = {
   hasJobObjects: isWindows,
   /** /proc describes the processes, as on Linux. */
   hasProcFileSystem: isLinux,
+  /** The free memory includes the caches that the system would give up. On macOS it is small on any machine. */
+  reportsAvailableMemory: isLinux || isWindows,
   /** A child inherits every descriptor without FD_CLOEXEC. On macOS and Windows, it gets none of LMDB's. */
   inheritsDescriptors: isLinux && isNode,
   /** systemd may have started the process, and wait for it to report its readiness. */

@@ -116,6 +116,21 @@ export function terminateDescendantsOnExit(): (() => void) | undefined {
   }
 }
 
+/**
+ * Starts a new session, so that signals for the parent's process group or terminal no longer reach this process. Returns
+ * false on Windows and without koffi.
+ */
+export function leaveProcessGroup(): boolean {
+  if (!platform.hasSignals) return false;
+  try {
+    // The call fails only if this process already has a group of its own.
+    loadKoffi().load(null).func('int setsid()')();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 type Fcntl = (descriptor: number, command: number, argument: number) => number;
 const F_GETFD = 1;
 const F_SETFD = 2;

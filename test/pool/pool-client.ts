@@ -19,8 +19,13 @@ export async function startPool(t: TestContext | undefined, flags: readonly stri
 }
 
 /** Rejects with the pool's error if it lends no cluster. Aborting `signal` closes the request. */
-export async function borrow(poolUrl: string, options: object, signal?: AbortSignal): Promise<BorrowedCluster> {
-  const sent = request(`${poolUrl}/clusters`, { method: 'POST', agent: false, ...(signal && { signal }) });
+export async function borrow(
+  poolUrl: string,
+  options: object,
+  signal?: AbortSignal,
+  query = '',
+): Promise<BorrowedCluster> {
+  const sent = request(`${poolUrl}/clusters${query}`, { method: 'POST', agent: false, ...(signal && { signal }) });
   sent.on('error', () => {}).end(JSON.stringify(options));
   const [response] = (await withDeadline(once(sent, 'response'), 'a cluster of the pool')) as [IncomingMessage];
   const [line] = await once(

@@ -1,13 +1,17 @@
 /** `kvorum pool` as a child process, over HTTP. long-fixtures.test.ts runs its clients in Go, Python and Java. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { rmSync, writeFileSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
+import { join, resolve } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { connect } from 'kvorum';
 import { isPortFree } from '../../src/host/endpoint/ports.js';
 import type { ClusterState, Leader } from '../../src/lab/responses.js';
 import { portOf } from '../../src/testing/core/options.js';
 import { requestLab } from '../lab/lab-request.js';
+import { startTestCluster } from '../support/cluster.js';
+import { KVORUM, startCommand } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { NO_ELECTIONS } from '../support/timeouts.js';
@@ -29,6 +33,11 @@ async function act({ lab }: BorrowedCluster, name: string, post: object = {}): P
   const { status, body } = await requestLab(lab, `/lab/${name}`, { post });
   assert.equal(status, 200, JSON.stringify(body));
   return body;
+}
+
+function callPool(url: string, method: string, path: string): Promise<Response> {
+  const { origin, password } = new URL(url);
+  return fetch(origin + path, { method, headers: { authorization: `Bearer ${password}` } });
 }
 
 const readState = async ({ lab }: BorrowedCluster) => (await requestLab(lab, '/lab/state')).body as ClusterState;
@@ -100,10 +109,7 @@ test('a cluster whose membership has changed is replaced', async t => {
 });
 
 test('the report has the requests of its own loan, and ends with that loan', async t => {
-  const readReport = ({ id }: BorrowedCluster) => {
-    const { origin, password } = new URL(pool.url);
-    return fetch(`${origin}/clusters/${id}/report`, { headers: { authorization: `Bearer ${password}` } });
-  };
+  const readReport = ({ id }: BorrowedCluster) => callPool(pool.url, 'GET', `/clusters/${id}/report`);
   const first = await borrow(pool.url, ONE_MEMBER);
   await connectTo(t, first).put('earlier', '1');
   first.release();
@@ -113,6 +119,105 @@ test('the report has the requests of its own loan, and ends with that loan', asy
   assert.deepEqual((await (await readReport(second)).text()).match(/Put \w+/g), ['Put later']);
   assert.equal((await readReport(first)).status, 404);
 });
+
+test('DELETE ends a loan with its report, and the pool prints the report of a named test that ends otherwise', async t => {
+  const { command, url } = await startPool(t, ['--max-clusters=1']);
+  const write = async (query: string, key: string): Promise<BorrowedCluster> => {
+    const cluster = await borrow(url, ONE_MEMBER, undefined, query);
+    await connectTo(t, cluster).put(key, '1');
+    return cluster;
+  };
+  (await write('', 'unnamed')).release();
+  const { id } = await write('?test=Passes', 'returned');
+  assert.match(await (await callPool(url, 'GET', `/clusters/${id}/report`)).text(), /Put returned/);
+  assert.match(await (await callPool(url, 'DELETE', `/clusters/${id}`)).text(), /Put returned/);
+  (await write('?test=Crashes%1b', 'closed')).release();
+  await write('?test=TimesOut', 'open');
+  command.child.stdin.end();
+  const printed = (await command.waitForExit()).stderr.match(/the test \S+|Put \w+/g);
+  assert.deepEqual(printed, ['the test Crashes\\x1b', 'Put closed', 'the test TimesOut', 'Put open']);
+});
+
+test('a loan lists the files that its options name, and has their current contents', async t => {
+  const initialKeys = join(temporaryDirectory(t), 'keys.yaml');
+  for (const value of ['first', 'other']) {
+    writeFileSync(initialKeys, `a: ${value}`);
+    const cluster = await borrow(pool.url, { ...ONE_MEMBER, initialKeys });
+    assert.equal((await connectTo(t, cluster).get('a'))?.value, value);
+    assert.deepEqual(
+      cluster.inputs.map(path => resolve(path)),
+      [initialKeys],
+    );
+    cluster.release();
+  }
+  rmSync(initialKeys);
+  await assert.rejects(borrow(pool.url, { ...ONE_MEMBER, initialKeys }), { status: 400 });
+});
+
+test('a copy of another server has the data of that server at the start of the loan', async t => {
+  const source = await startTestCluster(t, { members: 1 });
+  for (const value of ['first', 'second']) {
+    await source.client().put('a', value);
+    const cluster = await borrow(pool.url, { ...ONE_MEMBER, from: source.endpoints[0] });
+    assert.equal((await connectTo(t, cluster).get('a'))?.value, value);
+    cluster.release();
+  }
+});
+
+test('a wait for a leader with failover fails unless a quorum would remain without the leader', async t => {
+  const check = async ({ lab }: BorrowedCluster) => (await requestLab(lab, '/lab/leader?failover=true')).status;
+  const single = await borrow(pool.url, ONE_MEMBER);
+  assert.equal(await check(single), 409);
+  single.release();
+  const cluster = await borrow(pool.url, NO_ELECTIONS);
+  t.after(cluster.release);
+  const { leader, members } = await readState(cluster);
+  const member = members.find(({ name }) => name !== leader)?.name;
+  for (const fault of ['pause', 'kill']) {
+    assert.equal(await check(cluster), 200);
+    await act(cluster, fault, { member });
+    assert.equal(await check(cluster), 409);
+    await act(cluster, 'heal', { all: true });
+  }
+});
+
+test('without a limit, a caller gets another cluster while all are in use', async t => {
+  const { url } = await startPool(t, ['--timeout=1h']);
+  const clusters = await Promise.all([1, 2, 3].map(() => borrow(url, ONE_MEMBER)));
+  const revisions = clusters.map(async cluster => (await connectTo(t, cluster).put('key', '1')).revision);
+  assert.deepEqual(await Promise.all(revisions), [2, 2, 2]);
+});
+
+test(
+  "a pool survives the signals to its parent's process group, and stops at its own",
+  needsPosix('sends signals'),
+  async t => {
+    const script = 'trap : INT TERM HUP QUIT USR2; sh -c \'echo "pid $$"; exec "$@"\' sh "$@"; echo "exited with $?"';
+    const parent = startCommand(t, '/bin/sh', ['-c', script, 'sh', process.execPath, KVORUM, 'pool'], {
+      detached: true,
+    });
+    const pid = Number((await parent.waitForLine('pid ', 'stdout')).slice(4));
+    const url = await parent.waitForLine('http://', 'stdout');
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const) parent.kill(signal);
+    await connectTo(t, await borrow(url, ONE_MEMBER)).put('key', '1');
+    process.kill(pid, 'SIGTERM');
+    assert.match((await parent.waitForExit()).stdout, /exited with 0/);
+  },
+);
+
+test(
+  'a pool lends further clusters after its temporary directory was removed',
+  needsPosix('removes open files'),
+  async t => {
+    const TMPDIR = temporaryDirectory(t);
+    const { url } = await startPool(t, ['--max-clusters=1'], { env: { TMPDIR } });
+    const first = await borrow(url, ONE_MEMBER);
+    rmSync(TMPDIR, { recursive: true });
+    first.release();
+    await connectTo(t, await borrow(url, ONE_MEMBER)).put('key', '1');
+    assert.equal(listTemporaryFiles(TMPDIR).length, 1);
+  },
+);
 
 test('invalid options get status 400 with their cause, and use up no cluster', async () => {
   const cases: readonly (readonly [options: object, cause: RegExp])[] = [

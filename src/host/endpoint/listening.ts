@@ -4,7 +4,7 @@
  */
 import dns from 'node:dns';
 import { existsSync, lstatSync, unlinkSync } from 'node:fs';
-import { connect } from 'node:net';
+import { connect, isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { StartError } from '../../base/start-error.js';
@@ -78,6 +78,7 @@ async function listenOnPort(host: string, { port, orNextFree }: ListenAddress, l
  * well.
  */
 async function ipAddressOf(host: string): Promise<string> {
+  if (isIP(host) !== 0) return host;
   const addresses = await promisify(dns.lookup)(host, { all: true });
   return (addresses.find(({ family }) => family === 4) ?? addresses[0])?.address ?? host;
 }
