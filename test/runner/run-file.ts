@@ -107,7 +107,7 @@ export async function runFile(
 
 /** Only npm may need the user's extra certificates. Loading them triples the CPU time of a start of Node.js. */
 function mayDownload({ name }: Job): boolean {
-  return /^(package|docs)\/long/.test(name);
+  return /^((package|docs)\/long|pool\/long-fixtures)/.test(name);
 }
 
 function killGroup(pid: number): void {
