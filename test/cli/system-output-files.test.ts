@@ -21,6 +21,8 @@ import { startCluster } from 'kvorum';
 import { parse } from 'yaml';
 import { benchCommand } from '../../src/cli/bench/command.js';
 import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
+import { fixtureCommand } from '../../src/cli/fixture/command.js';
+import { addDigest } from '../../src/cli/fixture/digest.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { startTestCluster } from '../support/cluster.js';
@@ -118,6 +120,31 @@ test("dashboards rejects a project's compose.yml before it writes anything, unle
   assert.deepEqual([readdirSync(at()), read(at('compose.yml'))], [['compose.yml'], 'mine']);
   await dashboards(at(), '--overwrite');
   assert.match(read(at('compose.yml')), /grafana/);
+});
+
+test('fixture --out creates its directory, and replaces an unedited fixture of any version and encoding', async t => {
+  const path = temporary(t)('a', 'b', 'kvorumtest.go');
+  const save = (...flags: string[]) => runSubcommand(fixtureCommand, 'go', '--out', path, ...flags);
+  await save();
+  const current = read(path);
+  assert.equal(current, (await runSubcommand(fixtureCommand, 'go')).out);
+  const earlier = addDigest('package kvorumtest\n', '//');
+  const ofPowerShell = Buffer.from(`\ufeff${earlier.replaceAll('\n', '\r\n')}`, 'utf16le');
+  for (const unedited of ['', current, earlier, ofPowerShell]) {
+    writeFileSync(path, unedited);
+    await save();
+    assert.equal(read(path), current);
+  }
+  for (const edited of [current.replace('60000', '5000'), `${current}// mine\n`, 'package mine\n']) {
+    writeFileSync(path, edited);
+    await assert.rejects(save(), EXISTS);
+    assert.equal(read(path), edited);
+  }
+  await save('--overwrite');
+  assert.equal(read(path), current);
+  await assert.rejects(runSubcommand(fixtureCommand, 'go', '--out', join(path, 'below')), {
+    code: 'KVORUM_FILE_ACCESS',
+  });
 });
 
 test('dashboards updates its own output, with or without a manifest, and rejects each edited file', async t => {

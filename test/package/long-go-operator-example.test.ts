@@ -44,7 +44,7 @@ test("the Go operator example passes the guide's commands, go vet, and with the 
     );
   }
   cpSync(join(EXAMPLE, 'parallel'), join(cwd, 'parallel'), { recursive: true });
-  await project.run('mkdir -p kvorumtest && kvorum fixture go > kvorumtest/kvorumtest.go');
+  await project.run('kvorum fixture go --out kvorumtest/kvorumtest.go');
   await t.test('go vet', async () => void (await project.run('go vet ./...')));
   await t.test('with the fixture', async () =>
     assert.match(await project.run('go test -count=1 ./parallel'), /^ok\s/m),

@@ -47,6 +47,11 @@ export class FixtureProject {
     return project;
   }
 
+  /** Copies a file or a folder of test/pool/suites/. */
+  async addSuite(name: string, destination: string): Promise<void> {
+    await cp(join(packageRoot, 'test/pool/suites', name), join(this.directory, destination), { recursive: true });
+  }
+
   async write(name: string, text: string): Promise<void> {
     const path = join(this.directory, name);
     await mkdir(dirname(path), { recursive: true });

@@ -1,8 +1,9 @@
 /**
- * Runs the examples and the first tests of docs/languages.md with the packed package. Each language finds kvorum in
- * another way, and has a failing test, whose output must include its request.
+ * Runs the examples, the tests of docs/languages.md and those of suites/ with the packed package. Each language finds
+ * kvorum in another way, and has failing tests, whose output must include their requests.
  */
 import assert from 'node:assert/strict';
+import { utimesSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { temporaryDirectory } from '../support/directory.js';
@@ -10,76 +11,48 @@ import { installPackage, packPackage } from '../support/installed-package.js';
 import { requirePeer, requirePython } from '../support/peers.js';
 import { FixtureProject, findBlock } from './fixture-project.js';
 
-const REPORT = /Last requests of the failed test:\s+.* Put reported rev 2/;
+const NO_SUCCESSOR = /no other member can become the leader/;
 
-const FAILING_GO = `package registry
-
-import (
-	"os"
-	"syscall"
-	"testing"
-
-	"example.com/registry/kvorumtest"
-)
-
-func TestFails(t *testing.T) {
-	c := kvorumtest.New(t, kvorumtest.Fields{"members": 1})
-	connect(t, c.Endpoints...).Put(t.Context(), "reported", "")
-	c.Lab("POST", "kill", kvorumtest.Fields{"member": "m9"})
+/** Asserts that `output` has exactly one report with a put of each key. */
+function assertReported(output: string, ...keys: readonly string[]): void {
+  const reported = [...output.matchAll(/Last requests of the failed test:\s+.* Put (\S+) rev 2/g)].map(
+    ([, key]) => key,
+  );
+  assert.deepEqual(reported.sort(), keys.toSorted(), output);
 }
 
-func TestIsKilled(t *testing.T) {
-	kvorumtest.New(t, kvorumtest.Fields{"members": 1})
-	syscall.Kill(os.Getpid(), syscall.SIGKILL)
-}
-`;
-
-const FAILING_PYTHON = `import pytest
-from test_first import connect
-
-@pytest.mark.kvorum(members=1)
-def test_fails(cluster):
-    connect(cluster.endpoints[0]).put("reported", "")
-    cluster.lab("POST", "kill", member="m9")
-
-@pytest.mark.kvorum(membrs=1)
-def test_invalid(cluster):
-    pass
-`;
-
-const FAILING_JAVA = `import io.etcd.jetcd.*;
-import java.util.Map;
-
-class Failing {
-  @org.junit.jupiter.api.extension.RegisterExtension
-  final kvorumtest.KvorumCluster cluster = new kvorumtest.KvorumCluster(Map.of("members", 1));
-
-  @org.junit.jupiter.api.Test
-  void fails() throws Exception {
-    try (Client client = Client.builder().endpoints(cluster.endpoints()).build()) {
-      client.getKVClient().put(ByteSequence.from("reported".getBytes()), ByteSequence.EMPTY).get();
-    }
-    cluster.lab("POST", "kill", Map.of("member", "m9\\"\\\\\\n"));
-  }
-}
-`;
-
-test("go test passes with kvorum in the project's node_modules, and a killed run leaves nothing behind", async t => {
+test("go test passes with kvorum in the project's node_modules, and every failure has its report", async t => {
   if (requirePeer(t, 'go') === undefined) return;
   const project = await FixtureProject.create(t, 'go');
   await packPackage(project.directory);
   await project.run(findBlock('sh', '--save-dev'));
   await project.run(findBlock('sh', 'fixture go').replace('kvorum ', 'npx kvorum '));
   await project.write('app/first_test.go', findBlock('go', 'package app').replace('.com/app', '.com/registry'));
+  await project.addSuite('go', '.');
+  const outside = join(temporaryDirectory(t), 'keys.yaml');
+  project.env.OUTSIDE_KEYS = outside;
+  const writeKeys = (key: string): void => {
+    for (const path of [outside, join(project.directory, 'keys.yaml')]) {
+      writeFileSync(path, `${key}: "1"`);
+      // Go caches no result that depends on a new file.
+      utimesSync(path, 1e9, 1e9);
+    }
+  };
+  writeKeys('wanted');
   await project.run('go vet ./... && gofmt -d app');
-  const output = await project.run('go test ./...');
-  assert.equal(output.match(/^ok /gm)?.length, 2, output);
+  const output = await project.run('go test . ./app ./cached ./faults ./suite');
+  assert.equal(output.match(/^ok /gm)?.length, 5, output);
   assert.doesNotMatch(output, /node_modules/);
+  assert.match(await project.run('go test ./cached'), /\(cached\)/);
+  writeKeys('other');
+  assert.equal((await project.run('go test ./cached ./suite', { fails: true })).match(/^--- FAIL/gm)?.length, 2);
 
-  await project.write('failing_test.go', FAILING_GO);
-  const failed = await project.run('go test -run "TestFails|TestIsKilled" .', { fails: true });
-  for (const expected of [REPORT, /failing_test.go:14: .*unknown member m9/, /signal: killed/])
-    assert.match(failed, expected);
+  await project.run('go test -c ./failures');
+  for (const name of ['TestKillsTheOnlyMember', 'TestPanics', 'TestPanicsInAGoroutine', 'TestExits', 'TestIsKilled']) {
+    const failed = await project.run(`./failures.test -test.run '^${name}$'`, { fails: true });
+    assertReported(failed, name);
+    if (name === 'TestKillsTheOnlyMember') assert.match(failed, /failures_test.go:27: .*no other member can become/);
+  }
   await project.waitForCleanup();
 });
 
@@ -97,12 +70,20 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
   await project.write('test_first.py', findBlock('python', 'def test_'));
   assert.match(await project.run('pytest -n 2 -W error'), /\b9 passed/);
 
-  // As in a project that has its own conftest.py.
+  // As in a project that has its own conftest.py files, in a package and below it.
   await project.run('mv conftest.py kvorumtest.py');
   await project.write('conftest.py', 'pytest_plugins = ["kvorumtest"]\n');
-  await project.write('test_failing.py', FAILING_PYTHON);
-  const failed = await project.run('pytest test_failing.py', { fails: true });
-  for (const expected of [REPORT, /unknown member m9/, /did you mean members/]) assert.match(failed, expected);
+  for (const name of ['__init__.py', 'conftest.py', 'integration/conftest.py'])
+    await project.write(`tests/${name}`, '');
+  await project.addSuite('python', 'tests/integration');
+  assert.match(
+    await project.run('KVORUM_POOL_MAX_CLUSTERS=2 pytest -W error tests/integration/test_suites.py'),
+    /\b4 passed/,
+  );
+  const failed = await project.run('pytest tests/integration/test_failures.py -k "not killed"', { fails: true });
+  assertReported(failed, 'call', 'teardown', 'suite', 'suite');
+  for (const expected of [NO_SUCCESSOR, /unknown member m9/, /did you mean members/]) assert.match(failed, expected);
+  assertReported(await project.run('pytest tests/integration/test_failures.py -k killed', { fails: true }), 'killed');
   await project.waitForCleanup();
 });
 
@@ -116,10 +97,12 @@ test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checksty
   project.env.KVORUM_BIN = join(elsewhere, 'node_modules/kvorum/dist/lib/src/cli/main.js');
   await project.run(findBlock('sh', 'fixture junit').replace('kvorum ', '"$KVORUM_BIN" '));
   await project.write('src/test/java/FirstTest.java', findBlock('java', 'class FirstTest'));
-  assert.match(await project.run('mvn -B checkstyle:check test'), /Tests run: 9, Failures: 0, Errors: 0, Skipped: 0/);
+  await project.addSuite('java', 'src/test/java');
+  assert.match(await project.run('mvn -B checkstyle:check test'), /Tests run: 12, Failures: 0, Errors: 0, Skipped: 0/);
 
-  await project.write('src/test/java/Failing.java', FAILING_JAVA);
-  const failed = await project.run('mvn -B test -Dtest=Failing', { fails: true });
-  for (const expected of [REPORT, /unknown member m9/]) assert.match(failed, expected);
+  const threads = '-Djunit.jupiter.execution.parallel.config.dynamic.factor=2';
+  const failed = await project.run(`mvn -B test '-Dtest=Failures*' ${threads}`, { fails: true });
+  assertReported(failed, 'lab', 'kill', 'interrupted', 'static');
+  for (const expected of [NO_SUCCESSOR, /unknown member m9/, /parallel tests share/]) assert.match(failed, expected);
   await project.waitForCleanup();
 });
