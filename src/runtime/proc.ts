@@ -39,8 +39,8 @@ export function readProcessStat(pid: Process): ProcessStat | undefined {
   };
 }
 
-/** Returns the resident or the virtual size of a process in bytes. */
-export function readMemoryBytes(pid: Process, name: 'VmRSS' | 'VmSize'): number | undefined {
+/** Returns the resident, the peak resident or the virtual size of a process in bytes. */
+export function readMemoryBytes(pid: Process, name: 'VmRSS' | 'VmHWM' | 'VmSize'): number | undefined {
   const kibibytes = readValue(pid, 'status', `${name}:`);
   return kibibytes === undefined ? undefined : Number(kibibytes) * 1024;
 }
