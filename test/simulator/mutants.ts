@@ -558,7 +558,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: '...holding.map(',
     to: '...holding.slice(-1).map(',
     by: ['invariant'],
-    seed: 4,
+    seed: 27,
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
     file: 'lab/checkpoints',
