@@ -6,10 +6,10 @@
  *
  * A snapshot is due when startup would have to read many records that are newer than the last one. Writing it costs
  * about as much as reading a fiftieth of the records. Under load one is written every ten seconds, or sooner at a high
- * write rate; otherwise after a second without writes, and when the member stops.
+ * write rate, if a quarter of the records are new; otherwise after a second without writes, and when the member stops.
  *
- * Under load the writes set the pace: each adds a few kilobytes to the copy. All members begin at the same record, and
- * at full speed they would take every core from the writes.
+ * Under load the writes set the pace: each adds a kilobyte to the copy. All members begin at the same record, and
+ * at full speed they would take every core from the writes. The removal of the previous snapshot has the same pace.
  *
  * Index snapshots affect only startup time. Non-durable clusters write none, and none is written while disk space is
  * low.
@@ -17,7 +17,12 @@
 import type { HostLink } from '../host-link.js';
 import type { IndexSnapshot } from '../mvcc/index-snapshot.js';
 import type { OpenMember } from '../open.js';
-import { IndexSnapshotFile, type IndexSnapshotRef, removeOtherIndexSnapshots } from '../store/index-snapshot-file.js';
+import {
+  IndexSnapshotFile,
+  type IndexSnapshotRef,
+  removeOtherIndexSnapshots,
+  truncateIndexSnapshot,
+} from '../store/index-snapshot-file.js';
 import { stateDirectory } from '../store/state-directory.js';
 import type { StateStore } from '../store/state-store.js';
 
@@ -28,11 +33,12 @@ import type { StateStore } from '../store/state-store.js';
 const BYTES_PER_TURN = 2 ** 17;
 const CHUNK_OVERHEAD_BYTES = 2 ** 12;
 /** Bytes copied for each new record. Several times what it adds to the undo log, so that the copy catches up. */
-const BYTES_PER_RECORD = 2 ** 12;
+const BYTES_PER_RECORD = 2 ** 10;
 const BYTES_PER_TURN_MAX = 2 ** 22;
 /** A snapshot is written only if this many records, and this share of all records, are newer than the last one. */
 const RECORDS_MIN = 5_000;
-const RECORDS_SHARE_MIN = 1 / 16;
+/** With this share, snapshots write about as many bytes for each small record as the WAL does. */
+const RECORDS_SHARE_MIN = 1 / 4;
 /** The minimum share when the member is idle or stops, because no writer waits for that snapshot. */
 const IDLE_SHARE_MIN = 1 / 128;
 const INTERVAL_MS = 10_000;
@@ -43,8 +49,6 @@ const IDLE_DELAY_MS = 1_000;
 interface PendingSnapshot {
   readonly indexSnapshot: IndexSnapshot;
   readonly file: IndexSnapshotFile;
-  /** Mvcc.addedRecords at the last slice. */
-  records: number;
 }
 
 export class IndexSnapshotWriter {
@@ -61,6 +65,12 @@ export class IndexSnapshotWriter {
   /** The number of that directory, which is compared in every turn. */
   #generation = -1;
   #pending: PendingSnapshot | undefined;
+  /** The last complete file. It stays in the directory when a compaction or a rollback invalidates it. */
+  #current: IndexSnapshotRef | undefined;
+  /** The rest of the file that the current one has replaced. */
+  #obsolete: IndexSnapshotRef | undefined;
+  /** Mvcc.addedRecords at the last slice. */
+  #sliceRecords = 0;
   /** When the next snapshot may begin. */
   #dueMs: number | undefined;
   /** Mvcc.addedRecords at the start of the committed snapshot, at the last attempt or startup, and in the last turn. */
@@ -90,25 +100,29 @@ export class IndexSnapshotWriter {
     const isIdle = nowMs >= this.#idleAtMs;
     const intervalRecords = INTERVAL_RECORDS_FACTOR * this.#recordsMin;
     const isDue = isIdle || nowMs >= this.#dueMs || addedRecords - this.#records.begun >= intervalRecords;
-    if (this.#pending === undefined && isDue && this.#isWorthwhile(isIdle ? IDLE_SHARE_MIN : RECORDS_SHARE_MIN)) {
+    if (!this.#isBusy && isDue && this.#isWorthwhile(isIdle ? IDLE_SHARE_MIN : RECORDS_SHARE_MIN)) {
       this.#dueMs = nowMs + this.#intervalMs;
       this.#idleAtMs = Number.POSITIVE_INFINITY;
       this.#begin();
     }
-    return this.#copy(Math.max(this.#bytesPerTurn, this.#dueBytes));
+    return this.#step(Math.max(this.#bytesPerTurn, this.#dueBytes));
   }
 
   /** Writes a slice of the snapshot in progress once enough records are new. For turns without background tasks. */
   keepPace(): void {
     if (this.#dueBytes < this.#bytesPerTurn) return;
     this.#trackState();
-    this.#copy(this.#dueBytes);
+    this.#step(this.#dueBytes);
+  }
+
+  get #isBusy(): boolean {
+    return this.#pending !== undefined || this.#obsolete !== undefined;
   }
 
   /** The bytes to copy for the records that were added since the last slice. */
   get #dueBytes(): number {
-    if (this.#pending === undefined) return 0;
-    const records = this.#open.state.applier.mvcc.addedRecords - this.#pending.records;
+    if (!this.#isBusy) return 0;
+    const records = this.#open.state.applier.mvcc.addedRecords - this.#sliceRecords;
     return Math.min(records * this.#bytesPerRecord, BYTES_PER_TURN_MAX);
   }
 
@@ -117,9 +131,11 @@ export class IndexSnapshotWriter {
     if (!this.#open.disk.durable) return;
     this.#trackState();
     this.abandon();
+    if (this.#obsolete !== undefined) this.#removeOthers();
     if (!this.#isWorthwhile(IDLE_SHARE_MIN)) return;
     this.#begin();
     this.#copy(Number.POSITIVE_INFINITY);
+    this.#removeOthers();
   }
 
   /**
@@ -136,18 +152,19 @@ export class IndexSnapshotWriter {
 
   /** Resets the writer if the state or its directory was replaced. */
   #trackState(): void {
-    const { boot, disk, log, state } = this.#open;
+    const { boot, log, state } = this.#open;
     const { store, applier } = state;
     if (store === this.#store && log.stateGeneration === this.#generation) return;
     const directory = stateDirectory(boot.directory, log.stateGeneration);
     this.abandon();
     const isRead = applier.mvcc.indexSnapshotRevision > 0;
     if (store !== this.#store && !isRead) this.#logRebuild(store);
-    removeOtherIndexSnapshots(disk.files, directory, isRead ? store.indexSnapshot : undefined);
     if (store !== this.#store) this.#records = { committed: 0, begun: applier.mvcc.addedRecords, seen: 0 };
     this.#store = store;
     this.#directory = directory;
     this.#generation = log.stateGeneration;
+    this.#current = isRead ? store.indexSnapshot : undefined;
+    this.#removeOthers();
   }
 
   /** Logs why startup was slow. */
@@ -177,11 +194,12 @@ export class IndexSnapshotWriter {
   #begin(): void {
     const { disk, state } = this.#open;
     this.#records.begun = state.applier.mvcc.addedRecords;
+    this.#sliceRecords = this.#records.begun;
     const indexSnapshot = state.applier.mvcc.createIndexSnapshot();
     try {
       if (disk.hasAmpleSpace(this.#directory, indexSnapshot.bytes)) {
         const file = new IndexSnapshotFile(disk.files, this.#directory);
-        this.#pending = { indexSnapshot, file, records: this.#records.begun };
+        this.#pending = { indexSnapshot, file };
       }
     } catch (error) {
       this.#logDiskError(error);
@@ -189,11 +207,30 @@ export class IndexSnapshotWriter {
     if (this.#pending === undefined) indexSnapshot.close();
   }
 
+  /** Copies up to `bytesMax`, or removes a part of the previous snapshot. Returns whether there is more to do. */
+  #step(bytesMax: number): boolean {
+    this.#sliceRecords = this.#open.state.applier.mvcc.addedRecords;
+    if (this.#copy(bytesMax)) return true;
+    if (this.#obsolete === undefined) return false;
+    try {
+      this.#obsolete = truncateIndexSnapshot(this.#open.disk.files, this.#directory, this.#obsolete);
+      if (this.#obsolete !== undefined) return true;
+    } catch (error) {
+      this.#logDiskError(error);
+    }
+    this.#removeOthers();
+    return false;
+  }
+
+  #removeOthers(): void {
+    this.#obsolete = undefined;
+    removeOtherIndexSnapshots(this.#open.disk.files, this.#directory, this.#current);
+  }
+
   /** Copies up to `bytesMax`. Returns whether there is more. */
   #copy(bytesMax: number): boolean {
     if (this.#pending === undefined) return false;
     const { indexSnapshot, file } = this.#pending;
-    this.#pending.records = this.#open.state.applier.mvcc.addedRecords;
     try {
       // Other files grow on the same disk, so its space is checked for every slice.
       if (!this.#open.disk.hasAmpleSpace(this.#directory, 0)) return this.abandon();
@@ -207,6 +244,7 @@ export class IndexSnapshotWriter {
         file.write(chunk);
         bytes += chunk.length + CHUNK_OVERHEAD_BYTES;
       }
+      file.syncIfDue();
       return true;
     } catch (error) {
       this.#logDiskError(error);
@@ -214,15 +252,19 @@ export class IndexSnapshotWriter {
     }
   }
 
-  /** Commits the reference to the new snapshot and removes the previous one. */
+  /** Commits the reference to the new snapshot, which makes the previous one obsolete. */
   #commitReference(indexSnapshot: IndexSnapshotRef): void {
-    const { disk, state } = this.#open;
-    const { store } = state;
+    const { store } = this.#open.state;
+    const previous = this.#current;
     store.setIndexSnapshot(indexSnapshot);
-    if (store.tryCommit()) this.#records.committed = this.#records.begun;
+    const isCommitted = store.tryCommit();
+    if (isCommitted) this.#records.committed = this.#records.begun;
     // Not the previous one, which an uncommitted rollback may have invalidated.
     else store.setIndexSnapshot(undefined);
-    removeOtherIndexSnapshots(disk.files, this.#directory, store.indexSnapshot);
+    this.#current = store.indexSnapshot;
+    // The checksum is the name of the file.
+    if (isCommitted && previous?.checksum !== this.#current?.checksum) this.#obsolete = previous;
+    if (this.#obsolete === undefined) this.#removeOthers();
   }
 
   /** Aborts the snapshot in progress, if any. Called when the index is rolled back or the member stops. */

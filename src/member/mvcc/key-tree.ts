@@ -64,6 +64,8 @@ const BLOCK_MASK = (1 << BLOCK_SHIFT) - 1;
 export class KeyTree {
   /** Set while an index snapshot is copied. */
   undoLog: UndoLog | undefined;
+  /** For each leaf of that snapshot, 1 if the undo log has it. Once is enough, and a leaf is large. */
+  #isSaved = new Uint8Array();
   readonly #table: KeyTable;
   readonly #blocks: Float64Array[] = [];
   /** The same memory as `#blocks`. */
@@ -171,6 +173,7 @@ export class KeyTree {
   capture(parts: Part[]): Iterable<Part> {
     parts.push(new Float64Array([this.#blocks.length, this.#branches.length, this.#leaves, this.#root, this.#size]));
     parts.push(new Int32Array(this.#freeLeaves), new Int32Array(this.#freeBranches), ...this.#blocks);
+    this.#isSaved = new Uint8Array(this.#blocks.length << BLOCK_SHIFT);
     return captureBranches(this.#branches);
   }
 
@@ -189,7 +192,9 @@ export class KeyTree {
 
   /** Must be called before a leaf's block changes. */
   #save(leaf: number): void {
-    this.undoLog?.save(this.#block(leaf), this.#offset(leaf), BLOCK_LENGTH);
+    if (this.undoLog === undefined || leaf >= this.#isSaved.length || this.#isSaved[leaf] === 1) return;
+    this.#isSaved[leaf] = 1;
+    this.undoLog.save(this.#block(leaf), this.#offset(leaf), BLOCK_LENGTH);
   }
 
   #block(leaf: number): Float64Array {

@@ -5,11 +5,15 @@
  *
  * A file is valid only while the last commit of its own state references it (applied.ts). A file that is unfinished,
  * torn by a power cut, newer than the state or from another state is therefore ignored. Releases without index
- * snapshots reference none. The file is not synced, because it is only a cache: without it startup reads all records.
+ * snapshots reference none. The file need not be durable, because without it startup reads all records.
+ *
+ * A large file is synced and removed in steps. The system would otherwise write or free hundreds of megabytes at once,
+ * and the fsyncs of all members would wait for that.
  */
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import type { Files } from './files.js';
+import { asStorageError, isNoSpaceError } from './storage-error.js';
 
 /** A commit's reference to an index snapshot. */
 export interface IndexSnapshotRef {
@@ -22,6 +26,9 @@ export interface IndexSnapshotRef {
 
 const PREFIX = 'index-';
 const UNFINISHED = `${PREFIX}new`;
+/** Each of these steps occupies a disk for a few milliseconds at most. */
+const SYNC_STEP_BYTES = 1 << 20;
+const TRUNCATE_STEP_BYTES = 512 << 10;
 
 /** An index snapshot that is being written. Its methods throw operating system errors. */
 export class IndexSnapshotFile {
@@ -29,6 +36,7 @@ export class IndexSnapshotFile {
   readonly #directory: string;
   readonly #handle: number;
   #bytes = 0;
+  #syncedBytes = 0;
   #checksum = 0;
 
   constructor(files: Files, directory: string) {
@@ -44,6 +52,17 @@ export class IndexSnapshotFile {
     }
     this.#checksum = crc32c(chunk, this.#checksum);
     this.#bytes += chunk.length;
+  }
+
+  /** Syncs the file if enough was written. Any failure but a full disk is a StorageError, as for other syncs. */
+  syncIfDue(): void {
+    if (this.#bytes - this.#syncedBytes < SYNC_STEP_BYTES) return;
+    this.#syncedBytes = this.#bytes;
+    try {
+      this.#files.datasync(this.#handle, 'batched');
+    } catch (error) {
+      throw isNoSpaceError(error) ? error : asStorageError(error, 'sync of the index snapshot failed');
+    }
   }
 
   /** Completes the file, which includes all changes up to `revision`. The state can then reference it. */
@@ -68,6 +87,26 @@ export function readIndexSnapshotFile(files: Files, directory: string, ref: Inde
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Cuts a step off the end of an index snapshot that is no longer referenced. Returns the rest, or undefined if the file
+ * is small enough to be removed. Throws operating system errors.
+ */
+export function truncateIndexSnapshot(
+  files: Files,
+  directory: string,
+  ref: IndexSnapshotRef,
+): IndexSnapshotRef | undefined {
+  const bytes = ref.bytes - TRUNCATE_STEP_BYTES;
+  if (bytes <= 0) return undefined;
+  const handle = files.open(join(directory, fileOf(ref)), false);
+  try {
+    files.truncate(handle, bytes);
+  } finally {
+    files.close(handle);
+  }
+  return { ...ref, bytes };
 }
 
 /** Removes every index snapshot except the referenced one. */

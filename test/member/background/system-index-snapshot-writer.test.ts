@@ -6,8 +6,10 @@ import assert from 'node:assert/strict';
 import nodeFs, { rmSync, statSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { createImporter, openReceivedState, replaceState } from '../../../src/member/open.js';
+import { lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
+import { StorageErrorKind } from '../../../src/member/store/storage-error.js';
 import { StateExporter } from '../../../src/member/transfer/exporter.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { RecordingCalls } from '../../support/open-calls.js';
@@ -279,5 +281,67 @@ test('the index snapshot threshold is lower when the member is idle or stops', a
   run.putAtOnce(MANY);
   run.writer.close();
   assert.equal(run.snapshotRevision, 4);
+  await run.close();
+});
+
+const MEBIBYTE = 2 ** 20;
+/** The index snapshot of this many keys has several mebibytes. */
+const LARGE = 10 * MANY;
+
+/** Returns a member with a large index snapshot, and with enough new records for the next one. */
+function openLarge(t: TestContext) {
+  const directory = join(temporaryDirectory(t), 'm1');
+  const run = new MemberRun(directory);
+  run.putAtOnce(LARGE);
+  run.turns();
+  run.putAtOnce(LARGE);
+  run.nowMs += intervalMs;
+  return { directory, run, previous: listSnapshotFiles(directory)[0]! };
+}
+
+test('a large index snapshot is synced after each mebibyte, and the previous one is removed in steps', async t => {
+  const { directory, run, previous } = openLarge(t);
+  const { mock: syncs } = t.mock.method(lmdbDisk.files, 'datasync');
+  const sizes = [statSync(previous).size];
+  while (run.writer.turn(run.nowMs)) sizes.push(statSync(previous).size);
+  const [current, ...others] = listSnapshotFiles(directory);
+  assert.deepEqual([current === previous, others, run.snapshotRevision], [false, [], 3]);
+  const steps = sizes.map((size, at) => size - (sizes[at + 1] ?? 0));
+  assert.ok(sizes[0]! > 3 * MEBIBYTE && Math.max(...steps) <= MEBIBYTE / 2, sizes.join());
+  const bytesPerSync = statSync(current!).size / (syncs.callCount() + 1);
+  assert.ok(bytesPerSync > 0.75 * MEBIBYTE && bytesPerSync < 1.25 * MEBIBYTE, `${bytesPerSync} bytes`);
+  await run.close();
+  await assertSameAsRebuild(directory, 'after a removal in steps');
+});
+
+for (const event of ['a stop', 'a crash', 'its deletion by the user'] as const) {
+  test(`a partly removed index snapshot is gone after ${event}`, async t => {
+    const { directory, run, previous } = openLarge(t);
+    while (run.snapshotRevision !== 3) assert.equal(run.writer.turn(run.nowMs), true);
+    assert.equal(listSnapshotFiles(directory).length, 2);
+    if (event === 'a stop') run.writer.close();
+    if (event === 'its deletion by the user') {
+      rmSync(previous);
+      run.turns();
+    }
+    await run.close();
+    assert.equal(listSnapshotFiles(directory).length, event === 'a crash' ? 2 : 1);
+    const { indexSnapshot, log } = await describeStartup(directory);
+    assert.deepEqual([indexSnapshot, log, listSnapshotFiles(directory).length], [3, [], 1]);
+  });
+}
+
+test('a failed sync of an index snapshot stops the member, unless the disk is full', async t => {
+  const { directory, run, previous } = openLarge(t);
+  let code = 'ENOSPC';
+  const { mock } = t.mock.method(lmdbDisk.files, 'datasync', () => {
+    throw Object.assign(new Error(code), { code, syscall: 'fdatasync' });
+  });
+  while (run.writer.turn(run.nowMs));
+  assert.deepEqual([mock.callCount(), listSnapshotFiles(directory)], [1, [previous]]);
+  code = 'EIO';
+  assert.throws(() => run.turns(), { kind: StorageErrorKind.Io });
+  mock.restore();
+  run.writer.abandon();
   await run.close();
 });
