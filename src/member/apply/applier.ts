@@ -318,6 +318,11 @@ export class Applier {
     return this.#background.step(recordsMax, compacts);
   }
 
+  /** Whether `background` has work for a compaction, and none for a hash. */
+  get isOnlyCompacting(): boolean {
+    return this.#background.busy && !this.#background.isHashing;
+  }
+
   /** Prevents compactions above a revision from removing records, until the next call. Infinity allows all. */
   holdCompactions(aboveRevision: number): void {
     this.#background.heldAbove = aboveRevision;

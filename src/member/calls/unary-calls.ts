@@ -98,6 +98,11 @@ export class UnaryCalls {
     else respond(call, loginReply(reply, authRevision, this.#context.open.state.applier.auth));
   }
 
+  /** Whether a call waits until a compaction has removed its records. */
+  get waitsForCompaction(): boolean {
+    return this.#compactions.length > 0;
+  }
+
   /**
    * Runs one step of the compactions and hashes in progress, up to `recordsMax` records, and responds to the
    * compactions that are done. With `compacts` false, compactions make no progress. Returns whether more work is ready.

@@ -6,6 +6,9 @@
  * A compaction waits for the hashes that were requested before it, because they cover records that it removes. A later
  * hash leaves those records out (hash.ts), so a series of hashes cannot starve a compaction.
  *
+ * Each compaction reads every record up to its revision. Of those that had to wait for another one, only the last runs,
+ * because it does the work of the others.
+ *
  * Compactions are paused while the store is copied: the copy omits the compacted records, so only the index has to be
  * swept afterwards. A sweep is also needed after the index was restored from a snapshot that predates a compaction.
  */
@@ -158,8 +161,7 @@ export class Background {
   step(recordsMax: number, compacts = true): boolean {
     while (this.#hashes[0]?.caller?.closed) this.#hashes.shift();
     const queued = this.#hashes[0];
-    const mayCompact =
-      compacts && (this.isSweeping || (this.isRemoving && !this.hasHashBefore(this.#compactions[0]!.job.revision)));
+    const mayCompact = compacts && (this.isSweeping || this.#mayRun(this.#compactions[0]));
     if (queued !== undefined && (this.#isHashNext || !mayCompact)) {
       this.#isHashNext = false;
       if (queued.step(recordsMax)) this.#hashes.shift();
@@ -172,11 +174,17 @@ export class Background {
     return this.busy;
   }
 
+  #mayRun(compaction: ScheduledCompaction | undefined): boolean {
+    const revision = compaction?.job.revision;
+    return revision !== undefined && revision <= this.heldAbove && !this.hasHashBefore(revision);
+  }
+
   #stepCompaction(recordsMax: number): void {
     const { job, hashCounts } = this.#compactions[0]!;
     const hash = job.step(recordsMax);
     if (hash === undefined) return;
-    this.#compactions.shift();
+    do this.#compactions.shift();
+    while (this.#mayRun(this.#compactions[1]));
     if (hashCounts) this.#cache.add(hash);
     if (this.#mvcc.needsSweep) this.#sweep = new IndexSweep(this.#mvcc, hash.revision);
   }

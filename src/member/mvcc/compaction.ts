@@ -34,7 +34,7 @@ export class CompactionJob {
   readonly #mvcc: Mvcc;
   readonly #previous: number;
   readonly #hasher = new RecordHasher();
-  /** Whether compaction keeps any record; decided when the walk begins. */
+  /** Whether compaction keeps any record; decided when the walk begins, if the hash depends on it. */
   #keepsAny: boolean | undefined;
   readonly #walk: RecordWalk;
 
@@ -48,7 +48,8 @@ export class CompactionJob {
 
   /** Processes up to `recordsMax` records. Returns the hash after the last slice, when the compaction is finished. */
   step(recordsMax: number): KvHash | undefined {
-    this.#keepsAny ??= this.#keepsAnything();
+    // Finding out may visit every key.
+    if (this.#previous > 0) this.#keepsAny ??= this.#keepsAnything();
     const obsolete: ObsoleteRecord[] = [];
     const isLast = this.#walk.step(recordsMax, (main, sub, tombstone, value, checksum, seed) => {
       const kept = this.#visit(main, sub, tombstone, value);

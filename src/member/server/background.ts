@@ -3,6 +3,7 @@
  * storage maintenance. scheduler.ts decides in which turns they run.
  */
 import { Cell } from '../../transport/control.js';
+import { Pacer } from '../background/pacer.js';
 import { NO_MEMBER } from '../raft/types.js';
 import { ConflictReporter } from './committed-conflict.js';
 import type { Leadership } from './leadership.js';
@@ -22,6 +23,7 @@ export class BackgroundTasks {
   readonly #conflicts: ConflictReporter;
   /** The positions of the peers whose threads have exited since the tasks last ran. */
   readonly #gonePeers: number[] = [];
+  readonly #pacer = new Pacer();
   #hasAnnouncedReady = false;
 
   constructor(services: Services, leadership: Leadership, snapshots: Snapshots) {
@@ -57,25 +59,28 @@ export class BackgroundTasks {
 
   /** Runs one slice of the other tasks, if they are scheduled. Returns whether they can continue at once. */
   afterRaft(nowMs: number, hasApplied: boolean): boolean {
-    const { scheduler } = this.#services;
+    const { open, scheduler } = this.#services;
+    if (!scheduler.runsBackground && !hasApplied) return false;
+    this.#pacer.advance(nowMs, open.state.applier.mvcc.addedRecords);
     if (!scheduler.runsBackground) {
-      if (!hasApplied) return false;
+      if (this.#isPaced) this.#keepPace(nowMs);
       this.#maintainStorage(nowMs);
       this.#services.indexSnapshots.keepPace();
       return false;
     }
-    const { unaryCalls, maintenance, periodicTasks, lab, streams, indexSnapshots, peers } = this.#services;
+    const { maintenance, periodicTasks, lab, streams, indexSnapshots, peers } = this.#services;
     scheduler.countBackgroundTurn();
     this.#snapshots.advance(nowMs);
-    // Compactions pause during a defragmentation, which omits the records that they would remove.
-    let more = unaryCalls.background(this.recordsPerTurn, !periodicTasks.defragmentation.isRunning, nowMs);
+    let more = false;
+    if (this.#isPaced) this.#keepPace(nowMs);
+    else more = this.#compactOrHash(this.recordsPerTurn, nowMs);
     maintenance.turn(nowMs);
     more = periodicTasks.turn(nowMs, lab.nowMs) || more;
     more = lab.turn() || more;
     more = streams.pump() || more;
     this.#maintainStorage(nowMs);
     // While entries are applied, they set the pace of an index snapshot.
-    more = (indexSnapshots.turn(nowMs) && !hasApplied) || more;
+    more = (indexSnapshots.turn(nowMs) && !hasApplied && !this.#pacer.isUnderLoad) || more;
     peers.flush();
     if (more || this.#snapshots.sender.active) scheduler.scheduleBackground();
     return more;
@@ -83,12 +88,13 @@ export class BackgroundTasks {
 
   /** Whether a task waits for a time within the next `withinMs`, or for one that is not known. */
   hasTimedWork(withinMs: number): boolean {
-    const { openCalls, leases, leaseExpiry, watches, host, scheduler } = this.#services;
+    const { open, openCalls, leases, leaseExpiry, watches, host, scheduler } = this.#services;
     return (
       !this.#hasAnnouncedReady ||
       openCalls.size > openCalls.longLived ||
       host.backlogBytes > 0 ||
       this.#storage.hasWork ||
+      open.state.applier.isOnlyCompacting ||
       leases.hasRenewals ||
       leaseExpiry.isDueSoon(withinMs) ||
       watches.isProgressDueBy(scheduler.nowMs + withinMs)
@@ -100,6 +106,25 @@ export class BackgroundTasks {
     this.#services.periodicTasks.stateReplaced();
     this.#services.indexSnapshots.abandon();
     this.#snapshots.abandon();
+  }
+
+  /** Whether a compaction runs under load, and no client waits for it or for a hash. */
+  get #isPaced(): boolean {
+    const { open, unaryCalls } = this.#services;
+    return this.#pacer.isUnderLoad && open.state.applier.isOnlyCompacting && !unaryCalls.waitsForCompaction;
+  }
+
+  #keepPace(nowMs: number): void {
+    const { store, applier } = this.#services.open.state;
+    const records = this.#pacer.takeSlice(this.recordsPerTurn, store.treeEntries() / applier.mvcc.index.size);
+    if (records > 0) this.#compactOrHash(records, nowMs);
+  }
+
+  /** Runs a slice. Returns whether another one can follow at once. */
+  #compactOrHash(recordsMax: number, nowMs: number): boolean {
+    const { unaryCalls, periodicTasks } = this.#services;
+    // Compactions pause during a defragmentation, which omits the records that they would remove.
+    return unaryCalls.background(recordsMax, !periodicTasks.defragmentation.isRunning, nowMs);
   }
 
   #tick(nowMs: number, ticksRaft: boolean): void {

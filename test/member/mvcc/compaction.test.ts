@@ -164,6 +164,23 @@ test('a compaction that is requested during another one waits for it', () => {
   assert.equal(recordsOf(subject), '5.0 8.0');
 });
 
+for (const [heldAbove, expected] of [
+  [Number.POSITIVE_INFINITY, [-1, 3, 8]],
+  [7, [-1, 3, 7]],
+] as const) {
+  test(`of the compactions that wait for another one, only the last runs that is not held above ${heldAbove}`, () => {
+    const subject = history();
+    subject.applier.holdCompactions(heldAbove);
+    for (const revision of [3, 4, 5, 7, 8]) compact(subject, revision);
+    const finished = new Set<number>();
+    for (let more = true; more; finished.add(subject.applier.mvcc.finishedCompactRevision)) {
+      more = subject.applier.background(1);
+    }
+    assert.deepEqual([...finished], expected);
+    assert.equal(recordsOf(subject), new Map(RETAINED_RECORDS).get(expected[2]));
+  });
+}
+
 test('a physical compaction responds after its records are removed', () => {
   const subject = history();
   const reply = compact(subject, 5, true);
