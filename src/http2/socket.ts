@@ -396,10 +396,13 @@ class SocketPump {
     keepNodeTicksRunning();
     const { connection } = this;
     if (connection.phase === Phase.Finished) return this.#drop(chunk.length);
-    if (chunk.length < BULK_CHUNK_BYTES || this.#yielding) return connection.receive(chunk);
+    // A frame that spans chunks arrives in a plain array. A second type would make V8 discard its optimized code, and
+    // the `slice` of a Buffer does not copy.
+    const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
+    if (chunk.length < BULK_CHUNK_BYTES || this.#yielding) return connection.receive(bytes);
     const startedMs = realClock.nowMs();
     const { frames, requests, overheadWorkMs } = connection;
-    connection.receive(chunk);
+    connection.receive(bytes);
     const overheadMs = connection.overheadWorkMs - overheadWorkMs;
     const isUpload =
       connection.requests === requests && (connection.frames - frames) * BULK_FRAME_BYTES <= chunk.length;

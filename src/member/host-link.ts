@@ -1,7 +1,7 @@
 /**
  * The member's end of its rings to the host: calls come in, responses and notices go out. Every call gets its outcome.
  */
-import { EMPTY_BYTES } from '../base/bytes.js';
+import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
 import { ProtoWriter } from '../base/proto.js';
 import type { MemberBoot } from '../transport/control.js';
 import { Doorbell } from '../transport/doorbell.js';
@@ -143,7 +143,7 @@ export class HostLink {
 
   /** Writes a log line. Ids are given as hexadecimal strings, as in etcd. */
   log(level: LogLevel, msg: string, fields: Record<string, string | number | boolean> = {}): void {
-    const record = Buffer.from(JSON.stringify({ level, msg, ...fields }), 'utf8');
+    const record = utf8Encode(JSON.stringify({ level, msg, ...fields }));
     this.#sender.send(EnvelopeKind.Control, ControlNotice.Log, 0, record);
   }
 

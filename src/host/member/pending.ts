@@ -12,6 +12,11 @@ import { CALLS_MAX } from '../../transport/envelope.js';
 const SLOT_BITS = Math.log2(CALLS_MAX);
 const SLOT_MASK = CALLS_MAX - 1;
 const GENERATION_COUNT = 2 ** (32 - SLOT_BITS);
+/**
+ * From this generation on, an id is too large for V8's small integers. If the first such id came later, V8 would discard
+ * the optimized code of every member in the middle of a load.
+ */
+const FIRST_GENERATION = GENERATION_COUNT / 2;
 
 export class PendingTable<Waiter> {
   readonly #waiters: (Waiter | undefined)[] = [];
@@ -29,7 +34,7 @@ export class PendingTable<Waiter> {
     if (slot >= CALLS_MAX) return -1;
     if (slot === this.#waiters.length) {
       this.#waiters.push(undefined);
-      this.#generations.push(0);
+      this.#generations.push(FIRST_GENERATION);
     }
     assert(this.#waiters[slot] === undefined, 'a free slot holds no waiter', { slot });
     this.#waiters[slot] = waiter;

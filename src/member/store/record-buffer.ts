@@ -88,7 +88,7 @@ export class RecordBuffer {
   /** The position of exactly this record; -1 if there is none. */
   find(main: number, sub: number): number {
     const at = this.position(main, sub);
-    return this.mains[at] === main && this.subs[at] === sub ? at : -1;
+    return at < this.length && this.mains[at] === main && this.subs[at] === sub ? at : -1;
   }
 
   /** Removes a record that was not committed yet. */
