@@ -1,7 +1,10 @@
 /** Reads the CPU time and memory of processes from Linux's /proc. The results are undefined where it is unavailable. */
 import { readMemoryBytes, readProcessStat } from '../runtime/proc.js';
 
-/** Returns the total CPU time of the processes in microseconds. A clock tick is 10 ms on every supported platform. */
+/** The unit of CPU times in /proc, on every supported platform. */
+export const CLOCK_TICK_MS = 10;
+
+/** Returns the total CPU time of the processes in microseconds. */
 export function cpuMicros(pids: readonly number[]): number | undefined {
   let ticks = 0;
   for (const pid of pids) {
@@ -9,7 +12,7 @@ export function cpuMicros(pids: readonly number[]): number | undefined {
     if (stat === undefined) return undefined;
     ticks += stat.cpuTicks;
   }
-  return ticks * 10_000;
+  return ticks * CLOCK_TICK_MS * 1_000;
 }
 
 /** Returns the CPU time between two readings, or undefined if one is missing. */

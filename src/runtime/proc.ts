@@ -17,11 +17,7 @@ interface ProcessStat {
 
 /** Returns the text of /proc/PID/NAME. */
 export function readProcFile(pid: Process, name: string): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, 'latin1');
-  } catch {
-    return undefined;
-  }
+  return readText(`/proc/${pid}/${name}`);
 }
 
 /** Parses /proc/PID/stat. */
@@ -39,6 +35,12 @@ export function readProcessStat(pid: Process): ProcessStat | undefined {
   };
 }
 
+/** Returns the clock ticks in which the host of this virtual machine ran other work although a CPU was needed here. */
+export function readStolenTicks(): number | undefined {
+  const stolen = /^cpu +(?:\d+ ){7}(\d+)/.exec(readText('/proc/stat') ?? '')?.[1];
+  return stolen === undefined ? undefined : Number(stolen);
+}
+
 /** Returns the resident, the peak resident or the virtual size of a process in bytes. */
 export function readMemoryBytes(pid: Process, name: 'VmRSS' | 'VmHWM' | 'VmSize'): number | undefined {
   const kibibytes = readValue(pid, 'status', `${name}:`);
@@ -50,6 +52,14 @@ export function readSoftLimit(name: 'Max open files' | 'Max address space'): num
   const soft = readValue('self', 'limits', name);
   if (soft === undefined) return undefined;
   return soft === 'unlimited' ? Number.POSITIVE_INFINITY : Number(soft);
+}
+
+function readText(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns the first word after the label of a line. */

@@ -7,7 +7,7 @@ import { benchCommand } from '../../src/cli/bench/command.js';
 import { createGroups } from '../../src/cli/bench/compare/groups.js';
 import { benchOptions, COMPARE_GROUPS, createPlan } from '../../src/cli/bench/flags.js';
 import type { Outcome } from '../../src/cli/bench/measure.js';
-import { findShortfalls, isGeneratorLimited, isSteady } from '../../src/cli/bench/method.js';
+import { findShortfalls, isGeneratorLimited } from '../../src/cli/bench/method.js';
 import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
 import { median } from '../../src/cli/bench/numbers.js';
 import { createProgram } from '../../src/cli/bench/programs.js';
@@ -80,13 +80,6 @@ test('failures do not end a gap, and the intervals of a low rate are not gaps', 
   assert.deepEqual(slow.finish(3_000).gaps, []);
 });
 
-test('the rate is steady when three consecutive seconds differ by at most 15 percent', () => {
-  const steady = (...rates: number[]) =>
-    isSteady({ intervalMs: 100, succeeded: rates.flatMap(rate => Array<number>(10).fill(rate)) });
-  assert.deepEqual([steady(100, 100, 100), steady(10, 100, 114, 105)], [true, true]);
-  assert.deepEqual([steady(100, 100), steady(100, 110, 120), steady(0, 0, 0)], [false, false, false]);
-});
-
 test('the goal is missed by a low rate, by one error, by a high p99, and by a run that was cut short', () => {
   const reached = { perSecond: 9_900, errors: [], latencyMs, isCutShort: false };
   const shortfalls = (change: object) => findShortfalls({ rate: 10_000, maxP99Ms: 100 }, { ...reached, ...change });
@@ -138,9 +131,10 @@ test('fsync is off if the calls take no time or the member has disabled it, and 
   assert.deepEqual([isOn(0.2, setting(1)), isOn(0.001, setting(1)), isOn(0.2, setting(0))], [true, false, false]);
 });
 
-test('a run may use the space up to 80 percent of the quota, and an unbounded phase half of it', () => {
+test('a run may use the space up to 80 percent of the quota, and an unbounded phase or a warm-up half of the rest', () => {
   const budget = new SpaceBudget(2_000, 10_000, false);
   assert.deepEqual([budget.allow(10, 5_000), budget.allow(10, undefined), budget.allow(0, 5)], [600, 300, Infinity]);
+  assert.equal(budget.allow(10, 5_000, 4_000), 100);
   budget.use(5_995);
   assert.throws(() => budget.allow(10, undefined), { code: 'KVORUM_NO_SPACE' });
   assert.equal(new SpaceBudget(2_000, -1, false).allow(10, undefined), Infinity);

@@ -154,6 +154,17 @@ test('one miss among several pairs decides the verdict, and the exit code follow
   assert.match(missing(0).text, /^Not reached by <a>: .*the rate was 5,000\/s$/m);
 });
 
+test('a missed goal has its causes and next steps below the headline, in the terminal and in HTML', () => {
+  const { text, html } = render([], () => ({ perSecond: 5_000, resources: { longestSyncMs: 256 } }));
+  assert.deepEqual(text.split('\n').slice(2, 6), [
+    '  cause     slow fsyncs: the longest took more than 256 ms',
+    '  next      repeat the run while no other program uses the disk',
+    '  cause     unfinished warm-up: it served 0 of 200,000 writes',
+    '  next      repeat the run with --warmup 30',
+  ]);
+  assert.match(html, /<dt>cause<\/dt><dd>slow fsyncs/);
+});
+
 test('reports escape error texts, and the HTML refers to no other resource, also if nothing succeeded', () => {
   const errors = [{ status: 2, message: '<script>alert("x")</script>\x1b[2J', count: 7 }];
   const timeline = { intervalMs: 100, succeeded: [0], failed: [7], p50Ms: [0], p99Ms: [0] };

@@ -138,7 +138,26 @@ test('bench --running uses the TLS files of the data directory, and --user logs 
   assert.deepEqual([denied.code, /^kvorum: .*authentication failed.*\n$/.test(denied.error)], [1, true]);
 });
 
+test('bench names a slow disk as the cause of a missed goal, from the metrics of that phase', async t => {
+  const { cluster, bench } = await startInFolder(t, { members: 1 });
+  cluster.member('m1').disk({ delayMs: 40 });
+  const { code, report } = await bench(['--running', ...SHORT_GOAL, '--max-p99', '30']);
+  const { causes, offered } = report.verdicts![0]!;
+  assert.deepEqual([code, causes.some(({ kind }) => kind === 'fsync')], [1, true]);
+  const { meanFsyncMs = 0, longestSyncMs = 0, ...others } = offered.resources ?? {};
+  assert.ok(meanFsyncMs >= 39 && longestSyncMs >= 32, JSON.stringify(offered.resources));
+  for (const name of ['ownLoad', 'otherLoad', 'memberThread']) assert.ok(name in others, name);
+});
+
 const QUOTA_BYTES = 8 * 2 ** 20;
+
+test('the automatic warm-up leaves the space of the goal in a small quota', async t => {
+  const { bench } = await startInFolder(t, { members: 1, quotaBackendBytes: QUOTA_BYTES });
+  const { report } = await bench(['--running', '--rate', '5000', '--seconds', '1', '--clients', '500']);
+  const [closed, open] = report.warmUps[0]!;
+  assert.deepEqual([closed?.isCutShort, open?.isCutShort, open?.isWarm], [true, true, false]);
+  assert.equal(report.verdicts?.[0]?.offered.isCutShort, false);
+});
 
 /** Asks for far more than the quota, at sizes that fill the store's pages badly. */
 async function assertStaysBelowQuota(client: EtcdClient, endpoints: string): Promise<void> {

@@ -4,11 +4,21 @@
  */
 import { cpus } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { cpuMicros, elapsed } from '../../load/processes.js';
+import { CLOCK_TICK_MS, cpuMicros, elapsed } from '../../load/processes.js';
+import { readStolenTicks } from '../../runtime/proc.js';
+
+/** Cumulative CPU times. */
+export interface CpuTimes {
+  /** Sums over all CPUs of the machine. */
+  readonly busyMs: number;
+  readonly idleMs: number;
+  readonly selfMicros: number;
+  readonly clusterMicros: number | undefined;
+}
 
 const SAMPLE_MS = 250;
 /** A sample is busy from this fraction of all CPUs on. */
-const BUSY_CPU_FRACTION = 0.25;
+export const BUSY_CPU_FRACTION = 0.25;
 /** A long run tolerates fewer busy samples than this fraction, because every machine has brief activity. */
 const BUSY_SAMPLE_FRACTION = 0.1;
 
@@ -20,13 +30,33 @@ export async function sampleOtherLoad(ownPids: readonly number[] = []): Promise<
 }
 
 async function measureOtherLoad(ownPids: readonly number[]): Promise<number> {
-  const [before, selfBefore, ownBefore] = [readSystemMs(), process.cpuUsage(), cpuMicros(ownPids)];
+  const before = readCpuTimes(cpuMicros(ownPids));
   await delay(SAMPLE_MS);
-  const [after, self] = [readSystemMs(), process.cpuUsage(selfBefore)];
-  const ownMs = (self.user + self.system + (elapsed(ownBefore, cpuMicros(ownPids)) ?? 0)) / 1_000;
-  const [busyMs, idleMs] = [after.busy - before.busy, after.idle - before.idle];
+  return calculateOtherLoad(before, readCpuTimes(cpuMicros(ownPids)));
+}
+
+/** Reads the CPU times. `clusterMicros` is the CPU time of the run's clusters outside this process. */
+export function readCpuTimes(clusterMicros: number | undefined): CpuTimes {
+  const { user, system } = process.cpuUsage();
+  const sums = { busyMs: (readStolenTicks() ?? 0) * CLOCK_TICK_MS, idleMs: 0 };
+  for (const { times } of cpus()) {
+    sums.busyMs += times.user + times.nice + times.sys;
+    sums.idleMs += times.idle;
+  }
+  return { ...sums, selfMicros: user + system, clusterMicros };
+}
+
+/** Returns the CPU time of this process and its clusters between two readings. */
+export function calculateOwnMs(before: CpuTimes, after: CpuTimes): number {
+  return (after.selfMicros - before.selfMicros + (elapsed(before.clusterMicros, after.clusterMicros) ?? 0)) / 1_000;
+}
+
+/** Returns the fraction of all CPUs that other processes and other virtual machines used between two readings. */
+export function calculateOtherLoad(before: CpuTimes, after: CpuTimes): number {
+  const ownMs = calculateOwnMs(before, after);
+  const busyMs = after.busyMs - before.busyMs;
   // Some sandboxes report no CPU times.
-  return busyMs > ownMs ? (busyMs - ownMs) / (busyMs + idleMs) : 0;
+  return busyMs > ownMs ? (busyMs - ownMs) / (busyMs + after.idleMs - before.idleMs) : 0;
 }
 
 /** Returns the warning with which a report begins if the machine was busy. The first sample precedes the run. */
@@ -37,13 +67,4 @@ export function describeBusyMachine(samples: readonly number[]): string | undefi
   const percent = Math.round((100 * busy.reduce((sum, fraction) => sum + fraction)) / busy.length);
   const evidence = `other processes used ${percent}% of the CPUs in ${busy.length} of ${samples.length} samples`;
   return `The machine was busy, so these figures are unreliable: ${evidence}. Repeat the run on an idle machine.`;
-}
-
-function readSystemMs(): { busy: number; idle: number } {
-  const sums = { busy: 0, idle: 0 };
-  for (const { times } of cpus()) {
-    sums.busy += times.user + times.nice + times.sys;
-    sums.idle += times.idle;
-  }
-  return sums;
 }

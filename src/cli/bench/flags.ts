@@ -89,7 +89,7 @@ const loadFlags = {
     kind: 'number',
     min: 0,
     placeholder: 'S',
-    help: 'warm-up time (default 1; without OPERATION: until steady)',
+    help: 'warm-up time (default 1; without OPERATION: automatic)',
   },
   total: { kind: 'count', min: 1, help: 'run N requests instead of a fixed time' },
 } as const satisfies FlagTable;
@@ -150,7 +150,7 @@ export const benchHelp: HelpText = {
     'bench matrix --vs ETCD [flags]',
   ],
   about:
-    'Without arguments, checks in about 30 seconds whether a cluster sustains 10,000 durable writes per second, ' +
+    'Without arguments, checks within 45 seconds whether a cluster sustains 10,000 durable writes per second, ' +
     'and finds its maximum. The exit code is 1 if it does not. ' +
     `OPERATION is one of ${BENCH_OPERATIONS.join(', ')}. ` +
     `compare runs fixed scenarios beside etcd; GROUP is all, or one of ${COMPARE_GROUPS.join(', ')}. ` +

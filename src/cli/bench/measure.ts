@@ -3,7 +3,9 @@ import type { LoadProgress, Phase, PhaseResult } from '../../load/driver.js';
 import { cpuMicros, elapsed } from '../../load/processes.js';
 import { mergeErrors } from '../../load/recorder.js';
 import type { BenchPlan } from './flags.js';
+import { type Resources, readUsage, toResources } from './resources.js';
 import type { Target } from './target.js';
+import { createWarmCondition } from './warm-up.js';
 import { estimateRequestBytes, openWorkload } from './workloads.js';
 
 /** One measurement of a run, which is repeated for each side and pair. */
@@ -18,6 +20,12 @@ export interface Cell {
   readonly usesTls?: boolean;
   /** Ends the measurement early by returning true. */
   readonly isDone?: Phase['isDone'];
+  /** Ends the measurement at a fixed rate once the cluster is warm (warm-up.ts). */
+  readonly endsWhenWarm?: boolean;
+  /** The space that the measurement must leave for a later one. */
+  readonly reservedBytes?: number;
+  /** Records the use of the CPUs, threads and disk. */
+  readonly recordsResources?: boolean;
 }
 
 export interface Outcome extends PhaseResult {
@@ -33,6 +41,9 @@ export interface Outcome extends PhaseResult {
   readonly isCutShort: boolean;
   /** CPU time of the cluster's processes per request. Undefined if it is not known. */
   readonly serverMicros?: number | undefined;
+  /** Set for a cell that ends when the cluster is warm. False if it has reached a limit first. */
+  readonly isWarm?: boolean;
+  readonly resources?: Resources;
 }
 
 /** Calls `watch` after the warm-up. Rejects if the server's responses are wrong, but not if requests fail. */
@@ -45,18 +56,22 @@ export async function measure(cell: Cell, target: Target, watch: (progress: Load
   const rate = plan.ratePerSecond;
   const run = async (phase: Phase) => {
     const planned = phase.requests ?? (rate === undefined ? undefined : Math.ceil(rate * (phase.seconds ?? 0)));
-    const allowed = target.space.allow(requestBytes, planned);
+    const allowed = target.space.allow(requestBytes, planned, cell.reservedBytes);
     const limit = allowed < (planned ?? Infinity) ? allowed : undefined;
     const result = await driver.run(load, { ...phase, rate, requests: limit ?? phase.requests, signal: target.signal });
     target.space.use(result.started * requestBytes);
+    target.servedRequests += result.requests;
     return { ...result, isCutShort: result.started === limit };
   };
   try {
     const warmUp = plan.total === undefined && plan.warmup > 0 ? await run({ seconds: plan.warmup }) : undefined;
     const extent = plan.total === undefined ? { seconds: plan.seconds } : { requests: plan.total };
+    const usageBefore = cell.recordsResources ? await readUsage(target) : undefined;
     const cpuBefore = cpuMicros(target.pids);
-    const result = await run({ ...extent, watch, isDone: cell.isDone });
+    const isWarm = cell.endsWhenWarm && rate !== undefined ? createWarmCondition(target, rate) : undefined;
+    const result = await run({ ...extent, watch, isDone: isWarm ?? cell.isDone });
     const cpu = target.pids.length > 0 ? elapsed(cpuBefore, cpuMicros(target.pids)) : undefined;
+    const resources = usageBefore && toResources(usageBefore, await readUsage(target));
     const errors = mergeErrors([...setupErrors, ...(warmUp?.errors ?? []), ...result.errors]);
     const failed: Record<string, number> = {};
     for (const { status, count } of errors) failed[status] = (failed[status] ?? 0) + count;
@@ -71,6 +86,8 @@ export async function measure(cell: Cell, target: Target, watch: (progress: Load
       failed,
       serverMicros,
       hasTls: access.tls !== undefined,
+      ...(isWarm && { isWarm: isWarm(result.timeline) }),
+      ...(resources && { resources }),
     };
   } finally {
     load.close();

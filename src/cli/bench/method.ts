@@ -2,14 +2,11 @@
 
 import { plural } from '../../base/prose.js';
 import type { PhaseResult } from '../../load/driver.js';
-import type { Timeline } from '../../load/recorder.js';
 import { count, median, milliseconds } from './numbers.js';
 
-/** The rate is steady when the highest of the last `windows` rates exceeds the lowest by at most `tolerance`. */
-const STEADY = { windowMs: 1_000, windows: 3, tolerance: 0.15 } as const;
 /** The fraction of the offered rate that must be achieved. The last responses arrive after the schedule has ended. */
 const MIN_RATE_FRACTION = 0.99;
-const SATURATED_UTILIZATION = 0.9;
+export const SATURATED_UTILIZATION = 0.9;
 /** A timer that is late by less than this is working normally. */
 const NORMAL_LAG_MS = 5;
 
@@ -24,17 +21,6 @@ export interface Spread {
   readonly median: number;
   readonly min: number;
   readonly max: number;
-}
-
-/** Returns true if the rate has stopped changing. */
-export function isSteady({ intervalMs, succeeded }: Pick<Timeline, 'intervalMs' | 'succeeded'>): boolean {
-  const size = STEADY.windowMs / intervalMs;
-  if (succeeded.length < size * STEADY.windows) return false;
-  const sums = Array.from({ length: STEADY.windows }, (_, at) => {
-    const end = succeeded.length - at * size;
-    return succeeded.slice(end - size, end).reduce((sum, requests) => sum + requests, 0);
-  });
-  return Math.min(...sums) > 0 && Math.max(...sums) <= Math.min(...sums) * (1 + STEADY.tolerance);
 }
 
 /** Returns the definition of "reached". */

@@ -13,9 +13,10 @@ import {
   type Values,
 } from './flags.js';
 import type { Cell } from './measure.js';
-import { type Goal, isSteady } from './method.js';
+import { findMedian, type Goal } from './method.js';
 import { count } from './numbers.js';
 import type { Program } from './runner.js';
+import { countSuccesses, WARM_UP } from './warm-up.js';
 import { estimateRequestBytes } from './workloads.js';
 
 export type BenchProgram = Program &
@@ -38,7 +39,7 @@ export function createProgram(values: Values, words: readonly string[]): BenchPr
   return { mode: 'operation', plan, cells, pairs: countPairs(values, OPERATION_PAIRS) };
 }
 
-const GOAL = { rate: 10_000, maxP99Ms: 100, seconds: 10, maxWarmUpSeconds: 10 } as const;
+const GOAL = { rate: 10_000, maxP99Ms: 100, seconds: 10 } as const;
 /** The numbers of writes in flight at which the maximum is sought. */
 const MAXIMUM_CLIENTS = [100, 1_000, 4_000];
 /** The duration of each of those measurements, relative to that at the fixed rate. */
@@ -56,26 +57,34 @@ function createGoalProgram(values: Values): BenchProgram {
   const plan = { ...given, warmup: 0, clients: values.clients === undefined ? defaults : given.clients };
   const rate = plan.ratePerSecond as number;
   const closed = (seconds: number): BenchPlan => ({ ...plan, seconds, ratePerSecond: undefined });
-  const warmUp: Cell = {
-    row: 'warm-up',
-    clients: Math.min(...plan.clients),
-    ...(values.warmup === undefined
-      ? { plan: closed(GOAL.maxWarmUpSeconds), isDone: isSteady }
-      : { plan: closed(given.warmup) }),
-  };
+  const offered: Cell = { row: `${count(rate)}/s offered`, clients: Math.max(...plan.clients), plan };
+  const goalBytes = Math.ceil(rate * plan.seconds) * estimateRequestBytes(plan);
+  const warmUp = { row: 'warm-up', reservedBytes: goalBytes };
+  const fixedWarmUp: Cell[] = [{ ...warmUp, clients: Math.min(...plan.clients), plan: closed(given.warmup) }];
+  const automaticWarmUp: Cell[] = [
+    {
+      ...warmUp,
+      clients: findMedian(plan.clients, clients => clients),
+      plan: closed(WARM_UP.closedSecondsMax),
+      isDone: timeline => countSuccesses(timeline) >= WARM_UP.closedRequests,
+    },
+    { ...offered, ...warmUp, plan: { ...plan, seconds: WARM_UP.openSecondsMax }, endsWhenWarm: true },
+  ];
   const maximum = closed(plan.seconds * MAXIMUM_TIME_FRACTION);
   return {
     mode: 'goal',
     plan,
     goal: { rate, maxP99Ms: values['max-p99'] ?? GOAL.maxP99Ms },
-    warmUps: given.warmup > 0 ? [warmUp] : [],
+    // The first scrape loads code, which must not disturb the goal's phase.
+    prepare: async target => void (await target.scrape()),
+    warmUps: values.warmup === undefined ? automaticWarmUp : values.warmup > 0 ? fixedWarmUp : [],
     cells: [
-      { row: `${count(rate)}/s offered`, clients: Math.max(...plan.clients), plan },
+      { ...offered, recordsResources: true },
       ...plan.clients.map(clients => ({ row: `${count(clients)} in flight`, clients, plan: maximum })),
     ],
     pairs: countPairs(values),
-    // The warm-up may use half of the space.
-    requiredBytes: 2 * Math.ceil(rate * plan.seconds) * estimateRequestBytes(plan),
+    // The other phases need space too.
+    requiredBytes: 2 * goalBytes,
   };
 }
 

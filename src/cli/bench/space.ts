@@ -32,13 +32,15 @@ export class SpaceBudget {
   }
 
   /**
-   * Returns the maximum number of requests of a phase. One whose number is not `planned` gets half of the space, which
-   * leaves some for later phases. Throws StartError if not even one request fits.
+   * Returns the maximum number of requests of a phase. One whose number is not `planned`, or which must leave
+   * `reservedBytes`, gets half of the space, which leaves some for later phases. Throws StartError if not even one
+   * request fits.
    */
-  allow(requestBytes: number, planned: number | undefined): number {
+  allow(requestBytes: number, planned: number | undefined, reservedBytes = 0): number {
     if (requestBytes === 0) return Infinity;
     this.require(requestBytes);
-    return Math.max(1, Math.floor(this.#leftBytes / requestBytes / (planned === undefined ? 2 : 1)));
+    const share = planned === undefined || reservedBytes > 0 ? 0.5 : 1;
+    return Math.max(1, Math.floor(((this.#leftBytes - reservedBytes) * share) / requestBytes));
   }
 
   /** Throws StartError unless `bytes` more fit. */

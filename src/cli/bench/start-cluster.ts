@@ -45,7 +45,8 @@ export interface StartedCluster {
 interface Setup {
   readonly workspace: Workspace;
   readonly scheme: 'http' | 'https';
-  readonly tlsFlags: readonly string[];
+  /** Flags for every server. */
+  readonly flags: readonly string[];
   readonly tls: TlsOptions | undefined;
 }
 
@@ -76,8 +77,15 @@ const KVORUM_SIDES = new Map([
   ['processes', startProcesses],
 ]);
 
-/** Starts `embedded`, `in-process`, `processes` or an etcd binary. Rejects with StartError. */
-export async function startOwnCluster(side: string, hasTls: boolean): Promise<StartedCluster> {
+/**
+ * Starts `embedded`, `in-process`, `processes` or an etcd binary. `flags` are added to the command line of each server.
+ * Rejects with StartError.
+ */
+export async function startOwnCluster(
+  side: string,
+  hasTls: boolean,
+  flags: readonly string[] = [],
+): Promise<StartedCluster> {
   const start = KVORUM_SIDES.get(side);
   const name = start === undefined ? `etcd ${await readEtcdVersion(side)}` : side;
   const workspace = new Workspace('bench');
@@ -86,7 +94,7 @@ export async function startOwnCluster(side: string, hasTls: boolean): Promise<St
     const files = hasTls && start !== startInProcess ? await autoTls(workspace.directory, [], 1) : undefined;
     const tlsFlags = files ? ['--cert-file', files.server.certFile, '--key-file', files.server.keyFile] : [];
     const tls = files && { ca: files.client.ca };
-    const setup: Setup = { workspace, scheme: files ? 'https' : 'http', tlsFlags, tls };
+    const setup: Setup = { workspace, scheme: files ? 'https' : 'http', flags: [...tlsFlags, ...flags], tls };
     const starting = start?.(setup) ?? startEtcd(side, setup);
     const { endpoints, httpEndpoints, pids, commands, cluster } = await reportWait(
       `the cluster of ${name} to start`,
@@ -125,12 +133,12 @@ export function runMeasured(workspace: Workspace, command: Command, options: Run
   return workspace.run(command, { ...options, env, hasOwnSession: false });
 }
 
-async function startKvorum({ workspace, scheme, tlsFlags }: Setup): Promise<Ready> {
+async function startKvorum({ workspace, scheme, flags }: Setup): Promise<Ready> {
   const urls = Array.from({ length: MEMBERS }, () => `${scheme}://127.0.0.1:0`).join(',');
-  const locationFlags = ['--data-dir', join(workspace.directory, 'data'), '--listen-client-urls', urls, ...tlsFlags];
+  const locationFlags = ['--data-dir', join(workspace.directory, 'data'), '--listen-client-urls', urls, ...flags];
   const { execArgv, env } = inheritedOptions();
-  const flags = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
-  const command: Command = [process.execPath, ...flags];
+  const args = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
+  const command: Command = [process.execPath, ...args];
   const server = runMeasured(workspace, command, { env });
   const line = await server.waitForLine(/ready to serve client requests/);
   const { members } = JSON.parse(line) as { members: { endpoint: string }[] };
@@ -167,7 +175,7 @@ async function startMembers(
   setup: Setup,
   hasHttpPorts: boolean,
 ): Promise<Ready> {
-  const { workspace, scheme, tlsFlags, tls } = setup;
+  const { workspace, scheme, flags, tls } = setup;
   const ports = await freePorts(3 * MEMBERS);
   const members = Array.from({ length: MEMBERS }, (_, at) => ({
     name: `m${at + 1}`,
@@ -177,7 +185,7 @@ async function startMembers(
   }));
   const cluster = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
   const commands = members.map(({ name, clientUrl, httpUrl, peerUrl }): Command => {
-    const client = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl, ...tlsFlags];
+    const client = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl, ...flags];
     const http = hasHttpPorts ? [HTTP_URLS_FLAG, httpUrl] : [];
     const peer = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
     const locationFlags = ['--name', name, '--data-dir', join(workspace.directory, name), ...client, ...http, ...peer];

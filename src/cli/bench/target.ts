@@ -11,7 +11,7 @@ import type { EtcdClient, MemberStatus } from '../../client/client.js';
 import { Login } from '../../client/remote/login.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
-import { type ClusterAccess, createRoute, type TokenSource } from '../../load/route.js';
+import { type ClusterAccess, createRoute, type Route, type TokenSource } from '../../load/route.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { connectInternally, connectTo, type Server } from '../connect/server.js';
 import { assessFsync, type Fsync, type Metrics, readMetrics } from '../connect/server-metrics.js';
@@ -28,6 +28,8 @@ import { type StartedCluster, startOwnCluster } from './start-cluster.js';
 export interface TargetOptions {
   /** Starts the run's own clusters with TLS. */
   readonly hasTls?: boolean;
+  /** Additional flags for the servers that the run starts. */
+  readonly flags?: readonly string[];
   /** Compacts and defragments the user's clusters before and after the run. */
   readonly compacts?: boolean;
   /** Polls the members during the run. */
@@ -57,6 +59,7 @@ interface Probe extends MonitoredMember {
 }
 
 const CALL_OPTIONS = { timeoutMs: 10_000 } as const;
+const SCRAPE_TIMEOUT_MS = 1_000;
 const CLEANUP_ATTEMPTS = 3;
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 /** Base 36. With `bench/`, a slash and five digits for the index, a key keeps its default size. */
@@ -74,6 +77,8 @@ export class Target {
   /** The prefix of the run's keys. */
   prefix: string = KEY_PREFIX;
   space = new SpaceBudget(0, -1, false);
+  /** The number of the run's requests that have succeeded. */
+  servedRequests = 0;
   /** The shapes of the key spaces that have been written completely. */
   readonly filled = new Set<string>();
   readonly leases: RunLeases;
@@ -154,6 +159,12 @@ export class Target {
     this.history = monitorMembers(this.#server, sorted, this.#monitoring.signal);
   }
 
+  /** Returns the metrics of the first `count` members. Those of a member that does not serve them in time are empty. */
+  scrape(count = this.endpoints.length): Promise<Metrics[]> {
+    const routes = this.#listMetricsRoutes().slice(0, count);
+    return Promise.all(routes.map(route => readMetrics([route], SCRAPE_TIMEOUT_MS)));
+  }
+
   /** Stops polling the members, and describes the cluster. */
   async describe(): Promise<ClusterInfo> {
     this.#monitoring.abort();
@@ -221,8 +232,12 @@ export class Target {
   }
 
   #readMetrics(): Promise<Metrics> {
+    return readMetrics(this.#listMetricsRoutes());
+  }
+
+  #listMetricsRoutes(): Route[] {
     const httpEndpoints = 'server' in this.#side ? undefined : this.#side.httpEndpoints;
-    return readMetrics((httpEndpoints ?? this.endpoints).map(endpoint => createRoute(endpoint, this.#server.tls)));
+    return (httpEndpoints ?? this.endpoints).map(endpoint => createRoute(endpoint, this.#server.tls));
   }
 
   async #compact(): Promise<void> {
@@ -292,7 +307,7 @@ export async function withTargets<Result>(
   try {
     for (const [at, side] of [...sides, ...tlsSides].entries()) {
       const hasTls = options.hasTls === true || at >= sides.length;
-      const opened = typeof side === 'string' ? await startOwnCluster(side, hasTls) : side;
+      const opened = typeof side === 'string' ? await startOwnCluster(side, hasTls, options.flags) : side;
       const target = new Target(opened, options, interrupt.signal);
       targets.push(target);
       await target.prepare();

@@ -2,6 +2,7 @@
 import { arch, availableParallelism, cpus, loadavg, totalmem } from 'node:os';
 import { KVORUM_VERSION } from '../../../base/version.js';
 import { platform } from '../../../runtime/platform.js';
+import { type Cause, findCauses } from '../causes.js';
 import type { GroupResult } from '../compare/run.js';
 import type { BenchPlan } from '../flags.js';
 import type { Outcome } from '../measure.js';
@@ -30,6 +31,8 @@ export interface Verdict {
   readonly offered: Outcome;
   /** The closed-loop measurement with the highest median throughput. */
   readonly maximum: Outcome;
+  /** The likely reasons for the shortfalls. Empty if the goal is reached. */
+  readonly causes: readonly Cause[];
 }
 
 interface CommonReport extends Results {
@@ -107,7 +110,7 @@ export function createReport(
   const targets = clusters.map(({ name, endpoints }) => ({ name, endpoints }));
   const report = { ...head, plan: program.plan, targets, outcomes: medians.flat(), ratios, ...tail };
   if (program.mode === 'operation') return report;
-  return { ...report, goal: program.goal, verdicts: clusters.map((_, side) => judge(program.goal, cells, side)) };
+  return { ...report, goal: program.goal, verdicts: clusters.map((_, side) => judge(program.goal, report, side)) };
 }
 
 /** Returns the first side's throughput, divided by that of the second side if there is one. */
@@ -141,7 +144,7 @@ export function exitCodeOf(report: Report): number {
   return listOutcomes(report).some(isBad) ? 1 : 0;
 }
 
-function judge(goal: Goal, [atRate, ...closed]: readonly MeasuredCell[], side: number): Verdict {
+function judge(goal: Goal, { cells: [atRate, ...closed], warmUps }: Results, side: number): Verdict {
   const outcomesOf = ({ pairs }: MeasuredCell): Outcome[] => pairs.map(pair => pair[side] as Outcome);
   const runs = outcomesOf(atRate as MeasuredCell).sort((left, right) => right.latencyMs.p99 - left.latencyMs.p99);
   const offered = runs.find(run => findShortfalls(goal, run).length > 0) ?? findMedian(runs, run => run.latencyMs.p99);
@@ -149,7 +152,9 @@ function judge(goal: Goal, [atRate, ...closed]: readonly MeasuredCell[], side: n
   const maximum = medians.reduce((best, outcome) => (outcome.perSecond > best.perSecond ? outcome : best));
   const shortfalls = findShortfalls(goal, offered);
   const criteria = describeGoal(goal);
-  return { target: offered.target, isReached: shortfalls.length === 0, criteria, shortfalls, offered, maximum };
+  const isReached = shortfalls.length === 0;
+  const causes = isReached ? [] : findCauses({ goal, offered, warmUps: warmUps[side] ?? [] });
+  return { target: offered.target, isReached, criteria, shortfalls, offered, maximum, causes };
 }
 
 function rename(name: string): string {

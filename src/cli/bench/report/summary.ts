@@ -69,7 +69,7 @@ export function summarize(program: BenchProgram, report: Report): Summary {
     conditions: listConditions(program, report),
     events: listEvents(report),
     errors: listErrors(report),
-    notes: [...listCaveats(report), ...listWarmUpCaveats(program, report), ...report.notes],
+    notes: [...listCaveats(report), ...report.notes],
   };
   if ('groups' in report && report.groups !== undefined) {
     const groups = report.groups.filter(({ figures }) => figures.length > 0);
@@ -120,7 +120,7 @@ export function listProblems({
 }
 
 function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): VerdictSummary {
-  const { isReached, shortfalls, offered, maximum, criteria } = verdict;
+  const { isReached, shortfalls, offered, maximum, criteria, causes } = verdict;
   const { fsync, name } = report.clusters[side] as ClusterInfo;
   const rate = count(offered.rate ?? 0);
   const writes = `${rate} ${fsync?.isOn ? 'durable ' : ''}writes/s${fsync?.isOn === false ? ' without fsync' : ''}`;
@@ -138,6 +138,10 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
       ? `Reached${subject}: ${writes}, p99 ${formatLatency(offered, 'p99')}`
       : `Not reached${subject}: ${writes}; ${shortfalls.join(', ')}`,
     facts: [
+      ...causes.flatMap(({ evidence, nextStep }): Fact[] => [
+        ['cause', evidence],
+        ['next', nextStep],
+      ]),
       ['offered', `${rate} writes/s for ${count(report.plan.seconds)} s; latency counts from when each was due`],
       [
         'achieved',
@@ -253,9 +257,4 @@ export function listCaveats(report: Report): string[] {
   );
   add(({ isCutShort }) => isCutShort, 'Stopped early, to stay below the storage quota');
   return notes;
-}
-
-function listWarmUpCaveats({ warmUps: [warmUp] = [] }: BenchProgram, { warmUps }: Report): string[] {
-  const isUnsteady = warmUp?.isDone !== undefined && warmUps.flat().some(run => run.seconds >= warmUp.plan.seconds);
-  return isUnsteady ? ['The rate did not become steady during the warm-up.'] : [];
 }

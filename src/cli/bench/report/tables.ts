@@ -46,7 +46,10 @@ export function createOperationTable({ plan, outcomes }: BenchReport): Table {
 /** Returns the phases of one side. Of several measurements it shows the median one, and the errors of all. */
 export function createPhaseTable({ warmUps, cells }: BenchReport, side: number): Table {
   const phases = [
-    ...(warmUps[side] ?? []).map(outcome => ({ row: 'warm-up', runs: [outcome] })),
+    ...(warmUps[side] ?? []).map(outcome => ({
+      row: outcome.rate === undefined ? 'warm-up' : 'warm-up at rate',
+      runs: [outcome],
+    })),
     ...cells.map(({ row, pairs }) => ({ row, runs: pairs.map(pair => pair[side] as Outcome) })),
   ];
   const rows = phases.map(({ row, runs }) => {

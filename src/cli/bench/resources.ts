@@ -1,0 +1,96 @@
+/** Measures how a phase has used the CPUs, the cluster's threads and its disk, from the system and the members' metrics. */
+import { availableParallelism } from 'node:os';
+import { cpuMicros, elapsed } from '../../load/processes.js';
+import type { Metrics } from '../connect/server-metrics.js';
+import { type CpuTimes, calculateOtherLoad, calculateOwnMs, readCpuTimes } from './busy.js';
+import type { Target } from './target.js';
+
+/** A field is undefined if it could not be measured. */
+export interface Resources {
+  /** The fraction of the available CPUs that the cluster and the load generator used. */
+  readonly ownLoad?: number | undefined;
+  /** The fraction of all CPUs that other processes and other virtual machines used. */
+  readonly otherLoad?: number | undefined;
+  /** The mean duration of the WAL's fsync, on the member where it was highest. */
+  readonly meanFsyncMs?: number | undefined;
+  /** A lower bound of the longest fsync of a WAL or commit of a store. */
+  readonly longestSyncMs?: number | undefined;
+  /** The highest fraction of the time in which a main thread of kvorum was busy. */
+  readonly mainThread?: number | undefined;
+  /** The same for the thread of a member, without its fsyncs and commits. */
+  readonly memberThread?: number | undefined;
+}
+
+/** The cumulative counters at one time. */
+export interface Usage {
+  readonly atMs: number;
+  readonly cpus: number;
+  /** Undefined if the cluster's processes are unknown, because their CPU time would count as that of other programs. */
+  readonly cpuTimes: CpuTimes | undefined;
+  readonly members: readonly Metrics[];
+}
+
+const FSYNC = 'etcd_disk_wal_fsync_duration_seconds';
+const COMMIT = 'etcd_disk_backend_commit_duration_seconds';
+const BUSY = 'kvorum_thread_busy_seconds_total';
+
+export async function readUsage(target: Target): Promise<Usage> {
+  const members = await target.scrape();
+  const pids = target.pids.filter(pid => pid !== process.pid);
+  // Either each member has a process, or all share one.
+  const reported = members.slice(0, pids.length).reduce((sum, each) => sum + (readCpuMicros(each) ?? Number.NaN), 0);
+  const clusterMicros = cpuMicros(pids) ?? reported;
+  const cpuTimes = target.pids.length > 0 && !Number.isNaN(clusterMicros) ? readCpuTimes(clusterMicros) : undefined;
+  return { atMs: performance.now(), cpus: availableParallelism(), cpuTimes, members };
+}
+
+/** Returns the CPU time of the process that has served the metrics. */
+export function readCpuMicros(metrics: Metrics): number | undefined {
+  const seconds = metrics.get('process_cpu_seconds_total');
+  return seconds === undefined ? undefined : seconds * 1e6;
+}
+
+/** Returns the use between two readings. Pure. */
+export function toResources(before: Usage, after: Usage): Resources {
+  const seconds = (after.atMs - before.atMs) / 1_000;
+  const members = after.members.map((metrics, at) => subtractMetrics(metrics, before.members[at] ?? new Map()));
+  const findHighest = (value: (increase: (name: string) => number, metrics: Metrics) => number) => {
+    const values = members.map(metrics => value(name => metrics.get(name) ?? Number.NaN, metrics));
+    const known = values.filter(Number.isFinite);
+    return known.length === 0 ? undefined : Math.max(...known);
+  };
+  const [first, last] = [before.cpuTimes, after.cpuTimes];
+  return {
+    ownLoad: first && last && calculateOwnMs(first, last) / 1_000 / seconds / after.cpus,
+    otherLoad: first && last && calculateOtherLoad(first, last),
+    meanFsyncMs: findHighest(of => (1_000 * of(`${FSYNC}_sum`)) / of(`${FSYNC}_count`)),
+    longestSyncMs: findHighest(
+      (_, all) => 1_000 * Math.max(findExceededBound(all, FSYNC), findExceededBound(all, COMMIT)),
+    ),
+    mainThread: findHighest(of => of(`${BUSY}{thread="main"}`) / seconds),
+    memberThread: findHighest(
+      of => (of(`${BUSY}{thread="member"}`) - of(`${FSYNC}_sum`) - of(`${COMMIT}_sum`)) / seconds,
+    ),
+  };
+}
+
+/** Returns the increase of each counter. A counter that has fallen belongs to a restarted member, and is left out. */
+export function subtractMetrics(after: Metrics, before: Metrics): Metrics {
+  const increases = [...after].map(([name, value]) => [name, elapsed(before.get(name), value) ?? -1] as const);
+  return new Map(increases.filter(([, increase]) => increase >= 0));
+}
+
+/** Returns the highest bucket bound of a histogram that a sample has exceeded: 0 for none, NaN without the histogram. */
+function findExceededBound(metrics: Metrics, histogram: string): number {
+  if (!metrics.has(`${histogram}_count`)) return Number.NaN;
+  return Math.max(0, ...countSamplesAbove(metrics, histogram).flatMap(([bound, count]) => (count > 0 ? bound : [])));
+}
+
+/** Returns, for each finite bucket bound of a histogram without other labels, the number of samples above it. */
+export function countSamplesAbove(metrics: Metrics, histogram: string): [bound: number, count: number][] {
+  const samples = metrics.get(`${histogram}_count`) ?? 0;
+  const prefix = `${histogram}_bucket{le="`;
+  return [...metrics]
+    .filter(([name]) => name.startsWith(prefix) && !name.includes('Inf'))
+    .map(([name, count]) => [Number.parseFloat(name.slice(prefix.length)), samples - count]);
+}
