@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Method } from '../../src/wire/methods.js';
 import { encodeMessage } from '../support/messages.js';
-import { type LoadFixture, withLoadFixture } from './load-fixture.js';
+import { KEY, type LoadFixture, withLoadFixture } from './load-fixture.js';
 
 const RECORDS = 10_000;
+const QUOTA_BYTES = 16 << 20;
 const PUTS_PER_TXN = 100;
 const TXN = encodeMessage('TxnRequest', {
   success: Array.from({ length: PUTS_PER_TXN }, (_, at) => ({ request_put: { key: Buffer.from(`key ${at}`) } })),
@@ -53,3 +54,16 @@ test('a compaction for which a client waits is not paced', () =>
     for (let round = 0; round < 3; round++) write(fixture);
     assert.equal(call.outcome, 'ok');
   }));
+
+test('a compaction is not paced if the store has reached half of its quota', () =>
+  withLoadFixture(
+    fixture => {
+      const value = Buffer.alloc(2 ** 19);
+      const { store } = fixture.leader.running!.state;
+      while (store.sizeBytes() < QUOTA_BYTES / 2) fixture.call(fixture.leader, 'Put', { key: KEY, value });
+      const { countFinished } = compactUnderLoad(fixture, false);
+      for (let round = 0; round < 3; round++) write(fixture);
+      assert.ok(countFinished() >= 2);
+    },
+    { settings: { quotaBackendBytes: QUOTA_BYTES } },
+  ));

@@ -318,11 +318,6 @@ export class Applier {
     return this.#background.step(recordsMax, compacts);
   }
 
-  /** Whether `background` has work for a compaction, and none for a hash. */
-  get isOnlyCompacting(): boolean {
-    return this.#background.busy && !this.#background.isHashing;
-  }
-
   /** Prevents compactions above a revision from removing records, until the next call. Infinity allows all. */
   holdCompactions(aboveRevision: number): void {
     this.#background.heldAbove = aboveRevision;
@@ -341,6 +336,12 @@ export class Applier {
   /** Whether a compaction has work left that a defragmentation would not do for it. */
   get mustCompactFirst(): boolean {
     return this.#background.isSweeping || (this.isCompactionHeld && this.isRemoving);
+  }
+
+  /** Whether a compaction is in progress that may be slow: no other job waits for it, and half of the quota is free. */
+  get mayCompactSlowly(): boolean {
+    if (!this.isRemoving || this.#background.isHashing || this.mustCompactFirst) return false;
+    return this.#quota.isHalfEmpty;
   }
 
   /** Returns whether a hash in progress covers records that the compaction at `revision` removes. */

@@ -47,6 +47,11 @@ export class Quota {
     return costBytes === 0 || this.#quotaBytes < 0 || this.#sizeBytes() + costBytes < this.#quotaBytes;
   }
 
+  /** Whether more than half of the quota is left. */
+  get isHalfEmpty(): boolean {
+    return this.allows(this.#quotaBytes / 2);
+  }
+
   /** Whether less than a tenth of the quota is left. */
   get isNearlyFull(): boolean {
     return !this.allows(this.#quotaBytes / 10);

@@ -94,7 +94,7 @@ export class BackgroundTasks {
       openCalls.size > openCalls.longLived ||
       host.backlogBytes > 0 ||
       this.#storage.hasWork ||
-      open.state.applier.isOnlyCompacting ||
+      open.state.applier.isRemoving ||
       leases.hasRenewals ||
       leaseExpiry.isDueSoon(withinMs) ||
       watches.isProgressDueBy(scheduler.nowMs + withinMs)
@@ -108,10 +108,10 @@ export class BackgroundTasks {
     this.#snapshots.abandon();
   }
 
-  /** Whether a compaction runs under load, and no client waits for it or for a hash. */
+  /** Whether a compaction runs under load, and is not urgent. */
   get #isPaced(): boolean {
     const { open, unaryCalls } = this.#services;
-    return this.#pacer.isUnderLoad && open.state.applier.isOnlyCompacting && !unaryCalls.waitsForCompaction;
+    return this.#pacer.isUnderLoad && open.state.applier.mayCompactSlowly && !unaryCalls.waitsForCompaction;
   }
 
   #keepPace(nowMs: number): void {
