@@ -1,6 +1,7 @@
 /** The drill's own reads and writes, which are not part of the program's activity. */
 import { escapeBytes } from '../../base/escape.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
+import type { ClusterInternals } from '../../host/cluster/internals.js';
 import { readRevision } from '../../host/cluster/revision.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { Activity } from './activity.js';
@@ -28,7 +29,10 @@ export async function sampleStore(client: EtcdClient, activity: Activity): Promi
 }
 
 /** Raises the revision, as the other clients of a production cluster do after a backup. */
-export async function ageBackup(client: EtcdClient): Promise<void> {
-  await Promise.all(Array.from({ length: BACKUP_AGE_REVISIONS - 1 }, () => client.put(FILLER_KEY, '')));
-  await client.delete(FILLER_KEY);
+export function ageBackup(client: EtcdClient, cluster: Pick<ClusterInternals, 'withLeader'>): Promise<void> {
+  // A busy machine can cause an election. The puts of a second attempt only make the backup older.
+  return cluster.withLeader(async () => {
+    await Promise.all(Array.from({ length: BACKUP_AGE_REVISIONS - 1 }, () => client.put(FILLER_KEY, '')));
+    await client.delete(FILLER_KEY);
+  });
 }

@@ -132,8 +132,9 @@ class Trial {
   }
 
   async #takeBackup(): Promise<number> {
-    const { revision } = await this.#resources.cluster.checkpoint();
-    await ageBackup(this.#client);
+    const { cluster } = this.#resources;
+    const { revision } = await cluster.checkpoint();
+    await ageBackup(this.#client, cluster.internals);
     return revision;
   }
 

@@ -112,6 +112,11 @@ export class ClusterInternals {
     return this.#context.healAll(options);
   }
 
+  /** Runs `attempt` when a leader has a quorum, and again if an election fails it. Rejects with StartError. */
+  withLeader<Result>(attempt: () => Promise<Result>): Promise<Result> {
+    return this.#context.controls.requests.withLeader(attempt);
+  }
+
   /** Saves the state with which tests start. The checkpoint belongs to no scope, and lets compactions free space. */
   createProvisionalCheckpoint({ isBackup = false } = {}): Promise<Checkpoint> {
     return this.#context.createCheckpoint({ isProvisional: true, isBackup });

@@ -85,9 +85,14 @@ function findCheckpoint({ checkpoints, checkpoint: given, isTemporary }: Inciden
 }
 
 /** Only keys have a history. The users therefore stay, and the leases are derived from the restored keys. */
-async function restoreInitialKeys({ client, checkpoints, initialRevision }: IncidentContext): Promise<void> {
+async function restoreInitialKeys({ client, controls, checkpoints, initialRevision }: IncidentContext): Promise<void> {
   const checkpoint = await checkpoints.create({ backdateTo: initialRevision });
   await checkpoint.restore().finally(() => checkpoint.release());
+  await controls.requests.withLeader(() => matchLeasesToKeys(client));
+}
+
+/** Grants the missing leases of the keys, and revokes the leases without keys. */
+async function matchLeasesToKeys(client: EtcdClient): Promise<void> {
   const attached = new Set<bigint>();
   for await (const { lease } of client.stream({ prefix: '' })) if (lease) attached.add(lease);
   const existing = new Set(await client.leases());
