@@ -82,6 +82,11 @@ export function cloneBytes(source: Uint8Array): Uint8Array<ArrayBuffer> {
   return copy;
 }
 
+/** Returns a plain Uint8Array on the same memory. Its `slice` copies, unlike that of a Buffer. */
+export function plainBytes({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
 /** Returns the smallest key greater than `key`, in the order of compareBytes. */
 export function successorKey(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);

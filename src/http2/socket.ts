@@ -14,8 +14,10 @@
  * Invariants: a pump is in `#pumps` from its preface until its socket's 'close'. Every accepted socket is in `#sockets`
  * until its 'close'.
  */
+
 import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { plainBytes } from '../base/bytes.js';
 import { defer, type Timer } from '../runtime/clock.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 import { realClock } from '../runtime/real-clock.js';
@@ -396,9 +398,8 @@ class SocketPump {
     keepNodeTicksRunning();
     const { connection } = this;
     if (connection.phase === Phase.Finished) return this.#drop(chunk.length);
-    // A frame that spans chunks arrives in a plain array. A second type would make V8 discard its optimized code, and
-    // the `slice` of a Buffer does not copy.
-    const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
+    // A frame that spans chunks arrives in a plain array. A second type would make V8 discard its optimized code.
+    const bytes = plainBytes(chunk);
     if (chunk.length < BULK_CHUNK_BYTES || this.#yielding) return connection.receive(bytes);
     const startedMs = realClock.nowMs();
     const { frames, requests, overheadWorkMs } = connection;

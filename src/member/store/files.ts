@@ -2,6 +2,7 @@
  * The few file operations that durability depends on. They are behind an interface so that tests can make them fail,
  * delay, tear or forget data. All are synchronous, as in disk.ts.
  */
+
 import {
   closeSync,
   ftruncateSync,
@@ -14,6 +15,7 @@ import {
   writevSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { plainBytes } from '../../base/bytes.js';
 import { type SyncMode, syncData, syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
 
@@ -80,11 +82,6 @@ export function writeTemporaryFile(files: Files, file: string, bytes: Uint8Array
     files.close(handle);
   }
   return temporary;
-}
-
-/** The same memory as a plain Uint8Array. */
-function plainBytes(buffer: Buffer): Uint8Array {
-  return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }
 
 function unlessMissing<T>(action: () => T, otherwise: T): T {

@@ -26,7 +26,7 @@
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { allDbs } from 'lmdb';
 import { assert } from '../../base/assert.js';
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes, plainBytes } from '../../base/bytes.js';
 import { syncData } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { setCloseOnExec } from '../../runtime/system-calls.js';
@@ -209,7 +209,7 @@ export class LmdbEnvironment implements Environment {
   get(key: Uint8Array): Uint8Array | undefined {
     this.#beginRead();
     const found = this.#database.getBinaryFast(key);
-    return found === undefined ? undefined : new Uint8Array(found.buffer, found.byteOffset, found.length);
+    return found && plainBytes(found);
   }
 
   /** A copy of the value that stays valid. */
