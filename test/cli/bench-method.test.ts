@@ -216,6 +216,16 @@ test('bench compare selects calls by default, and with all every group whose row
   assert.equal(listGroups('all'), 'tls go tail idle kubernetes bulk cold mixed watch lease memory processes sizes');
 });
 
+test('bench compare all leaves out ten rows, which their groups have when they are named', () => {
+  const listRows = (...names: string[]) =>
+    createGroups(parseArguments(['--vs', 'etcd'], benchOptions).values, names).flatMap(({ cells }) =>
+      cells.map(({ row }) => row),
+    );
+  const whole = listRows(...COMPARE_GROUPS);
+  assert.equal(whole.length - listRows('all').length, 10);
+  assert.deepEqual(listRows('all', 'tls', 'watch', 'sizes'), whole);
+});
+
 function createGroup(name: string, ...flags: string[]) {
   return createGroups(parseArguments(['--vs', 'etcd', ...flags], benchOptions).values, [name])[0]!;
 }

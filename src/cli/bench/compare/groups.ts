@@ -1,5 +1,5 @@
 /**
- * The scenario groups of `kvorum bench compare`. With their default durations, all together take about 75 minutes
+ * The scenario groups of `kvorum bench compare`. With their default durations, all together take about an hour
  * on two cores. --seconds, --warmup, --pairs and --key-space-size scale every group.
  */
 import { invalidOption } from '../../../base/start-error.js';
@@ -85,6 +85,20 @@ const SCENARIOS = {
   ],
 } as const satisfies Record<string, readonly Scenario[]>;
 
+/** The rows that `all` leaves out, because they add little to the others. A named group has all its rows. */
+const SECONDARY_ROWS: ReadonlySet<string> = new Set([
+  'puts, one client, TLS',
+  'puts, 100 in flight',
+  'puts, 100 in flight, TLS',
+  'linearizable reads, 100 in flight, TLS',
+  'serializable reads, 100 in flight',
+  'serializable reads, 100 in flight, TLS',
+  'events: 1 key x 1,000 watchers, 1 put in flight',
+  'puts of 100 KB, one client',
+  'puts of 100 KB, 8 in flight',
+  'puts of 100 KB, 100 in flight',
+]);
+
 /** The groups that can load a cluster of the user. */
 const GROUPS_FOR_ANY_CLUSTER: readonly GroupName[] = ['calls', 'tail', 'watch', 'lease'];
 /** Long enough for many state commits and garbage collections on both sides. */
@@ -117,7 +131,11 @@ export function createGroups(values: Values, given: readonly string[]): Group[] 
   // The group tls includes the rows of calls.
   const distinct = names.filter(name => name !== 'calls' || !isChosen('tls'));
   const common = { cells: [], pairs: countPairs(values), restarts: startsAllSides(values) };
-  return distinct.map(name => ({ name, ...common, ...GROUPS[name](values) }));
+  return distinct.map(name => {
+    const group: Group = { name, ...common, ...GROUPS[name](values) };
+    const isWhole = !chosen.includes('all') || chosen.includes(name);
+    return isWhole ? group : { ...group, cells: group.cells.filter(({ row }) => !SECONDARY_ROWS.has(row)) };
+  });
 }
 
 const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group, 'conditions'>> = {
