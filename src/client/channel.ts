@@ -30,12 +30,6 @@ export interface StreamListener {
    * @param error - The failure, or undefined if the stream ended normally.
    */
   end(error: EtcdError | undefined): void;
-  /**
-   * Checks whether a rule of the cluster keeps the stream's next request from the member.
-   *
-   * @internal
-   */
-  readonly isStalled?: (() => boolean) | undefined;
 }
 
 /** The client side of a streaming call. */

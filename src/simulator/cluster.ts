@@ -290,7 +290,6 @@ export class SimulatedCluster {
           if (this.#options.log !== undefined) this.log(`${identity.name}: ${Buffer.from(payload).toString()}`);
         },
         members: () => {},
-        serving: () => {},
       },
       this.time.clock,
     );

@@ -13,7 +13,8 @@ import type {
   TestProxy,
   WaitForLeaderOptions,
 } from '../host/cluster/test-cluster.js';
-import { type Interception, inProcessClient } from '../host/endpoint/in-process.js';
+import { inProcessClient } from '../host/endpoint/in-process.js';
+import type { Interception } from '../host/endpoint/router.js';
 import { Interceptor } from '../host/intercept/interceptor.js';
 import type { Rule, RuleOptions, Trace, TraceOptions } from '../host/intercept/types.js';
 import { type CallContext, SERVER_CONTEXT } from '../host/member/call.js';

@@ -10,6 +10,7 @@
  *     client may not read the election's keys, it ends without an error.
  */
 
+import { cloneBytes } from '../../base/bytes.js';
 import { ProtoError } from '../../base/proto.js';
 import type { CallOptions, EtcdClient } from '../../client/client.js';
 import { EtcdError } from '../../client/client.js';
@@ -69,7 +70,7 @@ class ConcurrencyCall extends OneRequest {
   }
 
   protected override request(bytes: Uint8Array): void {
-    this.#run(bytes.slice()).catch((error: unknown) => this.#fail(error));
+    this.#run(cloneBytes(bytes)).catch((error: unknown) => this.#fail(error));
   }
 
   protected override abandon(): void {

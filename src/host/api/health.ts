@@ -1,6 +1,7 @@
 /**
  * grpc.health.v1.Health. As in etcd, the server as a whole (`""`) is SERVING while its endpoint is open, even if the
  * member has no leader or no space. With the gate StopGRPCServiceOnDefrag it is NOT_SERVING during a defragmentation.
+ * A stopped member, which only a client in this process can call, is NOT_SERVING too.
  * Other names are unknown: Check returns NotFound, Watch sends SERVICE_UNKNOWN and stays open.
  */
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
@@ -8,6 +9,11 @@ import { Method, type MethodInfo } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import type { Call, CallListener } from '../grpc/call.js';
 import { CHECK_RESPONSE, HEALTH_STATUS, type ServingStatus } from '../member/serving-status.js';
+
+/** Returns whether a method belongs to the health service. */
+export function isHealth({ service }: MethodInfo): boolean {
+  return service === 'grpc.health.v1.Health';
+}
 
 /** Opens a health call. `info` is one of the three health methods. */
 export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus): CallListener {

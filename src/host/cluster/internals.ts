@@ -8,7 +8,7 @@ import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
 import type { DataDirectory } from '../data/directory.js';
-import type { Interception } from '../endpoint/in-process.js';
+import type { Interception } from '../endpoint/router.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';

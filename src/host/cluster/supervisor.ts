@@ -29,7 +29,7 @@ import { warmUpPasswordThread } from '../auth/passwords.js';
 import { formatDropWarning } from '../config/connection-limits.js';
 import type { MemberFailure } from '../data/running-record.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
-import type { ServingCluster } from '../endpoint/router.js';
+import type { ServingCluster } from '../endpoint/member-service.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { GrpcCounts } from '../grpc/counts.js';

@@ -38,10 +38,10 @@ import type { TlsFront } from '../tls/front.js';
 import type { OpenTls } from '../tls/open.js';
 import { ExtraAddress } from './extra-address.js';
 import { listenAt } from './listening.js';
+import { memberService, type ServingCluster } from './member-service.js';
 import { MetricsListener } from './metrics-listener.js';
 import { PlainHttp } from './plain-http.js';
 import { proxiedCall } from './proxied-call.js';
-import { memberService, type ServingCluster } from './router.js';
 import { Sources } from './sources.js';
 
 export class Endpoint {

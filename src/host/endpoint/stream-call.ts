@@ -20,7 +20,7 @@ export class StreamCall implements CallListener, StreamWaiter {
   constructor(call: Call, method: Method, port: MemberPort, principal: Uint8Array | undefined) {
     this.#call = call;
     this.#port = port;
-    this.#streamId = port.openStream(method, requiresLeader(call), this, principal);
+    this.#streamId = port.openStream(method, requiresLeader(call), this, principal, call.peer.local?.isInternal);
   }
 
   get peer(): Peer {

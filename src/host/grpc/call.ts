@@ -63,6 +63,13 @@ export function formatPeerAddress({ address, port }: PeerAddress): string {
   return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
+interface LocalPeer {
+  /** The client is the server itself, and needs no permission. */
+  readonly isInternal: boolean;
+  /** The client reopens its streams at another member if theirs becomes unavailable. */
+  readonly failsOver: boolean;
+}
+
 /** The client of a call. */
 export interface Peer extends PeerAddress {
   /** The number of the connection, unique among those that are open; undefined if it has none. */
@@ -71,6 +78,8 @@ export interface Peer extends PeerAddress {
   readonly commonName: string | undefined;
   /** Undefined if the client has connected directly. */
   readonly proxy?: CallProxy | undefined;
+  /** Present if the client is in this process. It then has no connection, and its address is empty. */
+  readonly local?: LocalPeer;
   /** Closes the client's connection at once, as a network failure would. Absent if it has none. */
   readonly disconnect?: () => void;
   /** Returns `closed` if the client has ended its connection, and `broken` if the server has. Absent if it has none. */
@@ -89,6 +98,8 @@ export interface Call {
   /** Returns whether a rule keeps the client's next message from the service. Absent if none can. */
   readonly isStalled?: (() => boolean) | undefined;
 
+  /** Notes whether a member has the request of a unary call. Absent if the client has a connection. */
+  setAtMember?(isAtMember: boolean): void;
   /** Ends the call with one message and status OK. The bytes are copied. */
   reply(message: Uint8Array): void;
   /** Like `reply`, for a message in parts. They are not copied, so they must never change. Absent if it saves nothing. */
@@ -103,7 +114,7 @@ export interface Call {
   end(code: number, text: string): void;
 }
 
-/** The sending side of a stream: a gRPC call, or its in-process equivalent. */
+/** The sending side of a stream. */
 export type StreamResponder = Pick<Call, 'sendMessage' | 'end'>;
 
 export interface CallListener {
@@ -126,6 +137,12 @@ export const NOOP_LISTENER: CallListener = {
   halfClose() {},
   cancel() {},
 };
+
+/** Ends `call` with a message in parts, which are joined only if the call cannot take them as they are. */
+export function replyInParts(call: Pick<Call, 'reply' | 'replyInParts'>, parts: readonly Uint8Array[]): void {
+  if (call.replyInParts === undefined) call.reply(Buffer.concat(parts));
+  else call.replyInParts(parts);
+}
 
 /** etcd's metadata `hasleader`: the client prefers an error to waiting for an election. */
 export function requiresLeader(call: Call): boolean {

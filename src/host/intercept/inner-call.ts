@@ -1,9 +1,10 @@
 /** The call that a service gets in place of the client's, so that its responses can be intercepted. */
+import type { Clock } from '../../runtime/clock.js';
 import type { ErrorStatus } from '../../wire/errors.js';
-import type { Call, Metadata, Peer } from '../grpc/call.js';
+import { type Call, type Metadata, type Peer, replyInParts } from '../grpc/call.js';
 import { DISCONNECTED } from './failures.js';
 
-export type Responder = Pick<Call, 'reply' | 'sendMessage' | 'end' | 'isStalled'>;
+export type Responder = Pick<Call, 'reply' | 'replyInParts' | 'sendMessage' | 'end' | 'isStalled'>;
 
 export class InnerCall implements Call {
   readonly #outer: Call;
@@ -38,8 +39,16 @@ export class InnerCall implements Call {
     return this.#responder.isStalled?.() === true;
   }
 
+  setAtMember(isAtMember: boolean): void {
+    this.#outer.setAtMember?.(isAtMember);
+  }
+
   reply(message: Uint8Array): void {
     this.#responder.reply(message);
+  }
+
+  replyInParts(parts: readonly Uint8Array[]): void {
+    replyInParts(this.#responder, parts);
   }
 
   sendMessage(message: Uint8Array, given?: boolean, head?: Uint8Array): boolean {
@@ -52,7 +61,10 @@ export class InnerCall implements Call {
 }
 
 /** Ends the client's call with an injected status. For `DISCONNECTED`, its connection is closed first. */
-export function failCall(call: Call, status: ErrorStatus): void {
+export function failCall(call: Call, status: ErrorStatus, clock: Clock): void {
   if (status === DISCONNECTED) call.peer.disconnect?.();
-  call.end(status.grpcCode, status.message);
+  const end = (): void => call.end(status.grpcCode, status.message);
+  // In this process the failure must take time too, or a retry loop would never yield to timers, simulated ones included.
+  if (call.peer.local === undefined) end();
+  else clock.setTimeout(end, 1);
 }

@@ -1,7 +1,6 @@
 /**
- * The point at which rules, traces and incidents see the calls of applications: gRPC and the JSON gateway through the
- * router, and in-process clients through channel.ts. The requests that kvorum makes for itself use clients without
- * interception; over sockets they are marked by their metadata.
+ * The point at which rules, traces and incidents see the calls of applications, which the router passes to it. The
+ * requests that kvorum makes for itself use clients without interception, or are marked by their metadata.
  *
  *     intercepts(info) ? intercept(call, ..., service) : service(call)
  */

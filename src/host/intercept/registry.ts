@@ -79,18 +79,18 @@ export class Registry {
   /** A revision that has only a write of kvorum's own. A watch that asks to start there starts after it. */
   skippedRevision: number | undefined;
   lastRuleId = 0;
-  readonly #clock: Clock;
+  readonly clock: Clock;
   readonly #keepAlive: typeof keepAliveUntil;
 
   constructor(clock: Clock, keepAlive: typeof keepAliveUntil) {
     this.#keepAlive = keepAlive;
-    this.#clock = clock;
+    this.clock = clock;
   }
 
   addRule(options: ResolvedRuleOptions): InjectedRule {
     this.lastRuleId += 1;
     const onFinished = (): void => this.#set(without(this.rules, rule), this.traces);
-    const rule = new InjectedRule(this.lastRuleId, options, this.#clock, this.#keepAlive, onFinished);
+    const rule = new InjectedRule(this.lastRuleId, options, this.clock, this.#keepAlive, onFinished);
     this.#set([...this.rules, rule], this.traces);
     return rule;
   }
@@ -119,7 +119,7 @@ export class Registry {
   }
 
   begin(request: RequestSummary, origin: Origin): Passage {
-    return { request, origin, arrivedMs: this.#clock.nowMs(), rule: undefined, response: undefined, bagIndex: 0 };
+    return { request, origin, arrivedMs: this.clock.nowMs(), rule: undefined, response: undefined, bagIndex: 0 };
   }
 
   /** Returns the oldest rule that takes a request. Later rules do not see it. */
@@ -151,7 +151,7 @@ export class Registry {
   ): TraceRecord {
     const { kind, method, keys } = request;
     const lease = response?.lease ?? request.lease;
-    const durationMs = this.#clock.nowMs() - arrivedMs;
+    const durationMs = this.clock.nowMs() - arrivedMs;
     return {
       kind,
       method,
@@ -162,7 +162,7 @@ export class Registry {
       proxy: origin.proxy,
       user: origin.user,
       member: origin.member,
-      startMs: this.#clock.wallMs() - Math.floor(durationMs),
+      startMs: this.clock.wallMs() - Math.floor(durationMs),
       code: failure?.grpcCode ?? 0,
       error: failure?.message,
       revision: response?.revision,

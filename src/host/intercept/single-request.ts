@@ -7,9 +7,10 @@
  * effect. Invariant: a request is recorded once, when its outcome for the client is known.
  */
 
+import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { LOCK_NAME_METADATA } from '../../wire/request-hints.js';
-import type { Call, CallListener, CancelReason, Service } from '../grpc/call.js';
+import { type Call, type CallListener, type CancelReason, replyInParts, type Service } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import { injectedStatus } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
@@ -81,14 +82,15 @@ export class InterceptedRequest extends OneRequest implements Responder {
   // Service side (Responder).
 
   reply(message: Uint8Array): void {
-    const passage = this.#passage;
-    const rule = this.#claimed;
-    this.#inner = undefined;
-    if (passage !== undefined) passage.response = summarizeResponse(this.#method, message);
-    if (passage === undefined || rule?.active !== true) return this.#respond(message);
-    this.#claimed = undefined;
-    const response = new Uint8Array(message);
-    this.#fire(rule, passage, () => this.#respond(response));
+    // The view is no longer valid when a rule releases the response.
+    const response = this.#claimed === undefined ? message : new Uint8Array(message);
+    this.#onResponse(response, () => this.call.reply(response));
+  }
+
+  replyInParts(parts: readonly Uint8Array[]): void {
+    // The fields of a summary precede the keys, so the first chunk has them.
+    const first = parts.find(part => part.length > 0) ?? EMPTY_BYTES;
+    this.#onResponse(first, () => replyInParts(this.call, parts));
   }
 
   sendMessage(message: Uint8Array, given?: boolean, head?: Uint8Array): boolean {
@@ -106,9 +108,19 @@ export class InterceptedRequest extends OneRequest implements Responder {
     if (this.#passage !== undefined) this.#inner?.halfClose();
   }
 
-  #respond(message: Uint8Array): void {
-    this.#finish(undefined);
-    this.call.reply(message);
+  /** `start` is the beginning of the response, and `send` passes all of it to the client. */
+  #onResponse(start: Uint8Array, send: () => void): void {
+    const passage = this.#passage;
+    const rule = this.#claimed;
+    const respond = (): void => {
+      this.#finish(undefined);
+      send();
+    };
+    this.#inner = undefined;
+    if (passage !== undefined) passage.response = summarizeResponse(this.#method, start);
+    if (passage === undefined || rule?.active !== true) return respond();
+    this.#claimed = undefined;
+    this.#fire(rule, passage, respond);
   }
 
   #fire(rule: InjectedRule, passage: Passage, next: () => void): void {
@@ -124,7 +136,7 @@ export class InterceptedRequest extends OneRequest implements Responder {
 
   #fail(status: ErrorStatus): void {
     this.#finish(status);
-    failCall(this.call, status);
+    failCall(this.call, status, this.#registry.clock);
   }
 
   #finish(failure: ErrorStatus | undefined): void {

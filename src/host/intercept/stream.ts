@@ -45,7 +45,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
 
   disconnect(): void {
     this.abandon();
-    failCall(this.#call, DISCONNECTED);
+    failCall(this.#call, DISCONNECTED, this.registry.clock);
   }
 
   abandon(): void {
@@ -118,7 +118,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
   protected fail(status: ErrorStatus): void {
     if (this.#hasEnded) return;
     this.#close(status).cancel('client');
-    failCall(this.#call, status);
+    failCall(this.#call, status, this.registry.clock);
   }
 
   /** Returns the wait of a queued message on which `rule` fires. */

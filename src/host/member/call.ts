@@ -6,7 +6,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type CallOptions, EtcdError } from '../../client/channel.js';
 import { hasEtcdMessage, isLearnerRejection } from '../../client/errors.js';
-import { TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
+import { type Clock, TIMER_MS_MAX } from '../../runtime/clock.js';
 import { holdProcess, releaseProcess } from '../../runtime/hold-process.js';
 import { allowManyListeners } from '../../runtime/signals.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
@@ -42,11 +42,45 @@ export function callMember(
   method: Method,
   request: Uint8Array,
   options: CallOptions,
-  context: CallContext,
+  { principal, isInternal, requireLeader = false }: CallContext,
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    new MemberCall(port, method, request, options, context, resolve, reject);
+    options.signal?.throwIfAborted();
+    holdProcess();
+    const removeLimits = limitCall(port.clock, options, error => {
+      port.cancel(requestId);
+      settle(() => reject(error));
+    });
+    const settle = (report: () => void): void => {
+      releaseProcess();
+      removeLimits?.();
+      report();
+    };
+    const waiter: Waiter = {
+      reply: message => settle(() => resolve(message.slice())),
+      end: (code, detail) => settle(() => reject(createEtcdError(code, detail))),
+    };
+    const requestId = port.open(method, request, requireLeader, waiter, principal, isInternal);
   });
+}
+
+/** Calls `abort` at a call's timeout or signal. Returns a function that removes both; undefined if it has neither. */
+export function limitCall(
+  clock: Clock,
+  { signal, timeoutMs = Number.POSITIVE_INFINITY }: CallOptions,
+  abort: (error: Error) => void,
+): (() => void) | undefined {
+  const hasTimeout = timeoutMs <= TIMER_MS_MAX;
+  if (signal === undefined && !hasTimeout) return undefined;
+  const onTimeout = (): void => abort(createEtcdError(EtcdErrorCode.ContextDeadlineExceeded));
+  const onAbort = (): void => abort(signal?.reason as Error);
+  const timer = hasTimeout ? clock.setTimeout(onTimeout, timeoutMs) : undefined;
+  if (signal !== undefined) allowManyListeners(signal);
+  signal?.addEventListener('abort', onAbort, { once: true });
+  return () => {
+    timer?.close();
+    signal?.removeEventListener('abort', onAbort);
+  };
 }
 
 /**
@@ -66,69 +100,6 @@ export async function checkAdmission(
   return isLearnerRejection(outcome as EtcdError) || hasEtcdMessage(outcome, EtcdErrorCode.NoLeader)
     ? (outcome as EtcdError)
     : undefined;
-}
-
-class MemberCall implements Waiter {
-  readonly #resolve: (message: Uint8Array) => void;
-  readonly #reject: (error: Error) => void;
-  readonly #port: RequestPort;
-  readonly #requestId: number;
-  readonly #timer: Timer | undefined;
-  readonly #signal: AbortSignal | undefined;
-
-  constructor(
-    port: RequestPort,
-    method: Method,
-    request: Uint8Array,
-    options: CallOptions,
-    { principal, isInternal, requireLeader = false }: CallContext,
-    resolve: (message: Uint8Array) => void,
-    reject: (error: Error) => void,
-  ) {
-    this.#resolve = resolve;
-    this.#reject = reject;
-    this.#port = port;
-    this.#signal = options.signal;
-    if (options.signal?.aborted === true) {
-      this.#requestId = -1;
-      reject(options.signal.reason as Error);
-      return;
-    }
-    holdProcess();
-    if (options.timeoutMs !== undefined && options.timeoutMs <= TIMER_MS_MAX) {
-      const expire = (): void => this.#abort(createEtcdError(EtcdErrorCode.ContextDeadlineExceeded));
-      this.#timer = port.clock.setTimeout(expire, options.timeoutMs);
-    }
-    if (options.signal !== undefined) {
-      allowManyListeners(options.signal);
-      options.signal.addEventListener('abort', this.#onAbort, { once: true });
-    }
-    this.#requestId = port.open(method, request, requireLeader, this, principal, isInternal);
-  }
-
-  reply(message: Uint8Array): void {
-    this.#settle();
-    this.#resolve(message.slice());
-  }
-
-  end(code: EtcdErrorCode, detail: string): void {
-    this.#settle();
-    this.#reject(createEtcdError(code, detail));
-  }
-
-  readonly #onAbort = (): void => this.#abort(this.#signal?.reason as Error);
-
-  #abort(error: Error): void {
-    this.#settle();
-    if (this.#requestId >= 0) this.#port.cancel(this.#requestId);
-    this.#reject(error);
-  }
-
-  #settle(): void {
-    releaseProcess();
-    this.#timer?.close();
-    this.#signal?.removeEventListener('abort', this.#onAbort);
-  }
 }
 
 /** Converts an error code and the member's detail to an error for the client. */

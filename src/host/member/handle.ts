@@ -24,7 +24,6 @@ import { MetricCells, Scalar } from '../../transport/metric-cells.js';
 import { releaseLink, takeLink } from './pool.js';
 import { MemberPort } from './port.js';
 import { ReadinessGate } from './readiness-gate.js';
-import { ServingStatus } from './serving-status.js';
 import type { MemberThread, MemberThreads } from './thread.js';
 
 type MemberState = 'down' | 'starting' | 'up' | 'stopping';
@@ -79,7 +78,6 @@ export class MemberHandle {
   /** The disk faults persist when the thread is replaced. */
   readonly diskFaults = new DiskFaultCells();
   readonly port: MemberPort;
-  readonly serving = new ServingStatus();
   /** Holds back the calls of clients. The host's own requests bypass it. */
   readonly gate = new ReadinessGate();
   readonly bootConfig: BootConfig;
@@ -107,13 +105,12 @@ export class MemberHandle {
     this.#doorbell = new Doorbell(bootConfig.doorbell);
     this.#callbacks = callbacks;
     const { log, members, checkDirectory } = callbacks;
-    const serving = (isServing: boolean) => this.serving.set(isServing);
     const ready = () => {
       this.#resolveReady();
       this.gate.open();
     };
     this.port = new MemberPort(
-      { ready, log, members, serving, checkDirectory },
+      { ready, log, members, checkDirectory },
       bootConfig.directory,
       bootConfig.settings.maxRequestBytes,
     );
@@ -168,7 +165,6 @@ export class MemberHandle {
     this.#state = 'starting';
     this.#incarnation += 1;
     this.#metrics = new MetricCells();
-    this.serving.set(true);
     const boot: MemberBoot = {
       ...config,
       mayBootstrap: config.mayBootstrap && !this.#opened,

@@ -37,8 +37,9 @@ import { Sender } from '../../transport/sender.js';
 import type { EtcdErrorCode } from '../../wire/errors.js';
 import { EtcdErrorCode as ErrorCode, isEtcdErrorCode } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
-import type { CallProxy, Peer } from '../grpc/call.js';
+import type { Peer } from '../grpc/call.js';
 import { PendingTable } from './pending.js';
+import { ServingStatus } from './serving-status.js';
 
 /** Receives the response to one request. */
 export interface Waiter {
@@ -58,14 +59,10 @@ export interface StreamWaiter {
    * the call. `head` is the beginning of the message, and always such a view.
    */
   received(message: Uint8Array, isOwned: boolean, head: Uint8Array | undefined): void;
-  /** The client at the other end; undefined for this process. */
+  /** The client at the other end; undefined for the host itself. */
   readonly peer?: Peer;
-  /** The proxy of a client in this process. */
-  readonly proxy?: CallProxy | undefined;
   /** Returns whether a rule keeps the client's next message from the member. */
   readonly isStalled?: (() => boolean) | undefined;
-  /** The client reopens the stream at another member if this one becomes unavailable. */
-  readonly failsOver?: boolean;
   /** The stream has ended. Code 0 means status OK. */
   ended(code: EtcdErrorCode | 0, detail: string): void;
 }
@@ -82,8 +79,6 @@ export interface PortEvents {
    * the call.
    */
   members(appliedIndex: number, list: Uint8Array, removedIds: readonly bigint[]): void;
-  /** The status that gRPC health checks report for the member has changed. */
-  serving(isServing: boolean): void;
 }
 
 /** Maximum number of bytes that wait for space in a member's ring. Beyond it, new requests are rejected. */
@@ -105,6 +100,7 @@ export class MemberPort {
   readonly maxRequestBytes: number;
   /** The clock for all timeouts of requests to this member. */
   readonly clock: Clock;
+  readonly serving = new ServingStatus();
   /** Called when the member has rejected a message of the remote peer at `position`. */
   onPeerRejected: ((position: number, reason: string) => void) | undefined;
   readonly #pending = new PendingTable<Waiter | StreamWaiter>();
@@ -142,14 +138,14 @@ export class MemberPort {
   /** Returns the client of a stream; undefined if it is this process, or if the stream has ended. */
   peerOf(streamId: number): Peer | undefined {
     const waiter = this.#pending.get(streamId);
-    return waiter !== undefined && 'received' in waiter ? waiter.peer : undefined;
+    return waiter !== undefined && 'received' in waiter && waiter.peer?.local === undefined ? waiter.peer : undefined;
   }
 
   /** Returns the ids of the streams whose clients are cut off by their proxy. */
   cutStreams(): number[] {
     const ids: number[] = [];
     this.#pending.visit((waiter, streamId) => {
-      if ('received' in waiter && (waiter.peer?.proxy ?? waiter.proxy)?.isCut === true) ids.push(streamId);
+      if ('received' in waiter && waiter.peer?.proxy?.isCut === true) ids.push(streamId);
     });
     return ids;
   }
@@ -188,6 +184,7 @@ export class MemberPort {
   ): void {
     this.#leaving = false;
     this.#restores = 0;
+    this.serving.set(true);
     this.#metrics = metrics;
     this.#sender = new Sender({ link: toMember, incarnation, doorbell: memberDoorbell });
     const borrows = (kind: number): boolean => kind === EnvelopeKind.Reply;
@@ -201,6 +198,7 @@ export class MemberPort {
     this.#sender = undefined;
     this.#receiver = undefined;
     this.#parts.clear();
+    this.serving.set(false);
     this.#interruptedMs = this.clock.nowMs();
     this.#pending.drain(waiter => endWaiter(waiter, ErrorCode.Stopped, ''));
   }
@@ -288,7 +286,7 @@ export class MemberPort {
 
   /** Ends the streams that their clients can reopen elsewhere. Called when the member is paused or partitioned. */
   failOverStreams(): void {
-    this.#endStreams(({ failsOver }) => failsOver === true);
+    this.#endStreams(({ peer }) => peer?.local?.failsOver === true);
   }
 
   #endStreams(isAffected: (waiter: StreamWaiter) => boolean): void {
@@ -362,7 +360,7 @@ export class MemberPort {
         return;
       case EnvelopeKind.Control:
         if (aux === ControlNotice.Log) this.#events.log(payload);
-        else if (aux === ControlNotice.Serving) this.#events.serving(requestId === 1);
+        else if (aux === ControlNotice.Serving) this.serving.set(requestId === 1);
         else if (aux === ControlNotice.Restores) this.#restores = requestId;
         else if (aux === ControlNotice.PeerRejected) this.onPeerRejected?.(requestId, Buffer.from(payload).toString());
         else if (aux === ControlNotice.Members) {

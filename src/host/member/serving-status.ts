@@ -1,6 +1,6 @@
 /**
  * The status that gRPC health checks report for a member (api/health.ts), and the calls that watch it. The member's
- * handle owns it, because the handle outlives the thread and knows when the member defragments.
+ * port owns it, because the port outlives the thread and learns when the member defragments.
  */
 import { encode } from '../../wire/schema.js';
 import type { Call } from '../grpc/call.js';

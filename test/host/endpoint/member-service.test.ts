@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
-import { memberService } from '../../../src/host/endpoint/router.js';
+import { memberService } from '../../../src/host/endpoint/member-service.js';
 import type { Call, CallListener } from '../../../src/host/grpc/call.js';
 import type { MemberHandle } from '../../../src/host/member/handle.js';
 import { ReadinessGate } from '../../../src/host/member/readiness-gate.js';
@@ -10,10 +10,12 @@ import { ReadinessGate } from '../../../src/host/member/readiness-gate.js';
 class Fixture {
   readonly gate = new ReadinessGate();
   readonly received: string[] = [];
-  readonly service = memberService(
-    { gate: this.gate, port: this.#port(), serving: undefined } as unknown as MemberHandle,
-    { tokens: undefined, commonNames: false, bcryptCost: 4, log: { warn: () => undefined } },
-  );
+  readonly service = memberService({ gate: this.gate, port: this.#port() } as unknown as MemberHandle, {
+    tokens: undefined,
+    commonNames: false,
+    bcryptCost: 4,
+    log: { warn: () => undefined },
+  });
 
   call(path: string): CallListener {
     const end = (code: number, text: string) => this.received.push(`ended: ${code} ${text}`);
