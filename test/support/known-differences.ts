@@ -19,21 +19,25 @@ export interface Mismatch {
 interface KnownDifference {
   readonly name: string;
   readonly reason: string;
+  /** Text that describes the difference in the section "Differences" of docs/etcd.md. A test looks for it there. */
+  readonly documentedAs: string;
   recognizes(mismatch: Mismatch): boolean;
 }
 
 /** Removes from the response to a range what may differ. */
 type RangeMask = (request: Message, response: Message) => Message;
 
-const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
+export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     name: 'decode error text',
     reason: 'the text after the prefix comes from the protobuf library and is not part of the API',
+    documentedAs: 'The error for malformed protobuf',
     recognizes: ({ etcd, kvorum }) => isDecodeError(etcd) && isDecodeError(kvorum),
   },
   {
     name: 'lease with keys_only',
     reason: "etcd omits the lease since 3.7, and programs may rely on kvorum's",
+    documentedAs: "`keys_only` returns each key's lease",
     recognizes: mismatch => isEqualWithMask(mismatch, withoutLeases),
   },
   {
@@ -41,12 +45,14 @@ const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     reason:
       'sorting by anything but the key is not stable in etcd once there are more than twelve candidates; which of ' +
       'several equal pairs comes first, or is cut off by the limit, is unspecified',
+    documentedAs: 'Ties in a sorted range',
     recognizes: mismatch =>
       isEqualWithMask(mismatch, (request, response) => withoutTies(request, withoutLeases(request, response))),
   },
   {
     name: 'RangeStream with a sort target',
     reason: 'etcd sorts each chunk by itself and continues after its last key, so it repeats, omits or miscounts keys',
+    documentedAs: 'RangeStream with a sort target',
     recognizes: ({ method, request, etcd: { response }, kvorum }) =>
       method === 'RangeStream' &&
       Boolean(request?.sort_target) &&
@@ -57,6 +63,7 @@ const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     name: 'revision of a repeated campaign',
     reason: 'if the campaign changes the value, etcd reports the revision before that write',
+    documentedAs: 'calls Campaign again with another value',
     recognizes: ({ method, etcd, kvorum }) =>
       method === 'Campaign' &&
       etcd.response !== undefined &&
@@ -66,6 +73,7 @@ const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     name: 'login at a learner',
     reason: 'kvorum has always served it',
+    documentedAs: 'A learner serves logins',
     recognizes: ({ method, etcd }) =>
       method === 'Authenticate' && etcd.text === 'etcdserver: rpc not supported for learner',
   },
