@@ -14,11 +14,13 @@ import { eventually } from '../support/wait.js';
 /** Left by a developer who ran the example in place. */
 const GENERATED_FILES = ['kvorumtest', 'conftest.py', 'target', '.venv'];
 
-/** Returns the first code block of the guide that is in `language` and contains `text`. */
+const GUIDES = ['docs/languages.md', 'docs/testing.md'];
+
+/** Returns the first code block of the guides that is in `language` and contains `text`. */
 export function findBlock(language: string, text: string): string {
-  const { blocks } = pages.find(({ path }) => path === 'docs/languages.md') ?? assert.fail();
+  const blocks = GUIDES.flatMap(guide => pages.find(({ path }) => path === guide)?.blocks ?? assert.fail(guide));
   const block = blocks.find(each => each.language === language && each.text.includes(text));
-  return block?.text ?? assert.fail(`the guide has no ${language} block with ${text}`);
+  return block?.text ?? assert.fail(`the guides have no ${language} block with ${text}`);
 }
 
 export class FixtureProject {
