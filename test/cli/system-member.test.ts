@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { StartError } from '../../src/base/start-error.js';
 import { memberCommand } from '../../src/cli/member/command.js';
+import { type Handler, serve } from '../client/scripted-server.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
 import { followersOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { runSubcommand } from '../support/subcommand.js';
@@ -45,6 +46,29 @@ test('member reports invalid arguments and server errors as StartError', async t
   const cluster = await startTestCluster(t, { members: 1 });
   const endpoints = `--endpoints=${new URL(cluster.endpoints[0] as string).host}`;
   await assertRejected(/^etcdserver: member not found$/, 'remove', 'abc', endpoints);
+});
+
+test('every form of member limits its first request by ETCDCTL_COMMAND_TIMEOUT', async t => {
+  /** Returns the timeout that a server sees, in hours, and NaN if there is none. */
+  const findTimeout = async (line: string): Promise<number> => {
+    let hours: number | undefined;
+    const reject: Handler = (stream, headers) => {
+      hours ??= Math.round(Number(/^(\d+)m$/.exec(String(headers['grpc-timeout']))?.[1]) / 3_600_000);
+      stream.respond({ ':status': 403 }, { endStream: true });
+    };
+    const endpoints = `--endpoints=127.0.0.1:${await serve(t, reject, reject, reject)}`;
+    await member(...line.split(' '), endpoints, '--dial-timeout=10m').catch(error =>
+      assert.ok(error instanceof StartError, error),
+    );
+    return hours ?? assert.fail(`${line} has sent no request`);
+  };
+  assert.equal(await findTimeout('list'), 0);
+  assert.equal(await findTimeout('list --command-timeout=0'), Number.NaN);
+  process.env.ETCDCTL_COMMAND_TIMEOUT = '2h';
+  t.after(() => delete process.env.ETCDCTL_COMMAND_TIMEOUT);
+  const forms = ['list', 'list -w json', 'add', 'add m4 --peer-urls=http://127.0.0.1:1', 'remove 7', 'promote 7'];
+  for (const line of [...forms, 'replace m2']) assert.equal(await findTimeout(line), 2, line);
+  assert.equal(await findTimeout('list --command-timeout=3h'), 3);
 });
 
 test('replace rebuilds a member of a stopped cluster, but only from a majority', async t => {

@@ -7,9 +7,11 @@ import { prepareServer } from './prepare-server.js';
 import { type ConnectionValues, findTarget } from './running-cluster.js';
 import type { Server } from './server.js';
 
+export const ETCDCTL_DEFAULTS = { endpoints: '127.0.0.1:2379', commandMs: 5_000, dialMs: 2_000 } as const;
+
 export const etcdctlConnectionFlags = {
-  'command-timeout': { kind: 'duration', help: 'request timeout' },
-  'dial-timeout': { kind: 'duration', help: 'connection timeout' },
+  'command-timeout': { kind: 'duration', variable: 'ETCDCTL_COMMAND_TIMEOUT', help: 'request timeout' },
+  'dial-timeout': { kind: 'duration', variable: 'ETCDCTL_DIAL_TIMEOUT', help: 'connection timeout' },
   'max-request-bytes': {
     kind: 'integer',
     min: 0,

@@ -12,7 +12,7 @@ import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments, suggestFlag } from '../args/parse.js';
 import type { Dialect } from '../args/tokens.js';
 import { describeValues } from '../args/values.js';
-import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { ETCDCTL_DEFAULTS, etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
 import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, type Server } from '../connect/server.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
@@ -60,8 +60,6 @@ export const ETCDCTL_DIALECT: Dialect = {
     flagError(`invalid argument "${text}" for "${source}": expected ${describeValues(flag)}`),
 };
 
-const DEFAULT_ENDPOINT = '127.0.0.1:2379';
-
 const formatFlags = {
   'write-out': {
     kind: 'text',
@@ -80,13 +78,8 @@ const yamlFlags = {
 const extraFlags = {
   hex: { kind: 'boolean', variable: 'ETCDCTL_HEX', help: 'print bytes as \\x66\\x6f' },
   ...etcdctlConnectionFlags,
-  'command-timeout': { kind: 'duration', default: 5_000, variable: 'ETCDCTL_COMMAND_TIMEOUT', help: 'request timeout' },
-  'dial-timeout': {
-    kind: 'duration',
-    default: 2_000,
-    variable: 'ETCDCTL_DIAL_TIMEOUT',
-    help: 'connection timeout',
-  },
+  'command-timeout': { ...etcdctlConnectionFlags['command-timeout'], default: ETCDCTL_DEFAULTS.commandMs },
+  'dial-timeout': { ...etcdctlConnectionFlags['dial-timeout'], default: ETCDCTL_DEFAULTS.dialMs },
 } as const satisfies FlagTable;
 
 const sharedFlags = { ...formatFlags, ...targetFlags, ...helpFlags, ...extraFlags, ...accessFlags };
@@ -123,7 +116,7 @@ export async function runSubcommand(
     if (printHelp(values, help, print)) return 0;
     const output = new Output(print, readStyle(values, printsYaml, print));
     const callOptions = { timeoutMs: values['command-timeout'] };
-    const findServer = () => findEtcdctlServer(values, DEFAULT_ENDPOINT);
+    const findServer = () => findEtcdctlServer(values, ETCDCTL_DEFAULTS.endpoints);
     const connect = async (server?: Server): Promise<EtcdClient> => {
       const client = connectTo(server ?? (await findServer()));
       clients.push(client);
@@ -141,13 +134,17 @@ export async function runSubcommand(
       connect,
     });
   } catch (error) {
-    const isExpected = error instanceof EtcdError || error instanceof StartError || error instanceof ControlError;
-    if (!isExpected) throw error;
-    print.error(`Error: ${error.message}\n`);
-    return error instanceof ControlError ? error.exitCode : ExitCode.Error;
+    return reportError(error, print);
   } finally {
     for (const client of clients) client.close();
   }
+}
+
+/** Prints an error as etcdctl does, and returns its exit code. Throws an unexpected error again. */
+export function reportError(error: unknown, print: Printer): number {
+  if (!(error instanceof EtcdError || error instanceof StartError || error instanceof ControlError)) throw error;
+  print.error(`Error: ${error.message}\n`);
+  return error instanceof ControlError ? error.exitCode : ExitCode.Error;
 }
 
 function readStyle(values: SharedValues, printsYaml: boolean, { isTerminal }: Printer): OutputStyle {
@@ -161,7 +158,8 @@ function readStyle(values: SharedValues, printsYaml: boolean, { isTerminal }: Pr
   return { format, isHex, isValueOnly: values['print-value-only'] === true, decodesObjects };
 }
 
-function parseFormat(text: string): OutputFormat {
+/** Parses the value of --write-out. Throws ControlError. */
+export function parseFormat(text: string): OutputFormat {
   const format = OUTPUT_FORMATS.find(name => name === text);
   if (format === undefined) throw new ControlError(ExitCode.BadFeature, 'unsupported output format');
   return format;

@@ -10,9 +10,9 @@ import { poll } from '../../runtime/retry.js';
 import { HOSTING } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
 import { connectInternally, type Server } from '../connect/server.js';
-import { formatStartVariables } from '../control/member-output.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
+import { formatMember, formatStartVariables } from './output.js';
 
 /** How long to wait for an added member to start. */
 const START_TIMEOUT_MS = 30_000;
@@ -21,18 +21,18 @@ const POLL_INTERVAL_MS = 100;
 /** What starts an added member: the cluster at once, the cluster after a restart, or the user in a new process. */
 type Starter = 'cluster' | 'restart' | 'user';
 
-/** Adds a member through `client`, which reaches `server`. Rejects with StartError or EtcdError. */
-export async function addMember(
-  client: EtcdClient,
+/** Adds a member to `server` by calling `add`. Rejects with StartError or EtcdError. */
+export async function addUnnamedMember(
   server: Server,
   { peerUrls: given, learner }: { readonly peerUrls: readonly string[] | undefined; readonly learner: boolean },
+  add: (peerUrls: readonly string[]) => Promise<{ readonly id: bigint }>,
   print: Printer,
 ): Promise<void> {
   using lister = connectInternally(server);
   const others = await lister.memberList();
   const starter = await findStarter(lister);
   const peerUrls = given ?? [await choosePeerUrl(others, starter)];
-  const { id } = await client.memberAdd(peerUrls, { learner });
+  const { id } = await add(peerUrls);
   if (starter === 'cluster') return print.out(`added ${formatMember(await waitUntilStarted(lister, id))}\n`);
   const added = { id, name: '', peerUrls, clientUrls: [], isLearner: learner };
   print.out(`added ${formatMember(added)}\n`);
@@ -41,12 +41,6 @@ export async function addMember(
   if (!learner && others.filter(({ isLearner }) => !isLearner).length === 1) {
     print.error('kvorum: warning: the cluster has no quorum until this member has started\n');
   }
-}
-
-/** Formats a line of `kvorum member list`. */
-export function formatMember({ id, name, clientUrls, isLearner }: Member): string {
-  const state = name === '' ? 'unstarted' : `${name}  ${clientUrls.join(',')}`;
-  return `${id.toString(16)}  ${state}${isLearner ? '  learner' : ''}`;
 }
 
 async function findStarter({ channel }: EtcdClient): Promise<Starter> {
@@ -70,7 +64,9 @@ async function choosePeerUrl(others: readonly Member[], starter: Starter): Promi
 }
 
 async function waitUntilStarted(lister: EtcdClient, id: bigint): Promise<Member> {
-  const findStarted = async () => (await lister.memberList()).find(member => member.id === id && member.name !== '');
+  // The list needs a quorum, which may need the new member.
+  const list = () => lister.memberList({ timeoutMs: START_TIMEOUT_MS });
+  const findStarted = async () => (await list()).find(member => member.id === id && member.name !== '');
   const options = { delayMs: POLL_INTERVAL_MS, timeoutMs: START_TIMEOUT_MS };
   const started = await reportWait(`member ${id.toString(16)} to start`, poll(realClock, findStarted, options));
   if (started !== undefined) return started;

@@ -7,36 +7,41 @@
  *     kvorum member replace NAME         rebuilds the member from the others (rebuild.ts, like `recover`)
  *
  * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal. Scripts may rely
- * on the output of these forms, so only etcdctl's other forms print as it does: -w, `add NAME` and `update`.
+ * on the output of these forms, so only etcdctl's other forms have its output and exit codes: -w, `add NAME`, `update`.
  */
 
 import { existsSync } from 'node:fs';
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { type EtcdClient, EtcdError } from '../../client/client.js';
-import type { FlagTable } from '../args/flag.js';
+import { EtcdError } from '../../client/client.js';
+import { Method } from '../../wire/methods.js';
+import { canonicalPeerUrls } from '../../wire/peer-urls.js';
+import { decode, encode } from '../../wire/schema.js';
+import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
-import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { ETCDCTL_DEFAULTS, etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
 import { DEFAULT_DATA_DIR, DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
-import { accessFlags, connectTo, endpointsFlag } from '../connect/server.js';
-import { runSubcommand } from '../control/command.js';
-import { ControlError } from '../control/errors.js';
-import { memberFlags, memberSubcommand, parseMemberId } from '../control/member.js';
+import { accessFlags, connectTo, endpointsFlag, type Server } from '../connect/server.js';
+import { parseFormat, reportError } from '../control/command.js';
+import { ControlError, ExitCode } from '../control/errors.js';
 import { isSerializable } from '../control/requests.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
-import { addMember, formatMember } from './add.js';
+import { addUnnamedMember } from './add.js';
+import { createEtcdctlPrinter, createShortPrinter, formatStartVariables } from './output.js';
 import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
 
 const flags = {
-  ...memberFlags,
+  learner: { kind: 'boolean', help: 'add: add a non-voting member, to be promoted later' },
+  'peer-urls': { kind: 'text', placeholder: 'URL,…', help: 'add, update: peer URLs of the member' },
+  consistency: { kind: 'text', placeholder: 'l|s', help: 'list: linearizable (default) or serializable' },
   'write-out': {
     kind: 'text',
     short: 'w',
     placeholder: 'FORMAT',
     help: 'print as etcdctl: simple, fields, json, protobuf or table',
   },
-  hex: { kind: 'boolean', help: 'print IDs in hexadecimal in every format' },
+  hex: { kind: 'boolean', variable: 'ETCDCTL_HEX', help: 'print IDs in hexadecimal in every format' },
   'data-dir': {
     kind: 'text',
     isRepeatable: true,
@@ -68,64 +73,122 @@ const help = {
 
 const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'update', 'replace', 'recover'] as const;
 
+const ALL_FLAGS = { ...flags, ...accessFlags, ...etcdctlConnectionFlags };
+/** Their requests are a MemberUpdateRequest or a part of it, and their responses have the fields of a list. */
+const CHANGES = { remove: Method.MemberRemove, update: Method.MemberUpdate, promote: Method.MemberPromote } as const;
+/** The request timeout of the short forms, after --dial-timeout. It lets the server's own timeout come first. */
+const SHORT_FORM_TIMEOUT_MS = 30_000;
+
+interface Invocation {
+  readonly subcommand: (typeof SUBCOMMANDS)[number];
+  readonly words: readonly string[];
+  readonly values: FlagValues<typeof ALL_FLAGS>;
+  /** Whether the output, the exit codes and the defaults are etcdctl's. */
+  readonly isEtcdctlForm: boolean;
+  readonly print: Printer;
+}
+
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
 export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
   const print = escapeOnTerminal(printer);
-  const { values, words } = parseArguments(args, { ...flags, ...accessFlags, ...etcdctlConnectionFlags });
-  const [name, ...ids] = words;
+  const { values, words: given } = parseArguments(args, ALL_FLAGS);
   if (printHelp(values, help, print)) return 0;
+  const [name, ...words] = given;
   const subcommand = oneOf('member', SUBCOMMANDS, name);
-  if (values['write-out'] !== undefined || subcommand === 'update' || (subcommand === 'add' && ids.length > 0)) {
-    if (subcommand === 'replace' || subcommand === 'recover')
-      throw invalidOption(`member ${subcommand} has only one output format; remove -w`);
-    return await runSubcommand(memberSubcommand, args, printer);
-  }
-  const argument = { list: undefined, add: undefined, promote: 'ID', remove: 'ID', replace: 'NAME', recover: 'NAME' }[
-    subcommand
-  ];
-  if (subcommand !== 'recover' && ids.length !== (argument === undefined ? 0 : 1)) {
-    throw invalidOption(
-      `member ${subcommand} takes ${argument ? `one ${argument}; see kvorum member list` : 'only flags'}`,
-    );
-  }
-  const id = argument === 'ID' ? parseMemberId(ids[0] as string) : undefined;
-  if (argument === 'ID' && id === undefined) throw invalidOption(`invalid member ID ${ids[0]}; see kvorum member list`);
-  const dataDirs = resolveDataDirs(subcommand, values['data-dir'], values.endpoints ?? values['discovery-srv']);
-  if (dataDirs !== undefined) {
-    await (subcommand === 'recover'
-      ? recover(dataDirs, ids, print)
-      : replaceInDirectory(dataDirs, ids[0] as string, print));
-    return 0;
-  }
-  const server = await findEtcdctlServer({ ...values, 'data-dir': values['data-dir'][0] }, DEFAULT_ENDPOINTS);
-  const timeoutMs = values['command-timeout'];
-  const client = connectTo({ ...server, ...(timeoutMs && { timeoutMs }) });
+  const isEtcdctlForm =
+    values['write-out'] !== undefined || subcommand === 'update' || (subcommand === 'add' && words.length > 0);
+  if (isEtcdctlForm && (subcommand === 'replace' || subcommand === 'recover'))
+    throw invalidOption(`member ${subcommand} has only one output format; remove -w`);
   try {
-    if (subcommand === 'add')
-      await addMember(client, server, { peerUrls: values['peer-urls']?.split(','), learner: values.learner }, print);
-    else if (subcommand === 'list')
-      for (const member of await client.memberList({ serializable: isSerializable(values.consistency) }))
-        print.out(`${formatMember(member)}\n`);
-    else if (subcommand === 'replace') await replaceAtServer(client, server, ids[0] as string, print);
-    else if (subcommand !== 'recover') await change(client, subcommand, id as bigint, print);
+    await run({ subcommand, words, values, isEtcdctlForm, print });
     return 0;
   } catch (error) {
-    if (error instanceof EtcdError || error instanceof ControlError || error instanceof TypeError)
-      throw new StartError('KVORUM_COMMAND_FAILED', error.message);
-    throw error;
-  } finally {
-    client.close();
+    if (isEtcdctlForm) return reportError(error, print);
+    if (!(error instanceof EtcdError || error instanceof ControlError)) throw error;
+    const isUsage = error instanceof ControlError && error.exitCode === ExitCode.BadArguments;
+    throw new StartError(isUsage ? 'KVORUM_INVALID_OPTION' : 'KVORUM_COMMAND_FAILED', error.message);
   }
 }
 
+async function run(invocation: Invocation): Promise<void> {
+  const { subcommand, words, values, isEtcdctlForm, print } = invocation;
+  const format = parseFormat(
+    values['write-out'] ?? ((isEtcdctlForm && readVariable(process.env, 'ETCDCTL_WRITE_OUT')) || 'simple'),
+  );
+  const output = isEtcdctlForm ? createEtcdctlPrinter(print, format, values.hex) : createShortPrinter(print);
+  const { name, ID, peerUrls, linearizable } = parseRequest(invocation);
+  const dataDirs = resolveDataDirs(invocation);
+  if (subcommand === 'recover') return await recover(dataDirs as readonly string[], words, print);
+  if (dataDirs !== undefined) return await replaceInDirectory(dataDirs, name, print);
+  const { server, timeoutMs } = await findServer(invocation);
+  using client = connectTo(server);
+  const send = (method: Method, request: Uint8Array) => client.channel.unary(method, request, { timeoutMs });
+  if (subcommand === 'replace') return await replaceAtServer(client, server, name, print);
+  if (subcommand === 'list') {
+    const response = await send(Method.MemberList, encode('etcdserverpb.MemberListRequest', { linearizable }));
+    return output.list(decode('etcdserverpb.MemberListResponse', response));
+  }
+  if (subcommand !== 'add') {
+    const request = encode('etcdserverpb.MemberUpdateRequest', { ID, peerURLs: peerUrls ?? [] });
+    const response = await send(CHANGES[subcommand], request);
+    return output.change(subcommand, ID, decode('etcdserverpb.MemberListResponse', response));
+  }
+  const { learner } = values;
+  const add = async (peerURLs: readonly string[]) => {
+    const request = encode('etcdserverpb.MemberAddRequest', { peerURLs, isLearner: learner });
+    const response = decode('etcdserverpb.MemberAddResponse', await send(Method.MemberAdd, request));
+    return { id: response.member?.ID ?? 0n, response };
+  };
+  if (!isEtcdctlForm) return await addUnnamedMember(server, { peerUrls, learner }, add, print);
+  const { id, response } = await add(peerUrls as string[]);
+  output.change(learner ? 'addLearner' : 'add', id, response);
+  const members = response.members.map(each => ({ name: each.ID === id ? name : each.name, peerUrls: each.peerURLs }));
+  if (format === 'simple') print.out(`\n${formatStartVariables(name, values['peer-urls'] as string, members)}`);
+}
+
+/** Checks the words and flags before the cluster is found, so that their errors need none. Throws ControlError. */
+function parseRequest({ subcommand, words, values, isEtcdctlForm }: Invocation) {
+  const fail = (message: string): never => {
+    throw new ControlError(ExitCode.BadArguments, message);
+  };
+  const [name = ''] = words;
+  const takesName = subcommand === 'replace' || (subcommand === 'add' && isEtcdctlForm);
+  const argument = subcommand in CHANGES ? 'one ID' : takesName ? 'one NAME' : undefined;
+  if (subcommand !== 'recover' && words.length !== (argument === undefined ? 0 : 1))
+    fail(`member ${subcommand} takes ${argument ?? 'only flags'}; see kvorum member --help`);
+  if (argument === 'one ID' && !/^[0-9a-f]{1,16}$/i.test(name))
+    fail(`invalid member ID ${name}; see kvorum member list`);
+  const takesUrls = subcommand === 'add' || subcommand === 'update';
+  if (takesUrls && isEtcdctlForm && !values['peer-urls']) fail('member peer urls not provided');
+  const peerUrls = takesUrls ? values['peer-urls']?.split(',') : undefined;
+  // An etcd server stores the URLs of an update without checking them.
+  if (peerUrls !== undefined && canonicalPeerUrls(peerUrls) === undefined)
+    throw new ControlError(ExitCode.Error, `invalid --peer-urls ${peerUrls}; write each as http://HOST:PORT`);
+  const linearizable = subcommand === 'list' && !isSerializable(values.consistency);
+  return { name, ID: argument === 'one ID' ? BigInt(`0x${name}`) : 0n, peerUrls, linearizable };
+}
+
+/** Returns the connection settings, and the timeout of the subcommand's own request. Rejects with StartError. */
+async function findServer({ values, isEtcdctlForm }: Invocation): Promise<{ server: Server; timeoutMs: number }> {
+  const dialMs = values['dial-timeout'] ?? (isEtcdctlForm ? ETCDCTL_DEFAULTS.dialMs : undefined);
+  // 0 expires at once in etcdctl, and is no limit in the short forms.
+  const timeoutMs = isEtcdctlForm
+    ? (values['command-timeout'] ?? ETCDCTL_DEFAULTS.commandMs)
+    : (values['command-timeout'] ?? (dialMs ?? 0) + SHORT_FORM_TIMEOUT_MS) || Number.POSITIVE_INFINITY;
+  const commandMs = Number.isFinite(timeoutMs) ? timeoutMs : 0;
+  const server = await findEtcdctlServer(
+    { ...values, 'data-dir': values['data-dir'].at(-1), 'dial-timeout': dialMs, 'command-timeout': commandMs },
+    isEtcdctlForm ? ETCDCTL_DEFAULTS.endpoints : DEFAULT_ENDPOINTS,
+  );
+  return { server: { ...server, ...(commandMs > 0 && { timeoutMs }) }, timeoutMs };
+}
+
 /** Returns the data directories that the subcommand works on; undefined if it calls a server. Throws StartError. */
-function resolveDataDirs(
-  subcommand: (typeof SUBCOMMANDS)[number],
-  given: readonly string[],
-  endpoints: string | undefined,
-): readonly string[] | undefined {
+function resolveDataDirs({ subcommand, values, isEtcdctlForm }: Invocation): readonly string[] | undefined {
+  const given = values['data-dir'];
+  const endpoints = values.endpoints ?? values['discovery-srv'];
   if (subcommand !== 'replace' && subcommand !== 'recover') {
-    if (given.length > 1) throw invalidOption(`member ${subcommand} takes one --data-dir`);
+    if (given.length > 1 && !isEtcdctlForm) throw invalidOption(`member ${subcommand} takes one --data-dir`);
     return undefined;
   }
   if (endpoints !== undefined && (subcommand === 'recover' || given.length > 0)) {
@@ -135,10 +198,4 @@ function resolveDataDirs(
   if (subcommand === 'recover') return [defaultDataDir()];
   const hasEndpoints = (endpoints ?? readVariable(process.env, 'ETCDCTL_ENDPOINTS')) !== undefined;
   return !hasEndpoints && existsSync(defaultDataDir()) ? [defaultDataDir()] : undefined;
-}
-
-async function change(client: EtcdClient, subcommand: 'remove' | 'promote', id: bigint, print: Printer): Promise<void> {
-  if (subcommand === 'remove') await client.memberRemove(id);
-  else await client.memberPromote(id);
-  print.out(`${subcommand}d ${id.toString(16)}\n`);
 }

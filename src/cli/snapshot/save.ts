@@ -15,15 +15,13 @@ import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
 import { ETCDCTL_GLOBAL_FLAGS } from '../args/etcdctl-flags.js';
 import type { FlagTable } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';
-import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { ETCDCTL_DEFAULTS, etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
 import { ReportingChannel } from '../connect/reporting-channel.js';
 import { findRunningCluster, hasEndpoints, targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
 import { requireOneFile } from './file-argument.js';
-
-const DEFAULT_ENDPOINT = '127.0.0.1:2379';
 
 export const saveFlags = {
   ...targetFlags,
@@ -42,6 +40,8 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
     ...saveFlags,
     ...accessFlags,
     ...etcdctlConnectionFlags,
+    // The timeout limits the whole download, so a variable that is meant for short requests must not set it.
+    'command-timeout': { kind: 'duration' },
   });
   const path = requireOneFile('save', words);
   const dataDirs = given['data-dir'];
@@ -51,7 +51,7 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   const serving = hasFiles ? await findServing(dataDirs) : undefined;
   if (hasFiles && serving === undefined && (await saveFromFiles(dataDirs, path, print))) return 0;
   const values = { ...given, 'data-dir': serving ?? dataDirs.at(-1) };
-  const server = await findEtcdctlServer(values, DEFAULT_ENDPOINT);
+  const server = await findEtcdctlServer(values, ETCDCTL_DEFAULTS.endpoints);
   // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; a member with a quorum is preferred.
   if (values.endpoints !== undefined && server.endpoints.length !== 1) {
     const named = server.endpoints.join(' ');
