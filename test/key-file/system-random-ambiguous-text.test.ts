@@ -11,6 +11,7 @@ const AMBIGUOUS = [
   ...['#fff', '#1', '##', '&x7Tq', '&a=1&b=2', '&x7 Tq', '&copy; 2024', '&', '*x7', '*', '*.log', '!x7', '!', '! x'],
   ...['!!x', '>', '|', '>5', '>-', '|+', '>=2', '||', '?', '? x', '?x', ':', ': x', ':x', '%x', '@x', '`x`', '=', '<<'],
   ...['{name}', '{{name}}', '{a:1}', '{a,b}', '[x] y', "'x' y", '"x', 'a#b', 'a&b', '-x', '007', 'No', '1:30', '--'],
+  ...['build #7', 'press #', 'a\t#b c', 'issue #7: fix', 'a ## b'],
 ];
 
 /** A document whose leaves are numbered. */
@@ -77,6 +78,7 @@ test('text that YAML would drop is an error, and a warning where the file may me
   }
   for (const [text, b] of [
     ['&x7 Tq', 'Tq'],
+    ['build #7', 'build'],
     ['|', ''],
     ['>-', ''],
   ]) {
@@ -91,11 +93,12 @@ test('comments, anchors and empty values keep their meaning within a value', asy
   b: # none
   c:
   #d: 1
-  e: &e 1
+  e: &e 1 # one
   f: [*e, #first
     2,
     #3,
-    '#4']
+    '#4' #last
+    ]
   g:
   -
   - ''

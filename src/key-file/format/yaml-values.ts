@@ -39,6 +39,8 @@ const NULL = /^(|~|null|Null|NULL)$/;
 const ANCHOR_NAME = /^[\p{L}\p{N}_./-]+$/u;
 /** A comment without a space after its mark, in the place of a value. */
 const ATTACHED_COMMENT = /[ \t]*#\S/y;
+/** The same after unquoted text, or a mark that ends the line. */
+const CUTTING_COMMENT = /[ \t]+(#(?![ \t]+\S)\S*)/y;
 /** Word processors and chat programs replace straight quotes. */
 const IN_CURLY_QUOTES = /^[\u2018-\u201f].*[\u2018-\u201f]$/;
 /** The JSON of a collection exists as its parts, as their concatenation, and in one piece. */
@@ -155,6 +157,13 @@ export class YamlValues {
       // A template can leave an empty block, so this is no error.
       const found = `${this.#piece[range[0]]} at line ${this.#context.lineAt(range[0])} begins an empty block`;
       this.#context.file.warn('block', `${found}; if it is the value, put it in quotes, and otherwise write ''`);
+    }
+    CUTTING_COMMENT.lastIndex = range[1];
+    const comment = type === 'PLAIN' && source !== '' ? CUTTING_COMMENT.exec(this.#piece)?.[1] : undefined;
+    if (comment !== undefined) {
+      const found = `${comment.slice(0, 60)} at line ${this.#context.lineAt(range[1])} begins a comment`;
+      const remedy = 'if it is part of the text, put the text in quotes, and otherwise write a space after #';
+      this.#context.file.warn('comment', `${found}; ${remedy}`);
     }
     const style = type === 'PLAIN' ? 'plain' : isBlock(type) ? 'block' : undefined;
     if (style !== undefined) checkValueText(source, style, this.#context.lineAt(range[0]), this.#context.file);
