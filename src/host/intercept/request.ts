@@ -84,6 +84,7 @@ function readRequest(summary: RequestSummary, bytes: Uint8Array): void {
     case 'DeleteRange': {
       const { key, rangeEnd } = decodeDeleteRangeRequest(bytes);
       summary.keys = [copyKey('delete', key, rangeEnd)];
+      summary.name = findNameOfRelease(key, rangeEnd);
       return;
     }
     case 'Txn':
@@ -143,6 +144,7 @@ function readTxn(summary: RequestSummary, { compare, success, failure }: TxnRequ
       summary.errors |= ERRORS.put;
     } else if (op.kind === 'deleteRange') {
       keys.push(copyKey('delete', op.request.key, op.request.rangeEnd));
+      summary.name ??= findNameOfRelease(op.request.key, op.request.rangeEnd);
       summary.errors |= ERRORS.write;
     } else if (op.kind === 'range') {
       const { key, rangeEnd, serializable, revision } = op.request;
@@ -154,16 +156,27 @@ function readTxn(summary: RequestSummary, { compare, success, failure }: TxnRequ
 
 const SLASH = Uint8Array.of(0x2f);
 const AFTER_SLASH = Uint8Array.of(0x30);
+/** The lease ids that members choose. A shorter number, as in `job/1`, is usually an ordinary key. */
+const LEASE_ID = /^[1-7][0-9a-f]{15}$/;
+const LEASE_SUFFIX_BYTES = 17;
 
 // kvorum's client, Go's concurrency package and etcdctl build locks and elections from plain requests. Those that
-// acquire, proclaim and read the leader are recognized by their form. A release looks like any other deletion or
-// revocation, so only a hint identifies it.
+// acquire, proclaim, release and read the leader are recognized by their form. Only a hint identifies a release that
+// revokes a lease, or that deletes the key of a lease whose id the client has chosen.
 
 /** Returns `name` if a put is for the key `name/<its lease in hex>`. */
 function findNameOfParticipant(key: Uint8Array, lease: bigint): Uint8Array | undefined {
   if (lease === 0n) return undefined;
   const suffix = utf8Encode(`/${lease.toString(16)}`);
   return equalBytes(key.subarray(-suffix.length), suffix) ? new Uint8Array(key.subarray(0, -suffix.length)) : undefined;
+}
+
+/** Returns `name` if a deletion is of the key `name/<a lease id in hex>`. The request does not have the lease. */
+function findNameOfRelease(key: Uint8Array, rangeEnd: Uint8Array): Uint8Array | undefined {
+  const at = key.length - LEASE_SUFFIX_BYTES;
+  const isRelease =
+    rangeEnd.length === 0 && key[at] === SLASH[0] && LEASE_ID.test(String.fromCharCode(...key.subarray(at + 1)));
+  return isRelease ? new Uint8Array(key.subarray(0, at)) : undefined;
 }
 
 /** Returns `name` if a range reads the oldest key with the prefix `name/`. */

@@ -66,6 +66,25 @@ test("etcdctl reports injected errors as etcd's, and its watch ends at an inject
   assert.match(stderr, /watch was canceled \(etcdserver: mvcc: required revision has been compacted\)/);
 });
 
+for (const [release, ...command] of [
+  ['DeleteRange', 'lock', 'go/job'],
+  ['Txn', 'elect', 'go/job', 'value'],
+] as const) {
+  test(`a rule on the name holds the ${release} with which etcdctl ${command[0]} releases its key`, async t => {
+    const etcd = await requireEtcd(t);
+    if (etcd === undefined) return;
+    const session = new ControlSession(etcd.control, cluster.endpoints[0]!, command, null);
+    await session.shows(/go\/job\/\w+\n/);
+    const gate = cluster.inject({ key: 'go/job', hold: true });
+    const ended = session.end();
+    const held = await Promise.race([gate.next(), ended.then(() => assert.fail('nothing was held'))]);
+    assert.deepEqual([held.method, held.keys.at(-1)?.operation], [release, 'delete']);
+    held.release();
+    await ended;
+    assert.equal((await writer.getAll({ prefix: 'go/job/' })).count, 0);
+  });
+}
+
 test("the gateway's watch has its events held, and is disconnected", async () => {
   const body = JSON.stringify({ create_request: { key: btoa('json') } });
   const response = await fetch(`${cluster.endpoints[0]}/v3/watch`, { method: 'POST', body });

@@ -78,6 +78,13 @@ test('a rule on the name of a lock matches the release by the client of 0.2.0, w
   await expectHeld('job', 'Txn', () => channel.unary(Method.KvTxn, request));
 });
 
+test("a rule on the name of a lock or election matches the deletions of Go's Unlock and Resign", async () => {
+  const client = cluster.client();
+  const key = `job/${(await client.leaseGrant({ ttlSeconds: 600 })).id.toString(16)}`;
+  await expectHeld('job', 'DeleteRange', () => client.delete(key));
+  await expectHeld('job', 'Txn', () => client.txn({ success: [{ delete: key }] }));
+});
+
 test('a key matcher takes neither other keys below it nor other locks for a lock of that name', async () => {
   const client = cluster.client();
   const trace = cluster.trace({ key: 'job' });
@@ -85,6 +92,9 @@ test('a key matcher takes neither other keys below it nor other locks for a lock
   await client.txn({ success: [{ put: 'job/1', value: '', lease }] });
   await client.getAll({ prefix: 'job/' }, { limit: 1 });
   await client.txn({ success: [{ delete: 'job/1' }] });
+  const id = lease.id.toString(16);
+  for (const key of ['job/1700000000000', `job/${id}0`, `job-${id}`, `job/nested/${id}`]) await client.delete(key);
+  await client.delete({ prefix: `job/${id}` });
   await lease.revoke();
   for (const name of ['jobs', 'job/nested']) await (await client.lock(name)).unlock();
   assert.deepEqual(trace.stop(), []);
