@@ -1,11 +1,7 @@
-/** Type declarations for comlink's ES modules, which Node's module resolution cannot find. */
+/** Type declarations for comlink's adapter for Node, which Node's module resolution cannot find. */
 declare module 'comlink/dist/esm/node-adapter.mjs' {
   import type { MessagePort, Worker } from 'node:worker_threads';
   import type { Endpoint } from 'comlink';
 
   export default function nodeEndpoint(port: Worker | MessagePort): Endpoint;
-}
-
-declare module 'comlink/dist/esm/comlink.mjs' {
-  export * from 'comlink';
 }

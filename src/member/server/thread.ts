@@ -7,7 +7,7 @@
  * Nothing is committed after a crash or a failure: what is durable is correct, and the rest is lost.
  */
 import { isMainThread, parentPort } from 'node:worker_threads';
-import * as Comlink from 'comlink/dist/esm/comlink.mjs';
+import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import { conserveAddressSpace } from '../../transport/address-space.js';

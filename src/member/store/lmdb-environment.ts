@@ -197,8 +197,7 @@ export class LmdbEnvironment implements Environment {
         put(key, value);
       },
       append: (key, value) => {
-        // The types expect a version here, but the library's source takes these options (write.js, putSync).
-        const done = database.putSync(key, value, APPEND as never) as unknown as boolean;
+        const done = database.putSync(key, value, APPEND) as unknown as boolean;
         assert(done, 'appended key is not greater than every key present');
       },
       remove: key => database.removeSync(key),

@@ -718,5 +718,5 @@ function deletionKey(main: number, sub: number): number | string {
 }
 
 function nameOf(treeKey: Uint8Array): string {
-  return Buffer.prototype.latin1Slice.call(treeKey, 0, treeKey.length);
+  return Buffer.from(treeKey.buffer, treeKey.byteOffset, treeKey.length).toString('latin1');
 }
