@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { connect } from '../../src/client/connect.js';
 import { GrpcCall } from '../../src/client/grpc/call.js';
 import { frameMessage, MessageReader } from '../../src/client/grpc/framing.js';
-import { openStream } from '../../src/client/grpc/open-stream.js';
+import { NODE_CALLBACK_NAME, openStream } from '../../src/client/grpc/open-stream.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { GrpcCode } from '../../src/wire/errors.js';
 import { certificates } from '../support/certificates.js';
@@ -226,6 +226,15 @@ test('AsyncResource#bind is replaced during a request only on a release that has
   );
   const session = { request: () => AsyncResource.prototype.bind !== bind };
   assert.equal(openStream(session as never, {}), hasAccessor);
+});
+
+test('node:http2 binds the function that openStream looks for, on a release with the slow accessor', async t => {
+  const bound = new AsyncResource('test').bind(() => {});
+  if (!Object.hasOwn(bound, 'asyncResource')) return;
+  const bind = t.mock.method(AsyncResource.prototype, 'bind');
+  using client = connect({ endpoints: `127.0.0.1:${await serve(t)}` });
+  await client.put('a', 'b');
+  assert.ok(bind.mock.calls.some(({ arguments: [callback] }) => callback.name === NODE_CALLBACK_NAME));
 });
 
 test('messages are reassembled from chunks of any size', () => {

@@ -181,14 +181,22 @@ for (const spec of ['jest@29', 'jest@30']) {
   });
 }
 
-test('Playwright: seed data and the hooks of nested suites', async t => {
+test('Playwright: seed data, the hooks of nested suites, and a hook that runs again', async t => {
   const project = await projectOf(t, 'module', ['@playwright/test@1', 'cli.js'], {
     'a.spec.js': `import { createTest } from 'kvorum/testing/playwright'; ${EXPECT_KEYS}
       const test = createTest({ members: 1, setup: ${SETUP} });
       test('first', ({ client }) => expectKeys(client, 'seed'));
       ${siblingSuites('test.describe', 'test.beforeAll', 'client', '{ client }')}`,
+    // The worker enters this file once for each suite, and runs its hook again.
+    'b.spec.js': `import { createTest } from 'kvorum/testing/playwright'; ${EXPECT_KEYS}
+      const test = createTest({ members: 1 });
+      test.describe.configure({ mode: 'parallel' });
+      let runs = 0;
+      test.beforeAll(({ client }) => client.put('run' + ++runs, '1'));
+      for (const run of ['run1', 'run2'])
+        test.describe.serial(run, () => test('one', ({ client }) => expectKeys(client, run)));`,
   });
-  await assertPasses(project, ['test', '--timeout=120000'], /5 passed/);
+  await assertPasses(project, ['test', '--timeout=120000', '--workers=1'], /7 passed/);
 });
 
 test('mocha: seed data, the hooks of nested suites, and the report of a failure', async t => {

@@ -1,12 +1,14 @@
 /** Real I/O inside a simulation fails the run, with the name of the operation and the stack of the call. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { Console } from 'node:console';
 import { createHash, pbkdf2, pbkdf2Sync, webcrypto } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { readFileSync, stat } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
+import { Writable } from 'node:stream';
 import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, Worker } from 'node:worker_threads';
@@ -64,6 +66,18 @@ test('fetch is reported, and real code works afterwards', async () => {
   );
   assert.equal((await fetch(url)).status, 200);
   await cluster.client().put('k', 'v');
+});
+
+test("a test runner's console may do real I/O for the output of a scenario", async t => {
+  const write = t.mock.fn((_chunk: unknown, _encoding: unknown, done: () => void) => stat(FILE, done));
+  const original = console;
+  globalThis.console = new Console(new Writable({ write }), new Writable({ write }));
+  t.after(() => Object.assign(globalThis, { console: original }));
+  await simulate(CALM, async () => {
+    console.log('out');
+    console.error('error');
+  });
+  assert.equal(write.mock.callCount(), 2);
 });
 
 test('synchronous functions, output and I/O in the trace callback are allowed', async () => {

@@ -12,7 +12,7 @@ import type { ClientHttp2Session, ClientHttp2Stream, OutgoingHttpHeaders } from 
 type Bind = (this: AsyncResource, callback: () => unknown, ...rest: unknown[]) => unknown;
 
 /** If Node renames the function, calls are slower but still correct. */
-const NODE_CALLBACK_NAME = 'bound requestOnConnect';
+export const NODE_CALLBACK_NAME = 'bound requestOnConnect';
 
 const prototype = AsyncResource.prototype as { bind: Bind };
 const originalBind = prototype.bind;

@@ -179,7 +179,7 @@ export class TlsFront {
 
 /**
  * Trusts every certificate in --trusted-ca-file, including intermediate authorities, because Go treats every
- * certificate in a pool as a root. Node has this option for clients, but its server (20, 22) does not pass it on. If
+ * certificate in a pool as a root. Node has this option for clients, but its server does not pass it on. If
  * Node's internals change, this has no effect, and chains must lead to a root.
  */
 function allowPartialChains(server: Server): void {
