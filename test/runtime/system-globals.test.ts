@@ -20,3 +20,14 @@ test('the real clock fails with a code under fake timers if sockets do not revea
   const realClock = new URL('../../src/runtime/real-clock.js', import.meta.url).href;
   assert.equal(await readOutput(process.execPath, ['-e', script, realClock]), 'KVORUM_UNSUPPORTED_ENVIRONMENT\n');
 });
+
+test('a module of Node that loadBuiltIn loads under fake timers uses the real ones', async () => {
+  const script = `
+    import(process.argv[1]).then(({ loadBuiltIn }) => {
+      require('node:timers').setTimeout = globalThis.setTimeout = function fake() { throw new Error('a fake timer'); };
+      const { execFile } = loadBuiltIn('node:child_process');
+      execFile(process.execPath, ['-e', 'process.stdin.resume()'], { timeout: 1 }, error => console.log(error.killed));
+    });`;
+  const builtIn = new URL('../../src/runtime/built-in.js', import.meta.url).href;
+  assert.equal(await readOutput(process.execPath, ['-e', script, builtIn]), 'true\n');
+});

@@ -34,6 +34,13 @@ test('manifests are read from directories recursively in name order, and each fi
   assert.deepEqual(await read(t, root, 'd.json', '.', 'a', 'explicit.txt'), expected);
 });
 
+test('manifests need no indentation between quotes or brackets, as in go-yaml', async t => {
+  const root = writeFiles(t, {
+    'a.yaml': 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: "not\nindented"\n  finalizers: [a,\nb\n]\n',
+  });
+  assert.deepEqual(await read(t, root, '.'), ['a.yaml:1 not indented']);
+});
+
 test('manifests are read from lists, JSON streams, and files with a byte order mark', async t => {
   const root = writeFiles(t, {
     '1.json': JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [object('a'), object('b')] }),
