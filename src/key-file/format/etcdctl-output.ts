@@ -124,7 +124,10 @@ class Base64Field {
     return bytes;
   }
 
-  /** Fails or warns if the strings so far seem to be text that is valid base64 by chance, such as `5432`. */
+  /**
+   * Checks whether the strings so far are text that is valid base64 by chance, such as `5432`. Such text usually decodes
+   * to binary data. Fails if half of those strings read as words, and otherwise warns unless a string has padding.
+   */
   check(): void {
     if (this.#binary === 0) return;
     if (2 * this.#words >= this.#binary) this.#fail(this.#firstWord);
