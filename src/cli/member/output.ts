@@ -29,7 +29,9 @@ const CHANGES = {
 
 export function createShortPrinter(print: Printer): MemberPrinter {
   return {
-    list: ({ members }) => print.out(members.map(member => `${formatMember(toMember(member))}\n`).join('')),
+    list: ({ members }) => {
+      for (const member of members) print.out(`${formatMember(toMember(member))}\n`);
+    },
     change: (change, id) => print.out(`${CHANGES[change].split(' ')[0]} ${id.toString(16)}\n`),
   };
 }
