@@ -14,6 +14,7 @@ import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { listPublicJobs } from './public-tests.js';
 import { createReleaseTree } from './release-tree.js';
+import { createSavedFixtureJobs } from './saved-fixtures.js';
 import { findNewTypeErrors } from './type-errors.js';
 
 const [release = '', ...paths] = process.argv.slice(2);
@@ -23,11 +24,15 @@ if ((await runCommand('git', ['rev-parse', '--verify', `${release}^{commit}`], {
 }
 
 const root = temporaryDirectory();
-await createReleaseTree(release, root);
+const adjustments = await createReleaseTree(release, root);
 const typeErrors = await findNewTypeErrors(root);
-const jobs = selectJobs(listPublicJobs(root), paths, `name a test of ${release} that uses only the public API`);
+const publicJobs = listPublicJobs(root);
+const allJobs = [...publicJobs, ...(await createSavedFixtureJobs(root, publicJobs))];
+const jobs = selectJobs(allJobs, paths, `name a test of ${release} that the check runs`);
 const report = new Report();
 await runJobs(jobs, report);
 const havePassed = report.finish();
+console.log(`\nAdjustments to the tests of ${release}: ${adjustments.length}`);
+for (const { file, kind, reason } of adjustments) console.log(`${file} (${kind}): ${reason}`);
 console.log([`\nNew type errors in the tests of ${release}: ${typeErrors.length}`, ...typeErrors].join('\n'));
 process.exitCode = havePassed && typeErrors.length === 0 ? 0 : 1;

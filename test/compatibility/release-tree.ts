@@ -5,6 +5,8 @@ import { cachePath, run, runNpm } from '../platform/tools.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
+import { type Adjustment, adjustTests } from './adjustments.js';
+import { redirectEntryPoints } from './entry-points.js';
 
 /** An import of an entry point by its source file. The group is the subpath in the package. */
 const ENTRY_IMPORT = /'(?:\.\.\/)+src(\/(?:client|kubernetes|simulator|testing))?\/index\.js'/g;
@@ -12,12 +14,15 @@ const ENTRY_IMPORT = /'(?:\.\.\/)+src(\/(?:client|kubernetes|simulator|testing))
 /**
  * Fills the empty directory `root` with the release, and compiles its tests. The release's own package is never built:
  * `kvorum` resolves through package.json to dist/lib, and both come from the current tarball.
+ *
+ * @returns The adjustments that were made to the tests.
  */
-export async function createReleaseTree(release: string, root: string): Promise<void> {
+export async function createReleaseTree(release: string, root: string): Promise<readonly Adjustment[]> {
   const staging = temporaryDirectory();
   const archive = join(staging, 'release.tar');
   run(['git', 'archive', `--output=${archive}`, release], { cwd: packageRoot });
   run(['tar', '-xf', archive], { cwd: root });
+  const adjustments = adjustTests(root);
   run(['tar', '-xzf', await packPackage(staging)], { cwd: staging });
   renameSync(join(staging, 'package', 'dist'), join(root, 'dist'));
   installDependencies(root, join(staging, 'package'));
@@ -26,6 +31,8 @@ export async function createReleaseTree(release: string, root: string): Promise<
     if (name.endsWith('.ts')) writeFileSync(path, readFileSync(path, 'utf8').replace(ENTRY_IMPORT, "'kvorum$1'"));
   }
   run([process.execPath, compilerOf(root), '--noCheck'], { cwd: root });
+  redirectEntryPoints(root);
+  return adjustments;
 }
 
 /** Returns the path of the TypeScript compiler that the release has chosen. */

@@ -1,0 +1,68 @@
+/**
+ * The places where a release's tests assert something that kvorum does not promise. Each is edited rather than excused
+ * as a known failure, so that the rest of its test still runs.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** A replacement of text in a release's test, or in a module that the test uses. */
+export interface Adjustment {
+  /** The path in the release. */
+  readonly file: string;
+  /** The only valid reasons. A fixed result is one that CHANGELOG.md lists under "Fixed". */
+  readonly kind: 'internal detail' | 'prose' | 'fixed result';
+  readonly reason: string;
+  /** Text that occurs exactly once in the file. */
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The adjustments by the version of the release. */
+const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
+  '0.3.0': [
+    {
+      file: 'src/host/data/running-record.ts',
+      kind: 'internal detail',
+      reason: 'tests open the private record of a running cluster, which has another name now',
+      from: "'kvorum-running.json'",
+      to: "'.kvorum-running'",
+    },
+    {
+      file: 'test/cli/stop.test.ts',
+      kind: 'internal detail',
+      reason: "a data directory's .gitignore has a pattern for the new name of that record",
+      from: "['/kvorum-*.json',",
+      to: "['/.kvorum-*', '/kvorum-*.json',",
+    },
+    {
+      file: 'test/lab/actions.test.ts',
+      kind: 'fixed result',
+      reason: 'the initial state of `kvorum exec` could not be restored after a compaction',
+      from: `await assert.rejects(unused.restore(), { code: 'KVORUM_CHECKPOINT_RELEASED' });
+  assert.equal((await client.get('key'))?.value, 'third');`,
+      to: `await unused.restore();
+  assert.equal((await client.get('key'))?.value, 'first');`,
+    },
+    {
+      file: 'test/lab/everything.py',
+      kind: 'internal detail',
+      reason: 'the script checks that it has tried every route, and the lab has a new one',
+      from: "description['paths']} - done",
+      to: "description['paths']} - done - {'incident'}",
+    },
+  ],
+};
+
+/** Edits the tests in the unpacked release `root`, and returns the adjustments. */
+export function adjustTests(root: string): readonly Adjustment[] {
+  const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
+  const adjustments = ADJUSTMENTS[version] ?? [];
+  for (const { file, from, to } of adjustments) {
+    const path = join(root, file);
+    const parts = readFileSync(path, 'utf8').split(from);
+    assert.equal(parts.length, 2, `cannot adjust ${file} of ${version}: it must contain this text once: ${from}`);
+    writeFileSync(path, parts.join(to));
+  }
+  return adjustments;
+}
