@@ -18,22 +18,51 @@ export interface Adjustment {
   readonly to: string;
 }
 
+/** The adjustments that 0.2.0 and 0.3.0 have in common. */
+const UNTIL_0_3: readonly Adjustment[] = [
+  {
+    file: 'src/host/data/running-record.ts',
+    kind: 'internal detail',
+    reason: 'tests open the private record of a running cluster, which has another name now',
+    from: "'kvorum-running.json'",
+    to: "'.kvorum-running'",
+  },
+  {
+    file: 'test/cli/stop.test.ts',
+    kind: 'internal detail',
+    reason: "a data directory's .gitignore has a pattern for the new name of that record",
+    from: "['/kvorum-*.json',",
+    to: "['/.kvorum-*', '/kvorum-*.json',",
+  },
+  {
+    file: 'test/lab/everything.py',
+    kind: 'internal detail',
+    reason: 'the script checks that it has tried every route, and the lab has a new one',
+    from: "description['paths']} - done",
+    to: "description['paths']} - done - {'incident'}",
+  },
+];
+
 /** The adjustments by the version of the release. */
 const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
-  '0.3.0': [
+  '0.2.0': [
+    ...UNTIL_0_3,
     {
-      file: 'src/host/data/running-record.ts',
+      file: 'test/cli/running-cluster.test.ts',
       kind: 'internal detail',
-      reason: 'tests open the private record of a running cluster, which has another name now',
-      from: "'kvorum-running.json'",
-      to: "'.kvorum-running'",
+      reason: "one test is skipped, because it reads a directory of format 2 with the release's own function",
+      from: "test('the number of members defaults",
+      to: "test.skip('the number of members defaults",
     },
+  ],
+  '0.3.0': [
+    ...UNTIL_0_3,
     {
       file: 'test/cli/stop.test.ts',
-      kind: 'internal detail',
-      reason: "a data directory's .gitignore has a pattern for the new name of that record",
-      from: "['/kvorum-*.json',",
-      to: "['/.kvorum-*', '/kvorum-*.json',",
+      kind: 'fixed result',
+      reason: 'a cluster kept serving from a deleted directory; now only a suspended one is left for `kvorum stop`',
+      from: 'rmSync(dataDir, { recursive: true });',
+      to: "command.kill('SIGSTOP'); rmSync(dataDir, { recursive: true });",
     },
     {
       file: 'test/lab/actions.test.ts',
@@ -43,13 +72,6 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   assert.equal((await client.get('key'))?.value, 'third');`,
       to: `await unused.restore();
   assert.equal((await client.get('key'))?.value, 'first');`,
-    },
-    {
-      file: 'test/lab/everything.py',
-      kind: 'internal detail',
-      reason: 'the script checks that it has tried every route, and the lab has a new one',
-      from: "description['paths']} - done",
-      to: "description['paths']} - done - {'incident'}",
     },
   ],
 };

@@ -10,7 +10,7 @@ const API_FOLDERS = /^(client|testing|simulator|cli|lab|pool|host\/(cluster|inte
 /** The integration tests of the commands, the lab, the pool, the manual, the examples and the fixtures in test runners. */
 const INTEGRATION_TESTS = /^((cli|lab|pool|docs)\/|package\/long-(.*example|released|runners|kubernetes))/;
 /** Benchmarks, and the integration tests that take minutes or run many seeds. */
-const SLOW_TESTS = /^cli\/(.*bench|(dashboards|drill)\/long-|long-random-)/;
+const SLOW_TESTS = /^cli\/(.*bench|(dashboards|drill)\/long-|long-(random-|flow|key-file))/;
 /** An import of the package or of a redirected entry point, or a start of a command. */
 const USES_PACKAGE = /from ('kvorum\b|"file:)|\b(run|start)Kvorum\(/;
 
