@@ -48,11 +48,11 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   '0.2.0': [
     ...UNTIL_0_3,
     {
-      file: 'test/cli/running-cluster.test.ts',
+      file: 'src/base/format.ts',
       kind: 'internal detail',
-      reason: "one test is skipped, because it reads a directory of format 2 with the release's own function",
-      from: "test('the number of members defaults",
-      to: "test.skip('the number of members defaults",
+      reason: "a test reads the current cluster's directory with the release's own function, which knows only format 1",
+      from: 'FORMAT_VERSION = 1',
+      to: 'FORMAT_VERSION = 2',
     },
   ],
   '0.3.0': [
