@@ -1,6 +1,7 @@
 /** Builds a copy of an earlier release in which the tests and examples use the current package. */
 import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { KVORUM_VERSION } from '../../src/base/version.js';
 import { cachePath, run, runNpm } from '../platform/tools.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packPackage } from '../support/installed-package.js';
@@ -30,9 +31,19 @@ export async function createReleaseTree(release: string, root: string): Promise<
     const path = join(root, 'test', name);
     if (name.endsWith('.ts')) writeFileSync(path, readFileSync(path, 'utf8').replace(ENTRY_IMPORT, "'kvorum$1'"));
   }
+  renameTarballInManual(root);
   run([process.execPath, compilerOf(root), '--noCheck'], { cwd: root });
   redirectEntryPoints(root);
   return adjustments;
+}
+
+/** The release's tests run the commands of its manual, which install the tarball by a name with the version. */
+function renameTarballInManual(root: string): void {
+  for (const name of ['README.md', ...readdirSync(join(root, 'docs')).map(page => join('docs', page))]) {
+    if (!name.endsWith('.md')) continue;
+    const path = join(root, name);
+    writeFileSync(path, readFileSync(path, 'utf8').replace(/\bkvorum-[\d.]+\.tgz/g, `kvorum-${KVORUM_VERSION}.tgz`));
+  }
 }
 
 /** Returns the path of the TypeScript compiler that the release has chosen. */
