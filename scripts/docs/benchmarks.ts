@@ -1,8 +1,11 @@
 /**
  * Writes the results of one `kvorum bench compare all` into docs/measurements.md and the README.
  *
- *     npm run docs:benchmarks -- REPORT.json   stores the figures in docs/benchmarks.json, and writes the pages
- *     npm run docs:benchmarks                  writes the pages again from docs/benchmarks.json
+ *     npm run docs:benchmarks -- REPORT.json [SECOND.json]   stores the figures, and writes the pages
+ *     npm run docs:benchmarks                                writes the pages again from docs/benchmarks.json
+ *
+ * SECOND.json is a run on another version of Node.js, with at least the rows of the README. Without it, the stored
+ * second run stays.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
@@ -26,6 +29,12 @@ export interface Run extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'mach
   /** The command line of one process of each side. */
   readonly commands: readonly string[];
   readonly groups: readonly Omit<GroupResult, 'commands'>[];
+  readonly second: SecondRun;
+}
+
+/** The rows of the README on another version of Node.js. */
+interface SecondRun extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'machine' | 'sides'> {
+  readonly figures: readonly Figure[];
 }
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
@@ -45,7 +54,7 @@ const HEADLINES = [
   /^RSS of an idle cluster$/,
 ];
 
-function readRun(path: string): Run {
+function readRun(path: string): Omit<Run, 'second'> {
   const report = JSON.parse(readFileSync(path, 'utf8')) as MatrixReport;
   const { kvorum, node, at, machine, sides, failed, clusters, groups } = report;
   if (groups === undefined) throw new Error(`${path} is not a report of kvorum bench compare`);
@@ -64,12 +73,22 @@ function readRun(path: string): Run {
   };
 }
 
+function readSecondRun(path: string): SecondRun {
+  const { kvorum, node, at, machine, sides, groups } = readRun(path);
+  return { kvorum, node, at, machine, sides, figures: findHeadlines(groups) };
+}
+
+function findHeadlines(groups: Run['groups']): Figure[] {
+  const all = groups.flatMap(({ figures }) => figures);
+  return HEADLINES.flatMap(pattern => all.filter(({ row }) => pattern.test(row)));
+}
+
 /** Removes the directories and ports, which differ between runs. */
 function generalizeCommand(words: readonly string[]): string {
   return words.map(word => (isAbsolute(word) ? basename(word) : word.replace(/:\d+\b/g, ':PORT'))).join(' ');
 }
 
-function nameNode({ node }: Run): string {
+function nameNode({ node }: Pick<Run, 'node'>): string {
   return `Node.js ${Number.parseInt(node.slice(1), 10)}`;
 }
 
@@ -87,6 +106,7 @@ function renderSection(name: string, run: Run): string[][] {
   if (name === 'commands') return [['```text', ...run.commands.flatMap(renderCommand), '```']];
   if (name === 'etcd-ahead') return [renderEtcdAhead(run)];
   if (name === 'headlines') return [...renderWarning(run), ...renderHeadlines(run)];
+  if (name === 'second-run') return renderSecondRun(run.second);
   const group = run.groups.find(each => each.name === name);
   if (group === undefined) return [[`The run did not include the group \`${name}\`.`]];
   const problems = listProblems(group).map(text => wrapped(text, COLUMNS));
@@ -132,15 +152,29 @@ function renderEtcdAhead(run: Run): string[] {
 }
 
 function renderHeadlines(run: Run): string[][] {
-  const { at, machine, sides, groups } = run;
-  const all = groups.flatMap(({ figures }) => figures);
-  const figures = HEADLINES.flatMap((pattern): Figure[] => all.filter(({ row }) => pattern.test(row)));
-  const { head, rows, textColumns } = createComparisonTable('scenario', sides, figures);
+  const { at, machine, sides, groups, second } = run;
+  const { head, rows, textColumns } = createComparisonTable('scenario', sides, findHeadlines(groups));
+  const secondRows = createComparisonTable('scenario', second.sides, second.figures).rows;
+  const formatSecond = (name: string | undefined): string => {
+    const [, figure = '-', , ratio = '-'] = secondRows.find(row => row[0] === name) ?? [];
+    return ratio === '-' ? figure : `${figure} (${ratio})`;
+  };
   const isShown = (_: string, column: number): boolean =>
     !['pairs', 'range', 'p99, ms'].includes(head[column] as string);
-  const table: Table = { head: head.filter(isShown), rows: rows.map(row => row.filter(isShown)), textColumns };
-  const caption = `Measured on ${at.slice(0, 10)} with ${nameNode(run)}: ${describeMachine(machine)}.`;
+  const table: Table = {
+    head: [...head.filter(isShown), `on ${nameNode(second)} (ratio)`],
+    rows: rows.map(row => [...row.filter(isShown), formatSecond(row[0])]),
+    textColumns,
+  };
+  const caption =
+    `Measured on ${at.slice(0, 10)} with ${nameNode(run)}: ${describeMachine(machine)}. ` +
+    `The last column is from a separate run of kvorum ${second.kvorum} and etcd, on ${second.machine.cpuModel}.`;
   return [formatMarkdownTable(table), wrapped(caption, COLUMNS)];
+}
+
+function renderSecondRun({ kvorum, node, at, machine, sides, figures }: SecondRun): string[][] {
+  const caption = `kvorum ${kvorum} on Node.js ${node.slice(1)}, ${at.slice(0, 10)}: ${describeMachine(machine)}.`;
+  return [formatMarkdownTable(createComparisonTable('scenario', sides, figures)), [caption]];
 }
 
 function describeMachine({ cpus, cpuModel, memoryBytes, platform }: Run['machine']): string {
@@ -152,9 +186,13 @@ function renderItem(text: string): string[] {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const [report] = process.argv.slice(2);
+  const readStoredRun = (): Run => JSON.parse(readFileSync(RUN_FILE, 'utf8')) as Run;
+  const [report, second] = process.argv.slice(2);
   if (report !== undefined) {
-    const run = readRun(report);
+    const run: Run = {
+      ...readRun(report),
+      second: second === undefined ? readStoredRun().second : readSecondRun(second),
+    };
     // Six digits are more than any table shows.
     const shorten = (_: string, value: unknown): unknown =>
       typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(6)) : value;
@@ -162,6 +200,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     const text = JSON.stringify(run, shorten, 2).replace(/\[[-\d.e,\s]+\]/g, list => list.replace(/\s+/g, ''));
     writeFileSync(RUN_FILE, `${text}\n`);
   }
-  const run = JSON.parse(readFileSync(RUN_FILE, 'utf8')) as Run;
+  const run = readStoredRun();
   for (const path of PAGES) writeFileSync(path, updatePage(readFileSync(path, 'utf8'), run));
 }

@@ -19,12 +19,21 @@ test('the pages show the stored run; npm run docs:benchmarks updates them', () =
 });
 
 test('the benchmark page has every row of the run, and each ratio is the quotient of the figures beside it', () => {
-  const rows = run.groups.flatMap(({ figures }) => figures.map(({ row }) => row));
+  const rows = [...run.groups, run.second].flatMap(({ figures }) => figures.map(({ row }) => row));
   assert.deepEqual(checkRatios(benchmarks).toSorted(), rows.toSorted());
 });
 
 test('each ratio of the README is the quotient of the figures beside it', () => {
   assert.ok(checkRatios(readme).length >= 5);
+});
+
+test('the README shows each of its rows on two versions of Node.js', () => {
+  assert.notEqual(run.second.node.split('.')[0], run.node.split('.')[0]);
+  const measured = run.second.figures.map(({ row }) => row);
+  assert.deepEqual(
+    checkRatios(readme).filter(row => !measured.includes(row)),
+    [],
+  );
 });
 
 test('the benchmark page and the README name no etcd release but that of the run', () => {
