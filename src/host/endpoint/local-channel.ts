@@ -4,6 +4,8 @@
  *
  *     client --unary, stream--> LocalCall --Call--> service
  */
+
+import { Bag } from '../../base/bag.js';
 import { concatBytes } from '../../base/bytes.js';
 import { type CallOptions, type Channel, type ClientStream, EtcdError } from '../../client/channel.js';
 import { ClosedError } from '../../client/client.js';
@@ -26,7 +28,6 @@ import {
   NOOP_LISTENER,
   type Peer,
 } from '../grpc/call.js';
-import { Bag } from '../intercept/bag.js';
 import { type CallContext, limitCall } from '../member/call.js';
 
 /** What the service knows about a client in this process. */

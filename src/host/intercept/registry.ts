@@ -1,11 +1,11 @@
 /** The rules, traces and open streams of one cluster. */
 
+import { Bag, type BagItem } from '../../base/bag.js';
 import { escapeBytes } from '../../base/escape.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import type { Clock } from '../../runtime/clock.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import type { ErrorStatus } from '../../wire/errors.js';
-import { Bag, type BagItem } from './bag.js';
 import type { RequestSummary, ResponseSummary } from './request.js';
 import { InjectedRule } from './rule.js';
 import { RequestTrace } from './trace.js';
