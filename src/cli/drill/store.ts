@@ -29,10 +29,9 @@ export async function sampleStore(client: EtcdClient, activity: Activity): Promi
 }
 
 /** Raises the revision, as the other clients of a production cluster do after a backup. */
-export function ageBackup(client: EtcdClient, cluster: Pick<ClusterInternals, 'withLeader'>): Promise<void> {
-  // A busy machine can cause an election. The puts of a second attempt only make the backup older.
-  return cluster.withLeader(async () => {
-    await Promise.all(Array.from({ length: BACKUP_AGE_REVISIONS - 1 }, () => client.put(FILLER_KEY, '')));
-    await client.delete(FILLER_KEY);
-  });
+export async function ageBackup(client: EtcdClient, cluster: Pick<ClusterInternals, 'writeInBatches'>): Promise<void> {
+  const keys = new Array<string>(BACKUP_AGE_REVISIONS - 1).fill(FILLER_KEY);
+  // A repeated put only makes the backup older.
+  await cluster.writeInBatches(keys, key => client.put(key, ''));
+  await cluster.writeInBatches([FILLER_KEY], key => client.delete(key));
 }

@@ -112,9 +112,9 @@ export class ClusterInternals {
     return this.#context.healAll(options);
   }
 
-  /** Runs `attempt` when a leader has a quorum, and again if an election fails it. Rejects with StartError. */
-  withLeader<Result>(attempt: () => Promise<Result>): Promise<Result> {
-    return this.#context.controls.requests.withLeader(attempt);
+  /** Calls `write` for every item, and repeats a batch of calls if one fails. Rejects with StartError. */
+  writeInBatches<Item>(items: readonly Item[], write: (item: Item) => Promise<unknown>): Promise<void> {
+    return this.#context.controls.requests.writeInBatches(items, write);
   }
 
   /** Saves the state with which tests start. The checkpoint belongs to no scope, and lets compactions free space. */

@@ -27,6 +27,8 @@ export interface LabRequestsContext<Member> extends Pick<TopologyContext<Member>
 
 export const RETRY_MS = 20;
 const BACKGROUND_RETRY_MS = 200;
+/** On a busy machine, a thousand writes at once can block new members beyond the election and request timeouts. */
+const WRITES_PER_BATCH = 50;
 
 export class LabRequests<Member extends HostedMember> {
   readonly topology: Topology<Member>;
@@ -64,6 +66,17 @@ export class LabRequests<Member extends HostedMember> {
     const reason = cause?.message ?? 'no leader has a quorum';
     const message = `the cluster does not respond: ${reason}; start, resume or reconnect a majority of its members`;
     throw new StartError('KVORUM_NO_LEADER', message, cause && { cause });
+  }
+
+  /**
+   * Calls `write` for every item, in batches. Each batch has its own timeout and retries, so slow progress is no failure.
+   * `write` must be safe to repeat. Rejects like {@link LabRequests.withLeader}.
+   */
+  async writeInBatches<Item>(items: readonly Item[], write: (item: Item) => Promise<unknown>): Promise<void> {
+    for (let at = 0; at < items.length; at += WRITES_PER_BATCH) {
+      const batch = items.slice(at, at + WRITES_PER_BATCH);
+      await this.withLeader(() => Promise.all(batch.map(item => write(item))));
+    }
   }
 
   /** Returns a client of `member` that needs no permissions and bypasses rules. */

@@ -11,13 +11,11 @@ import { formatWatches, restart } from './outages.js';
 
 /** The TTL of the leases that incidents grant. */
 const TTL_SECONDS = 60;
-/** Far fewer than make a member reject requests. */
-const REVOCATIONS_IN_FLIGHT = 256;
 
 /** An expiry is a revocation that the leader proposes. As in etcd, a client learns of it at its next renewal. */
 export async function loseLeases({ client, controls }: IncidentContext): Promise<Effects> {
   const ids = await client.leases();
-  await controls.requests.withLeader(() => revokeLeases(client, ids));
+  await controls.requests.writeInBatches(ids, id => ensureRevoked(client, id));
   await controls.requests.catchUp();
   return { leases: ids.length, summary: `expired ${plural(ids.length, 'lease')}` };
 }
@@ -88,27 +86,31 @@ function findCheckpoint({ checkpoints, checkpoint: given, isTemporary }: Inciden
 async function restoreInitialKeys({ client, controls, checkpoints, initialRevision }: IncidentContext): Promise<void> {
   const checkpoint = await checkpoints.create({ backdateTo: initialRevision });
   await checkpoint.restore().finally(() => checkpoint.release());
-  await controls.requests.withLeader(() => matchLeasesToKeys(client));
+  const { requests } = controls;
+  const { missing, unused } = await requests.withLeader(() => compareLeasesWithKeys(client));
+  await requests.writeInBatches(missing, id => ensureGranted(client, id));
+  await requests.writeInBatches(unused, id => ensureRevoked(client, id));
 }
 
-/** Grants the missing leases of the keys, and revokes the leases without keys. */
-async function matchLeasesToKeys(client: EtcdClient): Promise<void> {
+/** Returns the leases that keys refer to but that do not exist, and the leases without keys. */
+async function compareLeasesWithKeys(client: EtcdClient): Promise<{ missing: bigint[]; unused: bigint[] }> {
   const attached = new Set<bigint>();
   for await (const { lease } of client.stream({ prefix: '' })) if (lease) attached.add(lease);
   const existing = new Set(await client.leases());
-  for (const id of attached) if (!existing.has(id)) await client.leaseGrant({ id, ttlSeconds: TTL_SECONDS });
-  await revokeLeases(
-    client,
-    [...existing].filter(id => !attached.has(id)),
-  );
+  return {
+    missing: [...attached].filter(id => !existing.has(id)),
+    unused: [...existing].filter(id => !attached.has(id)),
+  };
 }
 
-async function revokeLeases(client: EtcdClient, ids: readonly bigint[]): Promise<void> {
-  const revoke = (id: bigint) =>
-    client.leaseRevoke(id).catch((error: EtcdError) => {
-      if (error.code !== GrpcCode.NotFound) throw error;
-    });
-  for (let at = 0; at < ids.length; at += REVOCATIONS_IN_FLIGHT) {
-    await Promise.all(ids.slice(at, at + REVOCATIONS_IN_FLIGHT).map(revoke));
-  }
+async function ensureGranted(client: EtcdClient, id: bigint): Promise<void> {
+  await client.leaseGrant({ id, ttlSeconds: TTL_SECONDS }).catch((error: EtcdError) => {
+    if (error.message !== etcdError(EtcdErrorCode.LeaseExist).message) throw error;
+  });
+}
+
+async function ensureRevoked(client: EtcdClient, id: bigint): Promise<void> {
+  await client.leaseRevoke(id).catch((error: EtcdError) => {
+    if (error.code !== GrpcCode.NotFound) throw error;
+  });
 }
