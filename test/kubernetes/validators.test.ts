@@ -289,6 +289,36 @@ test('the rules for etcd allow a missing prev_kv after a cancel request', () => 
   assert.deepEqual(validateWatch(watch, history, ETCD), []);
 });
 
+const STREAM_PROGRESS = response({ watchId: -1 });
+/** A watch that ends before its last events, with a progress response that includes them. */
+const UNFINISHED = { ...validWatch(), responses: [...validWatch().responses.slice(0, 2), STREAM_PROGRESS] };
+
+const REORDERED_PROGRESS: Readonly<Record<string, WatchRecord>> = {
+  'directly after created': changed(0, created => [created, STREAM_PROGRESS]),
+  'directly after created, with a future start': changed(0, created => [created, STREAM_PROGRESS], {
+    startRevision: 20,
+  }),
+  'after a cancel request': { ...UNFINISHED, cancelRequestedAt: 2 },
+};
+for (const [text, watch] of Object.entries(REORDERED_PROGRESS)) {
+  test(`only the rules for etcd allow early progress of the stream ${text}`, () => {
+    assert.notDeepEqual(validateWatch(watch, history, STRICT), []);
+    assert.deepEqual(validateWatch(watch, history, ETCD), []);
+  });
+}
+
+const EARLY_PROGRESS: Readonly<Record<string, WatchRecord>> = {
+  'of the watch itself': changed(0, created => [created, response({})]),
+  'above the revision of created': changed(0, created => [{ ...created, revision: 8 }, STREAM_PROGRESS]),
+  'between two events': { ...changed(1, valid => [valid, STREAM_PROGRESS]), cancelRequestedAt: 1 },
+  'before a cancel request': { ...UNFINISHED, cancelRequestedAt: 3 },
+};
+for (const [text, watch] of Object.entries(EARLY_PROGRESS)) {
+  test(`the rules for etcd reject early progress ${text}`, () => {
+    assert.deepEqual(rulesOf(validateWatch(watch, history, ETCD)), ['W6']);
+  });
+}
+
 test('every predicate has a test case that violates it', () => {
   assert.deepEqual(Object.keys(INVALID_WATCHES), Object.keys(PREDICATES));
 });

@@ -12,7 +12,15 @@
  * several.
  */
 import { describe, type History, sameChange, samePair } from './history.js';
-import { isProgress, isWanted, type Violation, type WatchEvent, type WatchRecord } from './records.js';
+import {
+  isProgress,
+  isWanted,
+  STREAM_WATCH_ID,
+  type Violation,
+  type WatchEvent,
+  type WatchRecord,
+  type WatchResponse,
+} from './records.js';
 
 /** The guarantees that the server under test is known to violate. */
 export interface Rules {
@@ -21,10 +29,15 @@ export interface Rules {
    * precede the cancellation.
    */
   readonly prevKvMayBeMissingAtEnds: boolean;
+  /**
+   * etcd queues `created` and `canceled` apart from events and progress, and sends from the two queues in any order. A
+   * watch can therefore receive a progress response for the stream from before its creation or after its cancellation.
+   */
+  readonly progressMayBeReorderedAtEnds: boolean;
 }
 
-export const STRICT: Rules = { prevKvMayBeMissingAtEnds: false };
-export const ETCD: Rules = { prevKvMayBeMissingAtEnds: true };
+export const STRICT: Rules = { prevKvMayBeMissingAtEnds: false, progressMayBeReorderedAtEnds: false };
+export const ETCD: Rules = { prevKvMayBeMissingAtEnds: true, progressMayBeReorderedAtEnds: true };
 
 type Predicate = (watch: WatchRecord, history: History, rules: Rules) => Iterable<string>;
 
@@ -70,6 +83,24 @@ function identity(event: WatchEvent): string {
 /** Returns the first revision that the watch must report. */
 function startOf(watch: WatchRecord): number {
   return watch.request.startRevision || (watch.responses[0]?.revision ?? 0) + 1;
+}
+
+/**
+ * Returns the responses of a watch, without the stream's progress responses that the server may have queued while the
+ * watch did not exist. Events share that queue, so a progress response between two events is never left out.
+ */
+function listApplicableResponses(watch: WatchRecord, rules: Rules): readonly WatchResponse[] {
+  const { responses, cancelRequestedAt = Number.POSITIVE_INFINITY } = watch;
+  if (!rules.progressMayBeReorderedAtEnds) return responses;
+  const isQueuedForWatch = ({ watchId, created, canceled }: WatchResponse) =>
+    watchId !== STREAM_WATCH_ID && !created && !canceled;
+  const first = responses.findIndex(isQueuedForWatch);
+  const last = responses.findLastIndex(isQueuedForWatch);
+  return responses.filter(({ watchId, revision }, at) => {
+    const mayPrecedeCreation = (first === -1 || at < first) && revision <= responses[0]!.revision;
+    const mayFollowCancellation = at > last && at >= cancelRequestedAt;
+    return watchId !== STREAM_WATCH_ID || !(mayPrecedeCreation || mayFollowCancellation);
+  });
 }
 
 function* ordered(watch: WatchRecord): Generator<string> {
@@ -140,13 +171,13 @@ function* resumable(watch: WatchRecord, history: History): Generator<string> {
   }
 }
 
-function* bookmarkable(watch: WatchRecord, history: History): Generator<string> {
+function* bookmarkable(watch: WatchRecord, history: History, rules: Rules): Generator<string> {
   let bookmark = 0;
   let last = 0;
   let received = 0;
   let expected = 0;
   let expectedUpTo = startOf(watch) - 1;
-  for (const response of watch.responses) {
+  for (const response of listApplicableResponses(watch, rules)) {
     for (const event of response.events) {
       if (event.kv.modRevision <= bookmark) yield `${describe(event)} after progress ${bookmark}`;
       last = event.kv.modRevision;
@@ -228,9 +259,9 @@ function* transactionOrder(watch: WatchRecord, history: History): Generator<stri
   }
 }
 
-function* futureStart(watch: WatchRecord): Generator<string> {
+function* futureStart(watch: WatchRecord, _history: History, rules: Rules): Generator<string> {
   const { startRevision } = watch.request;
-  for (const response of watch.responses) {
+  for (const response of listApplicableResponses(watch, rules)) {
     const early = response.events.find(event => event.kv.modRevision < startRevision);
     if (early !== undefined) yield `${describe(early)} is before the start revision ${startRevision}`;
     if (!isProgress(response) || response.revision >= startRevision) continue;
