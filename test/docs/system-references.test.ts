@@ -65,6 +65,8 @@ const THIRD_PARTY_FLAGS = new Set([
   'image',
   'for',
   'show-labels',
+  // V8
+  'max-semi-space-size',
   // npm version
   'no-git-tag-version',
   // scripts/test-file.js
