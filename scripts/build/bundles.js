@@ -3,7 +3,7 @@
  *
  * The format is CommonJS, so that `import`, `require` and CommonJS-only test runners share one copy of every class.
  * A dependency with a version range is loaded from node_modules. Every other package is bundled: the devDependencies,
- * and the dependencies that are pinned to one version.
+ * and the dependencies that are pinned to one version. koffi is never imported, but required at run time.
  */
 import { writeFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';

@@ -36,15 +36,7 @@ export type BucketName = (typeof BUCKET_NAMES)[number];
 
 /** The tables of a member's state, except for the MVCC records. */
 export type StateTable =
-  | 'meta'
-  | 'members'
-  | 'membersRemoved'
-  | 'cluster'
-  | 'lease'
-  | 'alarm'
-  | 'auth'
-  | 'authUsers'
-  | 'authRoles';
+  'meta' | 'members' | 'membersRemoved' | 'cluster' | 'lease' | 'alarm' | 'auth' | 'authUsers' | 'authRoles';
 
 /** The bucket that stores each table. The entries are identical byte for byte. */
 export const BUCKET_BY_TABLE: Readonly<Record<StateTable, BucketName>> = {

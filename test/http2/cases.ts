@@ -10,12 +10,7 @@ import { block, type Fields, Flag, FrameType, frame, headersFrame, Peer, Phase, 
 
 /** The expected outcome: a connection error, an error or a response on stream 1, or a connection that stays open. */
 export type Expected =
-  | { readonly goaway: number }
-  | { readonly reset: number }
-  | 'response'
-  | 'alive'
-  | 'ping ack'
-  | 'closed';
+  { readonly goaway: number } | { readonly reset: number } | 'response' | 'alive' | 'ping ack' | 'closed';
 
 export interface Case {
   readonly name: string;

@@ -51,9 +51,7 @@ export interface WatchRequest extends KeyRange {
 }
 
 export type Exchange =
-  | { readonly create: WatchRequest }
-  | { readonly cancel: number }
-  | { readonly received: WatchResponse };
+  { readonly create: WatchRequest } | { readonly cancel: number } | { readonly received: WatchResponse };
 
 export interface StreamRecord {
   readonly name: string;

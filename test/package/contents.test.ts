@@ -8,7 +8,9 @@ import { readOutput } from '../support/command.js';
 import { packageRoot } from '../support/package-root.js';
 import { listFiles, read } from './files.js';
 
-const manifest: Record<'dependencies' | 'peerDependencies', Record<string, string>> = JSON.parse(read('package.json'));
+const manifest: Record<'dependencies' | 'devDependencies' | 'peerDependencies', Record<string, string>> = JSON.parse(
+  read('package.json'),
+);
 const bundles = listFiles('dist/lib', /^(src|workers)\b.*\.m?js$/);
 
 test('a bundled package is not installed with kvorum, or is pinned to the bundled version', () => {
@@ -26,6 +28,15 @@ test('a bundled package is not installed with kvorum, or is pinned to the bundle
     [],
     'an update would change a copy that does not run; pin these in dependencies',
   );
+});
+
+test('each dependency in the table of private interfaces is pinned to one version', () => {
+  const guide = read('docs/architecture.md');
+  const relied = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies }).filter(([name]) =>
+    guide.includes(`| ${name}: `),
+  );
+  assert.ok(relied.some(([name]) => name === 'koffi'));
+  for (const [name, range] of relied) assert.match(range, /^\d+\.\d+\.\d+$/, name);
 });
 
 test('the bundles load only declared packages, and contain no path of the machine that built them', () => {

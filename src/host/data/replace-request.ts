@@ -11,8 +11,7 @@ import { siblingPath } from './member-directory.js';
 
 /** The path of the member's previous files, if it had any, or the error. */
 export type ReplaceResult =
-  | { readonly previousFiles?: string | undefined }
-  | { readonly code: KvorumErrorCode; readonly message: string };
+  { readonly previousFiles?: string | undefined } | { readonly code: KvorumErrorCode; readonly message: string };
 
 export class ReplaceRequest {
   readonly #request: string;

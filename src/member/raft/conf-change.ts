@@ -21,8 +21,7 @@ import {
 } from './types.js';
 
 type ConfChangeResult =
-  | { readonly ok: true; readonly config: ConfState }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly config: ConfState } | { readonly ok: false; readonly reason: string };
 
 export const EMPTY_CONF_STATE: ConfState = {
   voters: [],
