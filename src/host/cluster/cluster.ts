@@ -281,6 +281,7 @@ export class Cluster implements TestCluster {
         await threads.abandon();
         if (resolved.dataDir !== undefined) await cluster.#internals.record();
         if (deferred.length === 0) cluster.#membership.markBootstrapped();
+        cluster.#directory.keepFilesRecent(cluster.members);
         // From here on the cluster closes itself after a loss, so no later step may fail the start.
         cluster.#directory.watch(loss => cluster.#abandon(loss));
       } catch (error) {

@@ -28,6 +28,7 @@ import { dirname, join, resolve } from 'node:path';
 import { FORMAT_VERSION, STAMP_FILE } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
 import type { Timer } from '../../runtime/clock.js';
+import { pathExists } from '../../runtime/file-errors.js';
 import {
   type FileIdentity,
   IDENTITY_CHECK_INTERVAL_MS,
@@ -40,6 +41,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import { renamePath } from '../../runtime/rename.js';
 import type { StoredMember } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
+import { REFRESH_INTERVAL_MS, refreshFileTimes } from './cleaners.js';
 import {
   type ClusterDescription,
   type DescribedMember,
@@ -69,6 +71,7 @@ export class DataDirectory {
   #isClosed = false;
   #loss: StartError | undefined;
   #watch: { readonly timer: Timer; readonly onLoss: (loss: StartError) => void } | undefined;
+  #refreshTimer: Timer | undefined;
 
   private constructor(path: string, lock: DirectoryLock, isEphemeral: boolean) {
     this.#path = path;
@@ -164,6 +167,16 @@ export class DataDirectory {
     this.#watch = { onLoss, timer: realClock.setInterval(() => this.findLoss(), IDENTITY_CHECK_INTERVAL_MS).unref() };
   }
 
+  /** Keeps the files of the host and of `members`, which may change, recent until the directory is closed. */
+  keepFilesRecent(members: readonly { readonly name: string }[]): void {
+    const refresh = (): void => {
+      const folders = members.map(({ name }) => memberFolderName(name));
+      if (this.findLoss() === undefined) refreshFileTimes(this.#path, folders);
+    };
+    if (!this.#isEphemeral) refresh();
+    this.#refreshTimer = realClock.setInterval(refresh, REFRESH_INTERVAL_MS).unref();
+  }
+
   memberDirectory(name: string): string {
     return join(this.path, memberFolderName(name));
   }
@@ -187,7 +200,7 @@ export class DataDirectory {
     if (found.isDirectory()) {
       const names = readdirSync(path).filter(entry => entry !== LOST_AND_FOUND);
       // A member creates its log first and its identity header last.
-      const isStore = [STAMP_FILE, join('log', 'data.mdb')].some(file => existsSync(findMemberFile(path, file)));
+      const isStore = [STAMP_FILE, join('log', 'data.mdb')].some(file => pathExists(findMemberFile(path, file)));
       if (names.length === 0 || isStore) return;
     }
     throw foreignFileError(path, `the store of member ${name}`);
@@ -254,6 +267,7 @@ export class DataDirectory {
     const isLost = this.findLoss() !== undefined;
     this.#isClosed = true;
     this.#watch?.timer.close();
+    this.#refreshTimer?.close();
     // The lock is removed last. If the process is killed before that, the next one can still recognize the directory as
     // temporary.
     if (this.#isEphemeral) this.clear();

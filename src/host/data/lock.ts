@@ -25,10 +25,12 @@ import {
   writeSync,
 } from 'node:fs';
 import { hostname } from 'node:os';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { isMissingPath } from '../../runtime/file-errors.js';
 import { sleepSync } from '../../runtime/sleep-sync.js';
 import type { LockResult } from '../../runtime/system-calls.js';
+import { excludeFromCleaning } from './cleaners.js';
 import { lockFile } from './file-lock.js';
 import { describeFileError, describeOwnership } from './files.js';
 import { identifyThisProcess, isAlive, type ProcessIdentity } from './process-identity.js';
@@ -62,9 +64,11 @@ export class DirectoryLock {
   readonly fallbackReason: string | undefined;
   /** The file existed and was empty. It may be the user's, so it is emptied again instead of being removed. */
   readonly #wasEmpty: boolean;
+  readonly #allowCleaning: () => void;
 
-  private constructor(descriptor: number, fallbackReason: string | undefined, wasEmpty = false) {
+  private constructor(directory: string, descriptor: number, fallbackReason: string | undefined, wasEmpty = false) {
     this.#wasEmpty = wasEmpty;
+    this.#allowCleaning = excludeFromCleaning(directory);
     this.#descriptor = descriptor;
     this.fallbackReason = fallbackReason;
   }
@@ -92,7 +96,7 @@ export class DirectoryLock {
         if (holder !== undefined) return holder;
         writeOwner(file, result === 'locked', isTemporary);
         isTaken = true;
-        return new DirectoryLock(file, result === 'locked' ? undefined : result.reason, wasEmpty);
+        return new DirectoryLock(directory, file, result === 'locked' ? undefined : result.reason, wasEmpty);
       } finally {
         if (!isTaken) closeSync(file);
       }
@@ -107,7 +111,7 @@ export class DirectoryLock {
     // A file is complete once its owner has locked it, so one that is being written is never locked here.
     if (!owner.isTemporary || owner.host !== hostName()) return undefined;
     const file = openSync(path, constants.O_RDWR);
-    if (lockFile(file) === 'locked' && isSameFile(path, file)) return new DirectoryLock(file, undefined);
+    if (lockFile(file) === 'locked' && isSameFile(path, file)) return new DirectoryLock(directory, file, undefined);
     closeSync(file);
     return undefined;
   }
@@ -122,18 +126,23 @@ export class DirectoryLock {
     try {
       return identifyHolder(path, probeLock(path));
     } catch (error) {
-      if (['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
+      if (isMissingPath(error)) return undefined;
       const cause = `cannot tell whether a cluster runs in ${directory}: ${describeOwnership(error, directory)}`;
       throw new StartError('KVORUM_FILE_ACCESS', `${cause}; check the path, or run the command as the cluster's user`);
     }
   }
 
-  /** False while a test has replaced this thread's file system, as mock-fs does. Every real file then seems missing. */
+  /**
+   * False while a test has replaced this thread's file system, with mock-fs or with stubs. Even the open lock file or
+   * the root directory then seems missing.
+   */
   get isVisible(): boolean {
     try {
-      return fstatSync(this.#descriptor).isFile();
+      const found = [fstatSync(this.#descriptor, { bigint: true }), statSync(sep, { bigint: true })];
+      return found.every(({ ino }) => typeof ino === 'bigint');
     } catch (error) {
-      return describeFileError(error) !== 'EBADF';
+      // On NFS, the descriptor of a file that another machine has deleted is stale.
+      return describeFileError(error) === 'ESTALE';
     }
   }
 
@@ -147,11 +156,12 @@ export class DirectoryLock {
     const path = join(directory, LOCK_FILE);
     if (this.#wasEmpty) ftruncateSync(this.#descriptor, 0);
     else if (isSameFile(path, this.#descriptor)) unlinkSync(path);
-    closeSync(this.#descriptor);
+    this.abandon();
   }
 
   /** Unlocks the directory but leaves the file, as if the owner had died. */
   abandon(): void {
+    this.#allowCleaning();
     closeSync(this.#descriptor);
   }
 

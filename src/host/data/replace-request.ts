@@ -4,7 +4,8 @@
  *
  *     the command creates .m2.replace ──> the cluster removes it ──> the cluster writes .m2.replaced
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import type { KvorumErrorCode } from '../../base/errors.js';
 import { renamePath } from '../../runtime/rename.js';
 import { siblingPath } from './member-directory.js';
@@ -23,7 +24,13 @@ export class ReplaceRequest {
   }
 
   get isPending(): boolean {
-    return existsSync(this.#request);
+    try {
+      // A test's stub of `existsSync` must not replace a member, so the listing confirms the request.
+      return existsSync(this.#request) && readdirSync(dirname(this.#request)).includes(basename(this.#request));
+    } catch {
+      // The next poll tries again.
+      return false;
+    }
   }
 
   submit(): void {

@@ -10,8 +10,8 @@
  */
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isMissingPath } from '../../runtime/file-errors.js';
 import { renamePath } from '../../runtime/rename.js';
-import { describeFileError } from './files.js';
 import { isAlive, type ProcessIdentity } from './process-identity.js';
 
 /** Hidden and without an extension, because every start and fault rewrites it, and file watchers react to *.json. */
@@ -103,7 +103,7 @@ function readRecordFile(dataDir: string, name: string): RunningRecord | undefine
   try {
     record = JSON.parse(readFileSync(join(dataDir, name), 'utf8'));
   } catch (error) {
-    if (error instanceof SyntaxError || ['ENOENT', 'ENOTDIR'].includes(describeFileError(error))) return undefined;
+    if (error instanceof SyntaxError || isMissingPath(error)) return undefined;
     throw error;
   }
   return isRecord(record) && record.directory === identifyDirectory(dataDir) && isAlive(record) ? record : undefined;

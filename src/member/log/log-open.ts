@@ -74,7 +74,7 @@ export interface OpenedLog {
   readonly createdWal: WalHeader | undefined;
 }
 
-const LOG_DIRECTORY = 'log';
+export const LOG_DIRECTORY = 'log';
 const WAL_FILE_BYTES_DEFAULT = 16 << 20;
 const MAP_SIZE_BYTES_DEFAULT = 64 * 2 ** 30;
 
@@ -132,7 +132,11 @@ export function lostEntriesError(directory: string, commit: number, last: number
   return new StorageError(StorageErrorKind.Inconsistent, text);
 }
 
-function openEnvironment({ disk, directory, mapSizeBytes }: RaftLogOptions, mustExist: boolean): LogEnvironment {
+/** Opens the log's LMDB environment. Throws StorageError. */
+export function openEnvironment(
+  { disk, directory, mapSizeBytes }: Omit<RaftLogOptions, 'stamp'>,
+  mustExist: boolean,
+): LogEnvironment {
   try {
     return LogEnvironment.open(disk, {
       what: 'log',

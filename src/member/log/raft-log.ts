@@ -25,6 +25,8 @@
  * (log-tail.ts). Nothing at or below the commit index is ever replaced. After an error in a write, the log rejects all
  * further writes. Moves to LMDB wait for free disk space as long as the WAL files have capacity left.
  */
+
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../base/assert.js';
 import {
@@ -36,7 +38,8 @@ import {
   type Proposal,
   type SnapshotMetadata,
 } from '../raft/types.js';
-import type { Stamp } from '../store/stamp.js';
+import type { RequiredFile } from '../store/disk.js';
+import { STAMP_FILE, type Stamp } from '../store/stamp.js';
 import { asStorageError, isOutOfSpace, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { ConfStateHistory } from './conf-state-history.js';
 import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './conf-state-history.js';
@@ -243,6 +246,12 @@ export class RaftLog implements LogStorage {
   /** The log may have lost acknowledged entries of terms up to this one (raft/uncertain-log.ts); 0 for none. */
   get uncertainTerm(): number {
     return this.#uncertainTerm.term;
+  }
+
+  /** The files that the next open needs, besides the log's environment. */
+  get requiredFiles(): RequiredFile[] {
+    const stamp = { path: join(this.#directory, STAMP_FILE), isOpen: false };
+    return [...this.#wal.requiredFiles, stamp, ...this.#uncertainTerm.requiredFiles];
   }
 
   /** The size of the log's environment on disk, without the two WAL files. */

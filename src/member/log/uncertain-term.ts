@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
+import type { RequiredFile } from '../store/disk.js';
 import { type Files, writeFileDurably } from '../store/files.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
 
@@ -31,6 +32,10 @@ export class UncertainTermFile {
   /** The stored term; 0 if there is none. */
   get term(): number {
     return this.#term;
+  }
+
+  get requiredFiles(): RequiredFile[] {
+    return this.#term === 0 ? [] : [{ path: this.#path, isOpen: false }];
   }
 
   /** Stores `term`. Durable on return. */

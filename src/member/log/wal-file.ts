@@ -132,8 +132,15 @@ export function readWalFile(files: Files, file: string, stamp: Stamp): WalConten
   return { header, records, capacityBytes: bytes.length, last, tail };
 }
 
+/** Returns the records before the first invalid one, also if later ones are valid. Throws if the header is invalid. */
+export function readLeadingRecords(files: Files, file: string, stamp: Stamp): WalRecord[] {
+  const bytes = files.read(file);
+  return bytes === undefined ? [] : readChain(bytes, decodeHeader(bytes, stamp, file)).records;
+}
+
 /** The file that is being written. After any failure it must not be used again. */
 export class WalFile {
+  readonly path: string;
   readonly #files: Files;
   readonly #handle: number;
   readonly #stamp: Stamp;
@@ -145,6 +152,7 @@ export class WalFile {
   #position = WAL_RECORDS_START;
 
   constructor(files: Files, file: string, stamp: Stamp, capacityBytes: number, wrote?: WalObserver) {
+    this.path = file;
     this.#wrote = wrote;
     this.#files = files;
     this.#stamp = stamp;
@@ -342,7 +350,8 @@ function decodeHeaderCopy(copy: Uint8Array): WalHeader {
   };
 }
 
-function readRecords(bytes: Uint8Array, header: WalHeader, file: string): Pick<WalContent, 'records' | 'tail'> {
+/** Returns the records up to the first invalid one, and the offset, sequence and predecessor's crc that it must have. */
+function readChain(bytes: Uint8Array, header: WalHeader) {
   const view = viewOf(bytes);
   const records: WalRecord[] = [];
   let at = WAL_RECORDS_START;
@@ -356,6 +365,12 @@ function readRecords(bytes: Uint8Array, header: WalHeader, file: string): Pick<W
     at += walRecordBytes(record.payload.length);
     sequence += 1;
   }
+  return { records, at, sequence, previousCrc };
+}
+
+function readRecords(bytes: Uint8Array, header: WalHeader, file: string): Pick<WalContent, 'records' | 'tail'> {
+  const view = viewOf(bytes);
+  const { records, at, sequence, previousCrc } = readChain(bytes, header);
   for (const later of findCandidateOffsets(bytes, at, header.generation)) {
     const record = readRecord(bytes, view, later, header);
     if (record === undefined || record.sequence < sequence) continue;

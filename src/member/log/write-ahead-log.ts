@@ -14,6 +14,7 @@
 import { join } from 'node:path';
 import { assert } from '../../base/assert.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
+import type { RequiredFile } from '../store/disk.js';
 import type { Files } from '../store/files.js';
 import type { Stamp } from '../store/stamp.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
@@ -32,7 +33,7 @@ import {
   walRecordBytes,
 } from './wal-file.js';
 
-const NAMES = ['wal-0', 'wal-1'] as const;
+export const WAL_NAMES = ['wal-0', 'wal-1'] as const;
 const NO_RECORDS = -1;
 /** Files begin small: a cluster that writes little neither waits for more zeros nor keeps them on disk. */
 const FILE_BYTES_INITIAL = 256 << 10;
@@ -60,14 +61,14 @@ export function createWriteAheadLog(options: WriteAheadLogOptions, mode: SyncMod
     createWalFile(files, join(directory, name), stamp, header, fileBytes, mode);
     return header;
   };
-  const first = create(NAMES[0], 3);
-  create(NAMES[1], 2);
+  const first = create(WAL_NAMES[0], 3);
+  create(WAL_NAMES[1], 2);
   return first;
 }
 
 /** Removes both files, including unfinished ones. */
 export function removeWriteAheadLog(files: Files, directory: string): void {
-  for (const name of NAMES) {
+  for (const name of WAL_NAMES) {
     files.remove(join(directory, name));
     files.remove(join(directory, `${name}.new`));
   }
@@ -93,7 +94,7 @@ export interface Recovered {
  * acknowledged records are damaged or missing, and `inconsistent` if a file is missing.
  */
 export function recoverWriteAheadLog(options: WriteAheadLogOptions, flushed: number): Recovered {
-  const contents = NAMES.map(name => readWalFile(options.files, join(options.directory, name), options.stamp));
+  const contents = WAL_NAMES.map(name => readWalFile(options.files, join(options.directory, name), options.stamp));
   const newest = contents[0]!.header.generation > contents[1]!.header.generation ? 0 : 1;
   const inOrder = [contents[1 - newest]!, contents[newest]!];
   const records = inOrder.flatMap(content => content.records).filter(record => record.sequence >= flushed);
@@ -109,7 +110,7 @@ export function recoverWriteAheadLog(options: WriteAheadLogOptions, flushed: num
     lastSequence: content.records[content.records.length - 1]?.sequence ?? NO_RECORDS,
   }));
   const isUncertain = mayHaveLostRecords(contents[newest]!, flushed, options.fileBytesMax);
-  const uncertainFile = isUncertain ? join(options.directory, NAMES[newest]) : undefined;
+  const uncertainFile = isUncertain ? join(options.directory, WAL_NAMES[newest]) : undefined;
   return { records, nextSequence: next, generation, newest, last: contents[newest]!.last, uncertainFile, files };
 }
 
@@ -144,7 +145,7 @@ export class WriteAheadLog {
     this.#nextSequence = recovered.nextSequence;
     this.#flushed = flushed;
     this.#fileBytesMax = options.fileBytesMax;
-    this.#wals = NAMES.map((name, at) => {
+    this.#wals = WAL_NAMES.map((name, at) => {
       const file = join(options.directory, name);
       return new WalFile(options.files, file, options.stamp, recovered.files[at]!.fileBytes, options.wrote);
     });
@@ -169,6 +170,10 @@ export class WriteAheadLog {
     assert(!this.waitsForMove, 'WAL file restarted before its records were moved to LMDB');
     if (created === undefined) this.#begin(1 - this.#current);
     else this.#wals[this.#current]!.adopt(created);
+  }
+
+  get requiredFiles(): RequiredFile[] {
+    return this.#wals.map(({ path, capacityBytes }) => ({ path, isOpen: true, bytesMin: capacityBytes }));
   }
 
   get nextSequence(): number {

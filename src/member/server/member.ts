@@ -32,9 +32,11 @@ import type { PeerGuard, PeerHandler } from '../peer-links.js';
 import { PeerRequest } from '../pending/peer-calls.js';
 import { type Message, MessageType } from '../raft/types.js';
 import type { Disk } from '../store/disk.js';
+import type { OwnedDisk } from '../store/owned-disk.js';
 import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import { BackgroundTasks } from './background.js';
 import { CommittedEntries } from './committed.js';
+import { FileCheck } from './file-check.js';
 import { checkReadable, lastEntries, lastRevisions } from './inspection.js';
 import { Leadership } from './leadership.js';
 import type { LoopMember } from './loop.js';
@@ -328,6 +330,11 @@ export class Member implements LoopMember, PeerHandler {
     this.#services.scheduler.scheduleBackground();
     this.#requestTicks();
     if (how === 'hand-over') this.#leadership.startTransfer();
+  }
+
+  /** Returns a check of the member's files on `disk`. */
+  createFileCheck(disk: OwnedDisk): FileCheck {
+    return new FileCheck(this.#open, disk);
   }
 
   /** Sends the log lines and responses of a turn that has thrown. They were valid before the error. */

@@ -24,7 +24,8 @@ import { StoreGate } from '../../transport/store-gate.js';
 import { classifyFailure, classifyOpenFailure } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
-import { type OwnedDisk, ownedDisk } from '../store/owned-disk.js';
+import { ownedDisk } from '../store/owned-disk.js';
+import type { FileCheck } from './file-check.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
 
@@ -62,9 +63,10 @@ export class MemberRun implements MemberControl {
       const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
       const member = new Member(boot, faultyDisk(owned ?? disk, new DiskFaultCells(boot.diskFaults)));
       this.#member = member;
-      if (owned !== undefined) this.#watchFiles(owned, boot.directory);
+      const files = owned && member.createFileCheck(owned);
+      if (files !== undefined) this.#watchFiles(files);
       this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot, this.#sharesThread);
-      void this.#runLoop(member, this.#loop).then(this.#end);
+      void this.#runLoop(member, this.#loop, files).then(this.#end);
       return member.report();
     } catch (error) {
       const failure = classifyOpenFailure(error);
@@ -134,18 +136,19 @@ export class MemberRun implements MemberControl {
     return storeGate.inside(async () => await this.#member?.abandon());
   }
 
-  #watchFiles(disk: OwnedDisk, directory: string): void {
-    disk.trackLog(directory);
+  #watchFiles(files: FileCheck): void {
     const timer = setInterval(() => {
-      this.#loss ??= disk.findLoss();
+      this.#loss ??= files.findLoss();
       if (this.#loss !== undefined) this.crash();
     }, IDENTITY_CHECK_INTERVAL_MS);
     void this.ended.then(() => clearInterval(timer));
   }
 
-  async #runLoop(member: Member, loop: Loop): Promise<RunResult> {
+  async #runLoop(member: Member, loop: Loop, files: FileCheck | undefined): Promise<RunResult> {
     try {
       await loop.run();
+      // The host may have noticed a loss first, and killed the member.
+      if (this.#crashes) await storeGate.inside(async () => files?.commitAfterLoss());
       if (this.#loss !== undefined) throw this.#loss;
       await storeGate.inside(() => member.close());
       return { isClosed: !this.#crashes };

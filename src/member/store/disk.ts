@@ -15,6 +15,15 @@ export function dataFileIn(directory: string): string {
   return join(directory, 'data.mdb');
 }
 
+/** A file that the member's next start needs. */
+export interface RequiredFile {
+  readonly path: string;
+  /** Whether the member keeps the file open. A copy at its path would then miss the later writes. */
+  readonly isOpen: boolean;
+  /** Minimum size of the file. By default, it only must not be empty. */
+  readonly bytesMin?: number;
+}
+
 export interface Disk {
   /** If false, nothing is synced. For data that may be lost with the machine. */
   readonly durable: boolean;

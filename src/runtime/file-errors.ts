@@ -1,0 +1,19 @@
+/** Separates a path that does not exist from one that cannot be read. `existsSync` returns false for both. */
+import { statSync } from 'node:fs';
+
+/** Returns whether a system error says that nothing exists at its path. */
+export function isMissingPath(error: unknown): boolean {
+  const { code } = Object(error);
+  return code === 'ENOENT' || code === 'ENOTDIR';
+}
+
+/** Returns whether something exists at `path`. Throws the system error if that is unknown. */
+export function pathExists(path: string): boolean {
+  try {
+    statSync(path);
+    return true;
+  } catch (error) {
+    if (isMissingPath(error)) return false;
+    throw error;
+  }
+}
