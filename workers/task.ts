@@ -12,12 +12,14 @@ import type {
   EncodeTask,
   ExportedMember,
   ExportTask,
+  FoundStamp,
   HashPasswordTask,
   InspectedMember,
   IssuedCertificates,
   RebuildTask,
   RestoredSnapshot,
   RestoreTask,
+  SalvageTask,
   StoredMember,
   TaskOutcome,
 } from '../src/transport/tasks.js';
@@ -46,6 +48,18 @@ export async function rebuildMembers(task: RebuildTask): Promise<TaskOutcome<und
 export async function verifyMember(task: StoredMember): Promise<TaskOutcome<string | undefined>> {
   const { verifyMember: verify } = await import('../src/tasks/replay-log.js');
   return await StoreGate.ofThisThread().inside(() => verify(task));
+}
+
+export async function restoreStamp(
+  task: Pick<StoredMember, 'directory'>,
+): Promise<TaskOutcome<FoundStamp | undefined>> {
+  const { restoreStamp: restore } = await import('../src/tasks/salvage-member.js');
+  return await StoreGate.ofThisThread().inside(async () => restore(task));
+}
+
+export async function salvageMember(task: SalvageTask): Promise<TaskOutcome<bigint | undefined>> {
+  const { salvageMember: salvage } = await import('../src/tasks/salvage-member.js');
+  return await StoreGate.ofThisThread().inside(async () => salvage(task));
 }
 
 export async function exportMember(task: ExportTask): Promise<TaskOutcome<ExportedMember | DamagedMember>> {

@@ -44,6 +44,11 @@ export function currentFolder(names: readonly string[]): string {
   return newest === 0 ? '' : formatFolder(newest);
 }
 
+/** Returns whether a name among a member's files is that of a generation of its state. */
+export function isStateFolder(name: string): boolean {
+  return /^state-\d+$/.test(name);
+}
+
 export function encodeStamp(stamp: Stamp): Uint8Array {
   const bytes = new Uint8Array(STAMP_BYTES);
   const view = new DataView(bytes.buffer);

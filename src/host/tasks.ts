@@ -18,11 +18,13 @@ import type {
   EncodeTask,
   ExportedMember,
   ExportTask,
+  FoundStamp,
   InspectedMember,
   IssuedCertificates,
   RebuildTask,
   RestoredSnapshot,
   RestoreTask,
+  SalvageTask,
   StoredMember,
   TaskOutcome,
 } from '../transport/tasks.js';
@@ -41,6 +43,8 @@ interface Tasks {
   readonly inspectMember: readonly [StoredMember, InspectedMember];
   readonly rebuildMembers: readonly [RebuildTask, undefined];
   readonly verifyMember: readonly [StoredMember, string | undefined];
+  readonly restoreStamp: readonly [Pick<StoredMember, 'directory'>, FoundStamp | undefined];
+  readonly salvageMember: readonly [SalvageTask, bigint | undefined];
   readonly exportMember: readonly [ExportTask, ExportedMember | DamagedMember];
   readonly prepareMigration: readonly [StoredMember, string | undefined];
   readonly commitMigration: readonly [StoredMember, undefined];
@@ -53,6 +57,8 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
   inspectMember: 'KVORUM_FILE_ACCESS',
   rebuildMembers: 'KVORUM_FILE_ACCESS',
   verifyMember: 'KVORUM_NO_SPACE',
+  restoreStamp: 'KVORUM_SNAPSHOT_FAILED',
+  salvageMember: 'KVORUM_SNAPSHOT_FAILED',
   exportMember: 'KVORUM_SNAPSHOT_FAILED',
   prepareMigration: 'KVORUM_FILE_ACCESS',
   commitMigration: 'KVORUM_FILE_ACCESS',
@@ -64,6 +70,8 @@ const STORE_JOBS: readonly (keyof Tasks)[] = [
   'inspectMember',
   'rebuildMembers',
   'verifyMember',
+  'restoreStamp',
+  'salvageMember',
   'exportMember',
   'prepareMigration',
   'commitMigration',

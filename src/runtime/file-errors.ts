@@ -1,5 +1,5 @@
 /** Separates a path that does not exist from one that cannot be read. `existsSync` returns false for both. */
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 
 /** Returns whether a system error says that nothing exists at its path. */
 export function isMissingPath(error: unknown): boolean {
@@ -15,5 +15,15 @@ export function pathExists(path: string): boolean {
   } catch (error) {
     if (isMissingPath(error)) return false;
     throw error;
+  }
+}
+
+/** Like `readFileSync`, but every system error has the path. Node omits it if the file opens and the read fails. */
+export function readWholeFile(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (thrown) {
+    const error = thrown as NodeJS.ErrnoException;
+    throw error.path === undefined ? Object.assign(error, { path, message: `${error.message} '${path}'` }) : error;
   }
 }

@@ -24,8 +24,8 @@ export function prepareMigration({
     });
     return { value: undefined };
   } catch (error) {
-    const problem = formatProblem(error);
-    return isDamagedFilesError(classifyOpenFailure(error)) ? { value: problem } : { problem };
+    const failure = classifyOpenFailure(error);
+    return isDamagedFilesError(failure) ? { value: failure.message } : { problem: formatProblem(error) };
   }
 }
 

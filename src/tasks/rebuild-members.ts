@@ -30,8 +30,9 @@ export async function inspectMember(member: StoredMember): Promise<TaskOutcome<I
   try {
     return { value: await withMember(member, describeMember) };
   } catch (error) {
-    const { message } = error as Error;
-    if (!isDamagedFilesError(classifyOpenFailure(error))) return { problem: message };
+    const failure = classifyOpenFailure(error);
+    const { message } = failure as Error;
+    if (!isDamagedFilesError(failure)) return { problem: message };
     return { value: { damage: message, log: await withLog(member, describeLog).catch(() => undefined) } };
   }
 }

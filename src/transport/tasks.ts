@@ -8,6 +8,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { utf8Decode, utf8Encode } from '../base/bytes.js';
+import type { Stamp } from '../base/format.js';
 import type { FileIdentity } from '../runtime/file-identity.js';
 
 /** The storage version in snapshot files. etcd 3.6 rejects files of 3.7, although the format is the same. */
@@ -159,6 +160,21 @@ export interface RebuildTask {
   readonly changes: readonly MembershipChange[];
   /** The term in which the copies start. */
   readonly term: number;
+}
+
+/** The owner of a member's files. */
+export interface FoundStamp extends Stamp {
+  /** Set if the file `stamp` had to be restored from another file. */
+  readonly damage?: string;
+}
+
+/** Builds a member that opens from the disposable copy of a damaged one. */
+export interface SalvageTask {
+  readonly member: StoredMember;
+  /** The members with which the cluster was created; empty if they are unknown. */
+  readonly initialMembers: readonly ListedMember[];
+  /** The directory to create. */
+  readonly target: string;
 }
 
 /** Saves a member's state and whole log as a snapshot file. All members are disposable copies. */

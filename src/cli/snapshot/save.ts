@@ -6,7 +6,7 @@
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdClient, EtcdError } from '../../client/client.js';
 import type { ConnectOptions } from '../../client/connect.js';
-import { peekDescription } from '../../host/data/description.js';
+import { checkReadable, listStores, peekDescription } from '../../host/data/description.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { openSnapshotSource, type SnapshotSource } from '../../host/data/snapshot-source.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
@@ -47,7 +47,7 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   const dataDirs = given['data-dir'];
   const isRemote =
     hasEndpoints({ ...given, 'data-dir': dataDirs.at(-1) }, process.env) || Boolean(given['discovery-srv']);
-  const hasFiles = !isRemote && !dataDirs.includes('') && dataDirs.some(dataDir => peekDescription(dataDir));
+  const hasFiles = !isRemote && !dataDirs.includes('') && dataDirs.some(hasClusterFiles);
   const serving = hasFiles ? await findServing(dataDirs) : undefined;
   if (hasFiles && serving === undefined && (await saveFromFiles(dataDirs, path, print))) return 0;
   const values = { ...given, 'data-dir': serving ?? dataDirs.at(-1) };
@@ -71,6 +71,13 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
   return 0;
 }
 
+/** Throws StartError if the directory may have such files, but they cannot be read. */
+function hasClusterFiles(dataDir: string): boolean {
+  if (peekDescription(dataDir) !== undefined || listStores(dataDir).length > 0) return true;
+  checkReadable(dataDir);
+  return false;
+}
+
 /** Saves the snapshot from the members' files. Returns false if they have changed while they were read. */
 async function saveFromFiles(dataDirs: readonly string[], path: string, print: Printer): Promise<boolean> {
   await checkSnapshotPath(path);
@@ -84,7 +91,7 @@ async function saveFromFiles(dataDirs: readonly string[], path: string, print: P
   for (const warning of saved.warnings) print.error(`warning: ${warning}\n`);
   if (saved.omission !== undefined) {
     const message = `saved ${path} only up to revision ${saved.revision}, because ${saved.omission}`;
-    const remedy = 'the file can be restored, but keep the data directory, which has the rest';
+    const remedy = 'the file can be restored, but keep the data directory, which may have more';
     throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', `${message}; ${remedy}`);
   }
   print.out(`Snapshot saved at ${path}\n`);

@@ -9,7 +9,7 @@ import { nameOf } from '../config/option-names.js';
 import { type ClusterDescription, currentMembers, hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { migrateMembers, NOT_MIGRATED } from '../data/migration.js';
-import { RESTORE_REMEDY, recoverCommand } from '../data/stopped-cluster.js';
+import { checkAccess, describeDamage, recoverCommand, rescueRemedy, saveRemedy } from '../data/remedies.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { BootConfig } from '../member/handle.js';
 import { addedMetricsAddresses, type ResolvedOptions } from '../resolve-options.js';
@@ -112,11 +112,12 @@ async function migrateCluster(directory: DataDirectory, description: ClusterDesc
       const voters = damaged.filter(({ id }) => description.members.some(initial => initial.id === id.toString(16)));
       const intact = members.length - damaged.length;
       if (intact > voters.length) return;
-      const causes = damaged.map(({ name, damage }) => `member ${name} is damaged: ${damage}`).join('; ');
+      checkAccess('the cluster has no quorum', damaged);
+      const causes = damaged.map(describeDamage).join('; ');
       const remedy =
         intact === 0
-          ? RESTORE_REMEDY
-          : `to keep only the data of the other members, run: ${recoverCommand([], [directory.path])}`;
+          ? rescueRemedy([directory.path])
+          : `${saveRemedy([directory.path])}; to keep only the data of the other members, run: ${recoverCommand([], [directory.path])}`;
       throw new StartError(
         'KVORUM_DATA_DIR_CORRUPT',
         `the cluster has no quorum: ${causes}; ${NOT_MIGRATED}; ${remedy}`,

@@ -1,16 +1,20 @@
 /** Describes members that are down because their files are damaged or they keep dying, with the command to run. */
 import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { isAccessProblem } from '../../transport/damaged-files.js';
 import { hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
 import {
-  RESTORE_REMEDY,
+  ACCESS_REMEDY,
+  describeDamage,
+  findAccessError,
   recoverCommand,
-  rejoinRemedy,
-  remoteReplacementError,
+  remoteDamageRemedy,
+  rescueRemedy,
   saveRemedy,
-} from '../data/stopped-cluster.js';
+} from '../data/remedies.js';
+import { remoteReplacementError } from '../data/stopped-cluster.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 
@@ -49,8 +53,11 @@ export class DamageReport {
     if (member.failure !== undefined) {
       return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; ${member.failure.remedy}`);
     }
+    if (isAccessProblem(member.damage)) {
+      return new StartError('KVORUM_MEMBER_DAMAGED', `${describeDamage(member)}; it stays down; ${ACCESS_REMEDY}`);
+    }
     if (hasRemoteMembers(this.#membership.description)) {
-      const message = `member ${member.name} is damaged: ${member.damage}; ${rejoinRemedy(member.id)}`;
+      const message = `${describeDamage(member)}; ${remoteDamageRemedy(member.id, this.#dataDir)}`;
       return new StartError('KVORUM_MEMBER_DAMAGED', message);
     }
     if (this.isQuorumLost) return this.noQuorumError();
@@ -80,6 +87,8 @@ export class DamageReport {
   noQuorumError(): StartError {
     const { members } = this.#membership;
     const damaged = members.filter(({ damage }) => damage !== undefined);
+    const accessError = findAccessError('the cluster has no quorum', damaged);
+    if (accessError !== undefined) return accessError;
     const causes = damaged.map(describeCause).join('; ');
     if (damaged.some(({ failure }) => failure !== undefined)) {
       const message = `the cluster has no quorum: ${causes}; ${saveRemedy([this.#dataDir])}`;
@@ -92,8 +101,8 @@ export class DamageReport {
     const command = recoverCommand(retained, [this.#dataDir]);
     const remedy =
       damaged.length === members.length
-        ? RESTORE_REMEDY
-        : `put the files back, or to keep only the data of the other members, stop kvorum and run: ${command}`;
+        ? rescueRemedy([this.#dataDir])
+        : `put the files back; ${saveRemedy([this.#dataDir])}; to keep only the data of the other members, stop kvorum and run: ${command}`;
     return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}${stuck}; ${remedy}`);
   }
 
@@ -103,5 +112,7 @@ export class DamageReport {
 }
 
 function describeCause({ name, damage, failure }: MemberSupervisor): string {
-  return `member ${name} ${failure === undefined ? 'is damaged' : 'keeps dying and stays down'}: ${damage}`;
+  return failure === undefined
+    ? describeDamage({ name, damage })
+    : `member ${name} keeps dying and stays down: ${damage}`;
 }

@@ -7,7 +7,7 @@ import { initialMemberId } from '../../transport/derived-ids.js';
 import { idToHex } from '../../wire/ids.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClusterOptions } from '../config/options.js';
-import { peekDescription } from '../data/description.js';
+import { checkDescriptionReadable, peekDescription } from '../data/description.js';
 import { pendingEtcdRestore, restoredMemberCount } from '../data/etcd-files.js';
 import type { EtcdIdentity, EtcdMember } from '../data/etcd-wal.js';
 import type { NewCluster, RestoreOptions } from '../data/restore.js';
@@ -52,6 +52,7 @@ export async function prepareInitialData(
     return undefined;
   }
   if (from === undefined || peekDescription(dataDir) !== undefined) return undefined;
+  checkDescriptionReadable(dataDir);
   const { downloadSnapshot } = await import('../data/from-server.js');
   return await restore(
     { file: path => downloadSnapshot(from, path, logger), awaitsInitialKeys },

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32cInJavaScript } from '../../base/crc32c.js';
 import { FORMAT_VERSION } from '../../base/format.js';
+import { isMissingPath } from '../../runtime/file-errors.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
 import { describeFileError } from './files.js';
@@ -83,7 +84,7 @@ export function readDescriptionFile(dataDir: string): DescriptionFile {
     value = JSON.parse(readFileSync(join(dataDir, DESCRIPTION_FILE), 'utf8'));
   } catch (error) {
     if (error instanceof SyntaxError) return { problem: 'is not valid JSON', isMissing: false };
-    const isMissing = ['ENOENT', 'ENOTDIR'].includes(describeFileError(error));
+    const isMissing = isMissingPath(error);
     return { problem: isMissing ? 'is missing' : `cannot be read (${describeFileError(error)})`, isMissing };
   }
   const { formatVersion } = Object(value);

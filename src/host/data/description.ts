@@ -1,10 +1,11 @@
 /** `cluster.json`, which describes the cluster of a data directory, and the check that the members' files match it. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { decodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
+import { decodeStamp, FORMAT_VERSION, isStateFolder, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
+import { isMissingPath, pathExists } from '../../runtime/file-errors.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
 import { nameOf } from '../config/option-names.js';
 import {
@@ -15,7 +16,9 @@ import {
   readDescriptionFile,
   writeDescription,
 } from './description-file.js';
+import { describeFileError, describeOwnership, LOST_AND_FOUND } from './files.js';
 import { findMemberFile, isSetAside, setAside } from './member-directory.js';
+import { ACCESS_REMEDY, saveRemedy } from './remedies.js';
 
 export { type ClusterDescription, type DescribedMember, writeDescription } from './description-file.js';
 
@@ -30,7 +33,8 @@ export function readDescription(dataDir: string): ClusterDescription | undefined
   const { description, problem } = findDescription(dataDir);
   const path = join(dataDir, DESCRIPTION_FILE);
   if (description !== undefined) checkMembers(dataDir, description);
-  else if (problem !== undefined && existsSync(path)) {
+  else if (problem !== undefined && pathExists(path)) {
+    checkReadable(dataDir);
     throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${path} ${problem}; start the cluster, which repairs it`);
   }
   return description;
@@ -56,14 +60,17 @@ export function repairDescription(
   const path = join(dataDir, DESCRIPTION_FILE);
   const stores = listStores(dataDir);
   if (description === undefined && !stores.some(({ stamp }) => stamp?.clusterId === fromHex(initial.clusterId))) {
+    checkReadable(dataDir);
     const folders = stores.map(({ folder }) => folder).join(', ');
     const remedy =
       stores.length === 0
         ? 'the directory has no member data: put the files back, or move that file away to create an empty cluster'
         : `the data in ${folders} are untouched: put the file back, or start once with the ${nameOf('members')}, ` +
-          `names, peer URLs and ${nameOf('token')} with which the cluster was created`;
+          `names, peer URLs and ${nameOf('token')} with which the cluster was created; ${saveRemedy([dataDir])}`;
     throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${path} ${problem}; ${remedy}`);
   }
+  // The options lack the membership changes that an unreadable description may have.
+  if (description === undefined) checkDescriptionReadable(dataDir);
   // A repair keeps the format, because the migration after it may fail.
   const formatVersion = Math.min(FORMAT_VERSION, ...stores.flatMap(({ stamp }) => stamp?.formatVersion ?? []));
   const repaired = description ?? { ...initial, formatVersion };
@@ -72,6 +79,34 @@ export function repairDescription(
   writeDescription(dataDir, repaired, durable, repaired.formatVersion);
   const source = description === undefined ? "the options and the members' data" : COPY_FILE;
   return `${path} ${problem}; restored it from ${source}${previous === undefined ? '' : `, and kept it as ${previous}`}`;
+}
+
+/**
+ * Throws StartError if the description or a folder's stamp exists but cannot be read. The readers in this module skip
+ * such files, so call this before you conclude that a directory lacks data.
+ */
+export function checkReadable(dataDir: string): void {
+  checkDescriptionReadable(dataDir);
+  checkRead(dataDir, readdirSync);
+  for (const folder of listFolders(dataDir)) {
+    checkRead(join(dataDir, folder), readdirSync);
+    checkRead(findMemberFile(join(dataDir, folder), STAMP_FILE), readFileSync);
+  }
+}
+
+/** Like {@link checkReadable}, for only the description. */
+export function checkDescriptionReadable(dataDir: string): void {
+  for (const name of [DESCRIPTION_FILE, COPY_FILE]) checkRead(join(dataDir, name), readFileSync);
+}
+
+function checkRead(path: string, read: (path: string) => unknown): void {
+  try {
+    read(path);
+  } catch (cause) {
+    if (isMissingPath(cause) || describeFileError(cause) === 'EISDIR') return;
+    const message = `cannot read ${path}: ${describeOwnership(cause, path)}; ${ACCESS_REMEDY}`;
+    throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
+  }
 }
 
 /** Rewrites a copy that is damaged or out of date. */
@@ -166,16 +201,29 @@ interface Store {
   readonly stamp: Stamp | undefined;
 }
 
-function listStores(dataDir: string): Store[] {
-  let folders: string[];
+/** Returns the readable folders that have a stamp, a WAL file or a state. */
+export function listStores(dataDir: string): Store[] {
+  const hasData = (folder: string): boolean => {
+    const current = findMemberFile(join(dataDir, folder), '');
+    const isState = (name: string) => isStateFolder(name) && listReadable(join(current, name)).includes('data.mdb');
+    return listReadable(current).some(name => name === 'wal-1' || isState(name));
+  };
+  return listFolders(dataDir)
+    .map(folder => ({ folder, stamp: readMemberStamp(join(dataDir, folder)) }))
+    .filter(({ folder, stamp }) => stamp !== undefined || hasData(folder));
+}
+
+/** Returns the names in a data directory that may be those of members. */
+function listFolders(dataDir: string): string[] {
+  return listReadable(dataDir).filter(name => !name.startsWith('.') && !isSetAside(name) && name !== LOST_AND_FOUND);
+}
+
+function listReadable(directory: string): string[] {
   try {
-    folders = readdirSync(dataDir).filter(folder => !folder.startsWith('.') && !isSetAside(folder));
+    return readdirSync(directory);
   } catch {
     return [];
   }
-  return folders
-    .map(folder => ({ folder, stamp: readMemberStamp(join(dataDir, folder)) }))
-    .filter(({ folder, stamp }) => stamp !== undefined || existsSync(findMemberFile(join(dataDir, folder), 'wal-1')));
 }
 
 type Membership = Pick<ClusterDescription, 'members' | 'removed' | 'added' | 'peers' | 'standsFor'>;

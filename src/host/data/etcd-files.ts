@@ -11,6 +11,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { isMissingPath, pathExists } from '../../runtime/file-errors.js';
 import { peekDescription } from './description.js';
 import { type EtcdIdentity, parseRestoredWal } from './etcd-wal.js';
 import { describeFileError, shellQuote } from './files.js';
@@ -98,7 +99,7 @@ function hasCluster(dataDir: string): boolean {
 
 function readEtcdRestore(dataDir: string, walDir = join(dataDir, 'member', 'wal')): EtcdIdentity | undefined {
   const wal = join(walDir, FIRST_WAL_FILE);
-  if (!hasDatabase(dataDir) || !existsSync(wal)) return undefined;
+  if (!hasDatabase(dataDir) || !pathExists(wal)) return undefined;
   const identity = parseRestoredWal(readHead(wal, WAL_HEAD_BYTES));
   if (identity === undefined || isRunning(dataDir)) return undefined;
   // A running etcd preallocates its next file as N.tmp.
@@ -123,8 +124,7 @@ function hasDatabase(dataDir: string): boolean {
   try {
     return statSync(path).isFile();
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR' || existsSync(join(dataDir, 'cluster.json'))) return false;
+    if (isMissingPath(error) || existsSync(join(dataDir, 'cluster.json'))) return false;
     throw unreadableError(path, error);
   }
 }

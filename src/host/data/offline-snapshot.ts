@@ -4,147 +4,132 @@
  * An acknowledged write is in the logs of a majority, so the most recent log of any majority has it (I4, I6). That log
  * is applied to its own state, or to that of another member if its own is damaged.
  *
- * The directories are not locked: they may be read-only or on a full disk, and a backup must not make a start fail.
- * Instead, the copies are rejected if a file has changed meanwhile.
+ * A member that does not open is salvaged (tasks/salvage-member.ts). Its data may then be the most recent ones, but its
+ * new log never counts toward that majority.
  */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
-import { platform } from '../../runtime/platform.js';
+import { isAccessProblem } from '../../transport/damaged-files.js';
 import type { ExportedMember, InspectedMember, LogEnd, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
-import { currentMembers, memberFolderName, peekDescription } from './description.js';
 import { DataDirectory } from './directory.js';
-import { describeFileError, isNoSpaceMessage } from './files.js';
-import { copyMemberFiles, fingerprintMemberFiles } from './member-copy.js';
-import { compareLogs, hasEntriesBeyond, isCertain, RESTORE_REMEDY } from './stopped-cluster.js';
+import { copyMembers, type MemberCopy, rejectIfFull } from './offline-members.js';
+import { checkAccess, describeDamage, RESTORE_REMEDY } from './remedies.js';
+import { compareLogs, hasEntriesBeyond, isCertain } from './stopped-cluster.js';
 import { temporaryPath } from './temporary.js';
-import { checkNoUnfinishedRestore } from './unfinished-restore.js';
 
 /** A snapshot that was saved. */
 interface OfflineSnapshot {
   readonly revision: number;
   readonly warnings: readonly string[];
-  /** Why the file lacks entries that a log has; undefined if it lacks none. */
+  /** Why the file is incomplete; undefined if it is not. */
   readonly omission: string | undefined;
 }
 
-interface MemberCopy {
-  readonly original: StoredMember;
+/** A log that opens, in a copy or in the member that was salvaged from it. */
+interface Source {
+  readonly copy: MemberCopy;
   readonly member: StoredMember;
-  damage?: string;
-  /** Undefined if the log is unreadable. */
-  log?: LogEnd | undefined;
-  appliedIndex: number;
+  readonly log: LogEnd;
+  readonly isSalvaged: boolean;
+  /** Undefined if the state is damaged. */
+  appliedIndex: number | undefined;
 }
-
-type ReadableCopy = MemberCopy & { readonly log: LogEnd };
 
 /**
  * Saves the data in `dataDirs` at `path`: the cluster's directory, or those of `kvorum-etcd` processes. Rejects with
  * StartError; then `path` is unchanged.
  */
 export async function saveOfflineSnapshot(dataDirs: readonly string[], path: string): Promise<OfflineSnapshot> {
-  const members = findMembers(dataDirs);
   const scratch = DataDirectory.lock(temporaryPath(), { ephemeral: true });
   try {
-    const copies = copyMembers(members, scratch.path);
-    for (const copy of copies) if (copy.damage === undefined) await inspect(copy);
-    const readable = copies
-      .filter((copy): copy is ReadableCopy => copy.log !== undefined)
-      .sort((a, b) => compareLogs(b.log, a.log) || b.appliedIndex - a.appliedIndex);
-    for (const source of readable.filter(({ damage, log }) => damage === undefined && log.lastIndex > 0)) {
-      const newerLogs = readable.filter(({ log }) => compareLogs(log, source.log) > 0).map(({ member }) => member);
-      const saved = await runTask('exportMember', { member: source.member, newerLogs, path: resolve(path) });
-      if ('damage' in saved) {
-        source.damage = saved.damage;
-        continue;
-      }
-      const warnings = [...copies.flatMap(describeDamage), ...describeMinority(saved, readable)];
-      return { revision: saved.revision, warnings, omission: saved.failure ?? describeUnusedLog(saved, readable) };
+    const copies = await copyMembers(dataDirs, scratch.path);
+    const sources: Source[] = [];
+    for (const copy of copies) sources.push(...(await findSources(copy)));
+    const saved = await exportNewest(sources, resolve(path));
+    const damaged = copies.flatMap(({ original, member, damage }) =>
+      damage === undefined
+        ? []
+        : { name: member.name, damage: damage.split(member.directory).join(original.directory) },
+    );
+    const warnings = damaged.map(describeDamage);
+    if (saved === undefined) {
+      checkAccess(`cannot save ${path}`, damaged);
+      const causes = [`cannot save ${path}: no member has a readable store`, ...warnings];
+      throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...causes, RESTORE_REMEDY].join('; '));
     }
-    const causes = [`cannot save ${path}: no intact member has data`, ...copies.flatMap(describeDamage)];
-    throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...causes, RESTORE_REMEDY].join('; '));
+    const { revision } = saved;
+    const omission = saved.failure ?? describeUnusedLog(saved, sources);
+    const minority = describeMinority(saved, sources);
+    if (minority === undefined) return { revision, warnings, omission };
+    const remedy = 'if other members have their own directories, add a --data-dir for each';
+    warnings.push(`the snapshot may lack the latest writes, because ${minority}; ${remedy}`);
+    // Scripts rely on a success for the directory of one intact member, as for a running member without a quorum.
+    const hasIntactMember = sources.some(({ copy, log }) => copy.damage === undefined && log.lastIndex > 0);
+    return { revision, warnings, omission: omission ?? (hasIntactMember ? undefined : minority) };
   } finally {
     scratch.close();
   }
 }
 
-function findMembers(dataDirs: readonly string[]): StoredMember[] {
-  let expectedId: string | undefined;
-  return dataDirs.flatMap(dataDir => {
-    checkNoUnfinishedRestore(dataDir);
-    const description = peekDescription(dataDir);
-    expectedId ??= description?.clusterId;
-    if (description === undefined || description.clusterId !== expectedId) {
-      const problem = description === undefined ? 'has no valid cluster.json' : 'belongs to another cluster';
-      throw new StartError('KVORUM_DATA_DIR_MISMATCH', `${dataDir} ${problem}; drop that --data-dir`);
-    }
-    const { clusterId, standsFor, members } = description;
-    const current = currentMembers(description);
-    // The table of a member that is still joining may lack that member.
-    const own = [...current, ...members].find(({ name }) => name === standsFor);
-    const stored = own === undefined ? current : [own];
-    return stored.map(({ id, name }) => ({
-      clusterId: BigInt(`0x${clusterId}`),
-      id: BigInt(`0x${id}`),
-      name,
-      directory: resolve(dataDir, memberFolderName(name)),
-    }));
-  });
+async function findSources(copy: MemberCopy): Promise<Source[]> {
+  // In the copy, a file that could not be read would seem absent.
+  const own = isAccessProblem(copy.damage) ? [] : await inspect(copy, copy.member);
+  if (own[0]?.appliedIndex !== undefined) return own;
+  const salvaged = await salvage(copy);
+  // A log that ends before its own state has lost entries.
+  return [...own.filter(({ log }) => log.lastIndex >= (salvaged[0]?.appliedIndex ?? 0)), ...salvaged];
 }
 
-function copyMembers(members: readonly StoredMember[], scratch: string): MemberCopy[] {
-  const before = members.map(({ directory }) => fingerprintMemberFiles(directory));
-  const copies = members.map((original, at) => copyMember(original, join(scratch, String(at))));
-  const changed = members.find(({ directory }, at) => fingerprintMemberFiles(directory) !== before[at]);
-  if (changed === undefined) return copies;
-  const message = `${changed.directory} has changed while it was read; run the command again`;
-  throw new StartError('KVORUM_DATA_DIR_IN_USE', message);
-}
-
-function copyMember(original: StoredMember, directory: string): MemberCopy {
-  const copy = { original, member: { ...original, directory }, appliedIndex: 0 };
-  try {
-    copyMemberFiles(original.directory, directory);
-    return copy;
-  } catch (error) {
-    const { message, path } = error as NodeJS.ErrnoException;
-    rejectIfFull(message, original);
-    return { ...copy, damage: `cannot read ${path}: ${describeFileError(error)}` };
-  }
-}
-
-async function inspect(copy: MemberCopy): Promise<void> {
-  const found = await runTask('inspectMember', copy.member).catch(({ message }: Error): InspectedMember => {
+/** Returns the log of `member` if it opens, and records any damage in `copy`. */
+async function inspect(copy: MemberCopy, member: StoredMember): Promise<Source[]> {
+  const found = await runTask('inspectMember', member).catch(({ message }: Error): InspectedMember => {
     rejectIfFull(message, copy.original);
     return { damage: message };
   });
-  Object.assign(copy, 'damage' in found ? found : { log: found, appliedIndex: found.appliedIndex });
+  const source = { copy, member, isSalvaged: member !== copy.member };
+  if (!('damage' in found)) return [{ ...source, log: found, appliedIndex: found.appliedIndex }];
+  copy.damage ??= found.damage;
+  return found.log === undefined ? [] : [{ ...source, log: found.log, appliedIndex: undefined }];
 }
 
-/** A lack of space for the copy must not count as damage of the member. */
-function rejectIfFull(cause: string, { directory }: StoredMember): void {
-  if (!isNoSpaceMessage(cause)) return;
-  const remedy = `set ${platform.temporaryDirectoryVariable} to a directory with more free space`;
-  throw new StartError('KVORUM_NO_SPACE', `no space left for a temporary copy of ${directory}; ${remedy}`);
+async function salvage(copy: MemberCopy): Promise<Source[]> {
+  const { member, original } = copy;
+  const target = `${member.directory}.salvaged`;
+  const task = { member, initialMembers: original.initialMembers, target };
+  const id = await runTask('salvageMember', task).catch((error: Error) => {
+    rejectIfFull(error.message, original);
+    throw error;
+  });
+  return id === undefined ? [] : await inspect(copy, { ...member, id, directory: target });
 }
 
-function describeDamage({ original, member, damage }: MemberCopy): string[] {
-  if (damage === undefined) return [];
-  return [`member ${member.name} is damaged: ${damage.split(member.directory).join(original.directory)}`];
+/** Writes the file from the best source. If the export finds damage, it adds the salvaged member to `sources`. */
+async function exportNewest(sources: Source[], path: string): Promise<ExportedMember | undefined> {
+  for (;;) {
+    sources.sort((a, b) => compareLogs(b.log, a.log) || (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
+    const usable = sources.filter(({ appliedIndex, log }) => appliedIndex !== undefined && log.lastIndex > 0);
+    // Replaying a whole log in memory is the last resort.
+    const source = usable.find(({ isSalvaged, appliedIndex }) => !isSalvaged || appliedIndex !== 0) ?? usable[0];
+    if (source === undefined) return undefined;
+    const newerLogs = sources.filter(({ log }) => compareLogs(log, source.log) > 0).map(({ member }) => member);
+    const saved = await runTask('exportMember', { member: source.member, newerLogs, path });
+    if (!('damage' in saved)) return saved;
+    source.appliedIndex = undefined;
+    source.copy.damage ??= saved.damage;
+    if (!source.isSalvaged) sources.push(...(await salvage(source.copy)));
+  }
 }
 
-function describeMinority(saved: ExportedMember, readable: readonly ReadableCopy[]): string[] {
+function describeMinority(saved: ExportedMember, sources: readonly Source[]): string | undefined {
   const { voterIds } = saved;
-  const read = voterIds.filter(id => readable.some(({ member, log }) => member.id === id && isCertain(log, saved)));
-  if (read.length > voterIds.length / 2) return [];
-  return [
-    `the snapshot may lack the latest writes, because only ${read.length} of ${voterIds.length} voters have a ` +
-      'complete log here; if other members have their own directories, add a --data-dir for each',
-  ];
+  const complete = sources.filter(({ isSalvaged, log }) => !isSalvaged && isCertain(log, saved));
+  const read = voterIds.filter(id => complete.some(({ member }) => member.id === id));
+  if (read.length > voterIds.length / 2) return undefined;
+  return `only ${read.length} of ${voterIds.length} voters have a complete log here`;
 }
 
-function describeUnusedLog(saved: ExportedMember, readable: readonly ReadableCopy[]): string | undefined {
-  const newer = readable.find(({ log }) => hasEntriesBeyond(log, saved));
+function describeUnusedLog(saved: ExportedMember, sources: readonly Source[]): string | undefined {
+  const newer = sources.find(({ log }) => hasEntriesBeyond(log, saved));
   return newer && `the log of member ${newer.member.name} has further entries, which do not continue the saved state`;
 }

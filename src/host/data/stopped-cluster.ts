@@ -3,17 +3,26 @@ import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:f
 import { basename, dirname, join } from 'node:path';
 import { formatList } from '../../base/prose.js';
 import { StartError } from '../../base/start-error.js';
+import { pathExists } from '../../runtime/file-errors.js';
 import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
 import { runTask } from '../tasks.js';
 import { type ClusterDescription, currentMembers, memberFolderName } from './description.js';
 import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import type { DataDirectory } from './directory.js';
-import { shellQuote } from './files.js';
 import { describeLostChange, findLostChanges } from './lost-membership.js';
 import { copyMemberFiles } from './member-copy.js';
 import { clearStaging, installStaging } from './member-directory.js';
 import { type MigrationLog, migrateMembers, needsMigration } from './migration.js';
+import {
+  checkAccess,
+  describeDamage,
+  RESTORE_REMEDY,
+  recoverCommand,
+  rejoinRemedy,
+  rescueRemedy,
+  saveRemedy,
+} from './remedies.js';
 
 /** A member and the path of its files. */
 interface LocatedMember {
@@ -67,7 +76,7 @@ export class StoppedCluster {
     this.members = currentMembers(description).map(({ id, name }) => {
       const found = described.find(({ directory: { path }, description: own }) =>
         own === undefined
-          ? existsSync(join(path, memberFolderName(name))) || basename(path) === `${name}.etcd`
+          ? pathExists(join(path, memberFolderName(name))) || basename(path) === `${name}.etcd`
           : (own.standsFor ?? name) === name,
       );
       if (found === undefined)
@@ -84,6 +93,7 @@ export class StoppedCluster {
     const others = await this.#verify(this.members.filter(other => other !== member));
     const { survivors, damages } = classify(others);
     if (haveQuorum(survivors)) return { rebuilt: await this.#rebuild([member], survivors), warnings: [] };
+    checkAccess(`cannot replace member ${member.name}`, listDamaged(others));
     const [best] = survivors;
     const uncertain = survivors.filter(each => !isCertain(each, best as Survivor));
     const causes = [...damages, ...uncertain.map(each => `member ${each.member.name} may have lost its last entries`)];
@@ -98,6 +108,7 @@ export class StoppedCluster {
   async recover(retained: readonly LocatedMember[]): Promise<RebuildResult> {
     const candidates = await this.#verify(retained.length > 0 ? retained : this.members);
     const { survivors, damages } = classify(candidates);
+    if (retained.length > 0 || !haveQuorum(survivors)) checkAccess('no member was rebuilt', listDamaged(candidates));
     // Unless the operator has chosen the members, writes that a snapshot may still save are not discarded.
     const hasUnsavedWrites = candidates.some(
       each => isFailing(each) && survivors.every(other => hasEntriesBeyond(each.log, other)),
@@ -107,7 +118,7 @@ export class StoppedCluster {
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', causes.join('; '));
     }
     if (survivors.length < Math.max(1, retained.length)) {
-      const remedy = retained.length > 0 ? 'name only intact members, or none' : RESTORE_REMEDY;
+      const remedy = retained.length > 0 ? 'name only intact members, or none' : rescueRemedy(this.#dataDirs);
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...damages, remedy].join('; '));
     }
     const targets = this.members.filter(member => !survivors.some(each => each.member === member));
@@ -130,6 +141,10 @@ export class StoppedCluster {
         ...changes.map(change => describeLostChange(change, name)),
       ],
     };
+  }
+
+  get #dataDirs(): string[] {
+    return this.#directories.map(({ path }) => path);
   }
 
   async #inspect(members: readonly LocatedMember[]): Promise<Inspection[]> {
@@ -168,13 +183,13 @@ export class StoppedCluster {
 
   /** Returns the ways to continue if a rebuild from the intact members would lose writes. */
   #listRemedies(found: readonly Inspection[]): string[] {
-    const dataDirs = this.#directories.map(({ path }) => path);
+    const dataDirs = this.#dataDirs;
     const intact = classify(found).survivors.map(({ member }) => member.name);
     const remedies = found.some(isFailing) ? [saveRemedy(dataDirs)] : [];
     if (intact.length > 0) {
       remedies.push(`to keep only the data of ${formatList(intact)}, run: ${recoverCommand(intact, dataDirs)}`);
     }
-    return remedies.length > 0 ? remedies : [RESTORE_REMEDY];
+    return remedies.length > 0 ? remedies : [rescueRemedy(dataDirs)];
   }
 
   /** Inspects members that the operator has chosen to rebuild. No error in their files prevents that. */
@@ -252,34 +267,14 @@ export class StoppedCluster {
   }
 }
 
-/** The remedy when no member is intact. */
-export const RESTORE_REMEDY =
-  'put the files back, or restore a backup into a new directory with: kvorum snapshot restore FILE --data-dir DIR';
-
-/** Returns the remedy for a member in its own process that has lost its data. `id` is hexadecimal. */
-export function rejoinRemedy(id: string): string {
-  return (
-    `run etcdctl member remove ${id} and etcdctl member add, then start it with an empty data directory and ` +
-    '--initial-cluster-state existing; or stop all processes and run kvorum member recover with the --data-dir of each'
-  );
-}
-
 /** Returns the error for a request to replace `member`, a name or an id, while its peers run in other processes. */
 export function remoteReplacementError(description: Parameters<typeof currentMembers>[0], member: string): StartError {
   const id = currentMembers(description).find(({ id, name }) => [id, name].includes(member))?.id ?? 'ID';
   return mismatchError(`cannot rebuild member ${member} from members in other processes; ${rejoinRemedy(id)}`);
 }
 
-/** Returns the command that rebuilds all members except `retained`. */
-export function recoverCommand(retained: readonly string[], dataDirs: readonly string[]): string {
-  const words = [...retained, ...dataDirs.flatMap(path => ['--data-dir', path])];
-  return `kvorum member recover ${words.map(shellQuote).join(' ')}`;
-}
-
-/** Returns the remedy for members that keep dying although their files open. */
-export function saveRemedy(dataDirs: readonly string[]): string {
-  const flags = dataDirs.map(path => `--data-dir ${shellQuote(path)}`).join(' ');
-  return `to save the data for a restore, stop kvorum and run: kvorum snapshot save rescue.db ${flags}`;
+function listDamaged(found: readonly Inspection[]): { name: string; damage: string }[] {
+  return found.flatMap(each => ('damage' in each ? { name: each.member.name, damage: each.damage } : []));
 }
 
 function isFailing(found: Inspection): found is Failing {
@@ -290,7 +285,7 @@ function isFailing(found: Inspection): found is Failing {
 function classify(found: readonly Inspection[]): { survivors: Survivor[]; damages: string[] } {
   return {
     survivors: found.flatMap(each => ('damage' in each ? [] : each)).sort((a, b) => compareLogs(b, a)),
-    damages: found.flatMap(each => ('damage' in each ? `member ${each.member.name} is damaged: ${each.damage}` : [])),
+    damages: listDamaged(found).map(describeDamage),
   };
 }
 

@@ -1,8 +1,9 @@
 /** Finds and removes the files of a restore that was interrupted inside a data directory (staging.ts). */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { pathExists } from '../../runtime/file-errors.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
 import { type ClusterDescription, memberFolderName, peekDescription } from './description.js';
@@ -37,7 +38,7 @@ export function removeUnfinishedRestores(dataDir: string): void {
 export function checkNoUnfinishedRestore(dataDir: string): void {
   const [path] = stagingDirectories(dataDir);
   if (path === undefined) return;
-  if (existsSync(join(dataDir, 'cluster.json'))) return removeUnfinishedRestores(dataDir);
+  if (pathExists(join(dataDir, 'cluster.json'))) return removeUnfinishedRestores(dataDir);
   rollBack(dataDir, path);
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
@@ -54,10 +55,10 @@ function stagingDirectories(dataDir: string): string[] {
 /** Moves the stores of an incomplete publication back. It can be interrupted and repeated. */
 function rollBack(dataDir: string, staging: string): void {
   const description = peekDescription(staging);
-  if (description === undefined || existsSync(join(dataDir, 'cluster.json'))) return;
+  if (description === undefined || pathExists(join(dataDir, 'cluster.json'))) return;
   for (const folder of storeFolders(description)) {
     const [published, staged] = [join(dataDir, folder), join(staging, folder)];
-    if (!existsSync(staged) && existsSync(published)) renamePath(published, staged);
+    if (!pathExists(staged) && pathExists(published)) renamePath(published, staged);
   }
   syncDirectory(dataDir);
   rmSync(join(staging, 'cluster.json'), { force: true });

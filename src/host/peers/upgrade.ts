@@ -4,7 +4,7 @@ import { KVORUM_VERSION } from '../../base/version.js';
 import type { StoredMember } from '../../transport/tasks.js';
 import type { DataDirectory } from '../data/directory.js';
 import { type MigrationLog, migrateMembers, NOT_MIGRATED, needsMigration } from '../data/migration.js';
-import { RESTORE_REMEDY, rejoinRemedy } from '../data/stopped-cluster.js';
+import { checkAccess, remoteDamageRemedy, rescueRemedy } from '../data/remedies.js';
 import type { PeerPort } from './port/port.js';
 
 interface UpgradeOptions {
@@ -27,10 +27,15 @@ export async function upgradeMember({ directory, member, peerUrls, port, log }: 
     directories: [directory],
     members: [member],
     log,
-    checkDamage: ([damaged]) => {
-      const problem = `member ${member.name} is damaged: ${damaged?.damage}; ${NOT_MIGRATED}`;
-      if (peerUrls.length === 0) throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${problem}; ${RESTORE_REMEDY}`);
-      throw new StartError('KVORUM_MEMBER_DAMAGED', `${problem}; ${rejoinRemedy(member.id.toString(16))}`);
+    checkDamage: damaged => {
+      checkAccess(`cannot migrate ${directory.path}`, damaged);
+      const problem = `member ${member.name} is damaged: ${damaged[0]?.damage}; ${NOT_MIGRATED}`;
+      if (peerUrls.length === 0)
+        throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${problem}; ${rescueRemedy([directory.path])}`);
+      throw new StartError(
+        'KVORUM_MEMBER_DAMAGED',
+        `${problem}; ${remoteDamageRemedy(member.id.toString(16), directory.path)}`,
+      );
     },
   });
 }

@@ -13,7 +13,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { invalidOption, StartError } from '../../base/start-error.js';
+import { explainFileError, invalidOption, StartError } from '../../base/start-error.js';
+import { isMissingPath, readWholeFile } from '../../runtime/file-errors.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
@@ -109,16 +110,18 @@ function keyPathOf(folder: string, part: Part): string {
 /** Reads a certificate and its key. Returns undefined if they must be issued again. */
 function readIfUsable(folder: string, part: Part, now: number, authority?: CredentialsPem): CredentialsPem | undefined {
   try {
-    const cert = readFileSync(pathOf(folder, part), 'utf8');
-    const key = readFileSync(keyPathOf(folder, part), 'utf8');
+    const cert = readWholeFile(pathOf(folder, part)).toString();
+    const key = readWholeFile(keyPathOf(folder, part)).toString();
     const certificate = new X509Certificate(cert);
     const signer = new X509Certificate(authority?.cert ?? cert);
     const isOurs = certificate.checkIssued(signer) && certificate.verify(signer.publicKey);
     const isValidNow = Date.parse(certificate.validTo) > now + RENEW_MS && Date.parse(certificate.validFrom) <= now;
     const isPair = certificate.checkPrivateKey(createPrivateKey(key));
     return isOurs && isValidNow && isPair ? { cert, key } : undefined;
-  } catch {
-    return undefined; // missing or damaged
+  } catch (error) {
+    // Clients may trust a CA that is only unreadable, so it is not replaced like a missing or damaged one.
+    if (part === 'ca' && 'syscall' in Object(error) && !isMissingPath(error)) throw explainFileError(error);
+    return undefined;
   }
 }
 

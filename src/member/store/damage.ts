@@ -1,5 +1,5 @@
 /** Separates damaged files, which a restart cannot fix, from the other failures of a member. */
-import { DamagedFilesError } from '../../transport/damaged-files.js';
+import { DamagedFilesError, formatAccessProblem } from '../../transport/damaged-files.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 
 const DAMAGE_KINDS: ReadonlySet<StorageErrorKind> = new Set([
@@ -9,8 +9,8 @@ const DAMAGE_KINDS: ReadonlySet<StorageErrorKind> = new Set([
   StorageErrorKind.OtherMember,
 ]);
 
-/** Errors of the operating system for a path that has the wrong type or permissions. */
-const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EISDIR', 'ENOTDIR', 'EEXIST', 'ELOOP']);
+/** Errors of the operating system for a path that has the wrong type. */
+const WRONG_TYPE_CODES: ReadonlySet<unknown> = new Set(['EISDIR', 'ENOTDIR', 'EEXIST', 'ELOOP']);
 
 /** Returns a DamagedFilesError if `failure` reports damaged files, and otherwise `failure` itself. */
 export function classifyFailure(failure: unknown): unknown {
@@ -18,13 +18,14 @@ export function classifyFailure(failure: unknown): unknown {
   return isDamage ? new DamagedFilesError(failure.message) : failure;
 }
 
-/** Like `classifyFailure`, for an error from opening a member's files. An unreadable file also counts as damage. */
+/** Like `classifyFailure`, for an error from opening a member's files. A restart cannot fix a denied access either. */
 export function classifyOpenFailure(failure: unknown): unknown {
-  return isUnreadable(failure) ? new DamagedFilesError(failure.message) : classifyFailure(failure);
-}
-
-function isUnreadable(error: unknown): error is Error {
-  if (!(error instanceof Error)) return false;
-  const { code, syscall, cause } = error as NodeJS.ErrnoException;
-  return UNREADABLE_CODES.has(code) || (code === 'EIO' && syscall === 'read') || isUnreadable(cause);
+  for (let error = failure; error instanceof Error; error = error.cause) {
+    const { code, syscall, path } = error as NodeJS.ErrnoException;
+    if (WRONG_TYPE_CODES.has(code)) return new DamagedFilesError((failure as Error).message);
+    if (code === 'EACCES' || code === 'EPERM' || (code === 'EIO' && syscall === 'read')) {
+      return new DamagedFilesError(formatAccessProblem(path === undefined ? (failure as Error) : error));
+    }
+  }
+  return classifyFailure(failure);
 }

@@ -3,19 +3,10 @@
  * delay, tear or forget data. All are synchronous, as in disk.ts.
  */
 
-import {
-  closeSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeSync,
-  writevSync,
-} from 'node:fs';
+import { closeSync, ftruncateSync, mkdirSync, openSync, readdirSync, rmSync, writeSync, writevSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { plainBytes } from '../../base/bytes.js';
+import { readWholeFile } from '../../runtime/file-errors.js';
 import { type SyncMode, syncData, syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
 
@@ -51,7 +42,7 @@ export const nodeFiles: Files = {
   truncate: (handle, length) => ftruncateSync(handle, length),
   datasync: syncData,
   close: handle => closeSync(handle),
-  read: file => unlessMissing(() => plainBytes(readFileSync(file)), undefined),
+  read: file => unlessMissing(() => plainBytes(readWholeFile(file)), undefined),
   rename: renamePath,
   syncDirectory,
   makeDirectory: directory => {

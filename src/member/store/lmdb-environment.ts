@@ -147,6 +147,8 @@ export class LmdbEnvironment implements Environment {
       const problem = file === undefined ? checkSpace(directory, NEW_ENVIRONMENT_BYTES) : undefined;
       if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
       prepareLockFile(directory);
+      // LMDB's own error for a denied access would have neither the code nor the path.
+      if (file !== undefined) for (const each of [path, lockFileIn(directory)]) closeSync(openSync(each, 'r+'));
       return new LmdbEnvironment(
         { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
         mappedBytes,

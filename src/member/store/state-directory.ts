@@ -4,10 +4,9 @@
  * from a crash or from an earlier generation.
  */
 import { join } from 'node:path';
+import { isStateFolder } from '../../base/format.js';
 import type { Files } from './files.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
-
-const PATTERN = /^state-\d+$/;
 
 /** The directory of a state generation. */
 export function stateDirectory(directory: string, generation: number): string {
@@ -23,7 +22,7 @@ export function removeOtherStateDirectories(files: Files, directory: string, cur
   const current = stateDirectory(directory, currentGeneration);
   const found = files
     .list(directory)
-    .filter(name => PATTERN.test(name))
+    .filter(isStateFolder)
     .map(name => join(directory, name));
   if (found.length > 0 && !found.includes(current)) {
     const text = `the log in ${directory} belongs to ${current}, which is missing; the log or ${found[0]} is an older copy`;
