@@ -197,7 +197,7 @@ function describeStates(members: readonly HealthMember[]): string[] {
     ),
     ...describeGroup(
       members.filter(member => !intact.includes(member) && member.failure === undefined),
-      'down with damaged files',
+      'down with damaged or unreadable files',
     ),
     ...Object.entries(STATE_PHRASES).flatMap(([state, phrase]) =>
       describeGroup(

@@ -1,6 +1,6 @@
 /** Every command that reads or writes a path reports a denied access in one line that names the path. */
 import assert from 'node:assert/strict';
-import { chmodSync, copyFileSync, mkdirSync } from 'node:fs';
+import { chmodSync, copyFileSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startTestCluster } from '../support/cluster.js';
@@ -83,3 +83,53 @@ test('a denied access to a file is reported in one line', needsPosix('sets file 
     assert.equal((await runNode(['--eval', script, LIBRARY])).stdout, 'KVORUM_FILE_ACCESS\n');
   });
 });
+
+/** The files of a stopped cluster that get a mode, and the commands that must then fail. */
+const DENIED_FILES: readonly (readonly [files: RegExp, mode: number, ...lines: string[]])[] = [
+  [/^[^/]+$/, 0o000, 'start', 'start --from 127.0.0.1:1', 'member recover', 'snapshot save rescue.db'],
+  [/^cluster.json/, 0o000, 'start', 'member recover'],
+  [/^m\d$/, 0o000, 'start', 'snapshot save rescue.db'],
+  [/^m[12]$/, 0o000, 'start', 'member recover', 'member replace m1'],
+  [/stamp$/, 0o000, 'start'],
+  [/wal-0$/, 0o400, 'start'],
+  [/log$/, 0o000, 'start'],
+  [/state-1\/data.mdb$/, 0o000, 'start'],
+  [/^m[12].*data.mdb$/, 0o400, 'start', 'member recover'],
+  [/lock.mdb$/, 0o000, 'start'],
+  [/ca-key.pem$/, 0o000, 'start --auto-tls'],
+];
+
+test(
+  'intact files that cannot be accessed are never reported as missing or damaged',
+  needsPosix('sets file modes'),
+  async t => {
+    const cwd = temporaryDirectory(t);
+    const dataDir = join(cwd, 'data');
+    const cluster = await startTestCluster(t, { dataDir, tls: true });
+    await cluster.client().put('key', 'kept');
+    await cluster.close();
+    const listNames = () => readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).sort();
+    const names = listNames();
+    const [program, ...prefix] = unprivilegedNodeCommand();
+    for (const [files, mode, ...lines] of DENIED_FILES) {
+      const paths = names.filter(name => files.test(name)).map(name => join(dataDir, name));
+      for (const path of paths) chmodSync(path, mode);
+      for (const line of lines) {
+        await t.test(`kvorum ${line} with mode ${mode.toString(8)} for ${files}`, async () => {
+          const args = [...line.replace('start', 'start --port 0').split(' '), '--data-dir', dataDir];
+          const { code, stderr } = await runCommand(program, [...prefix, KVORUM, ...args], { cwd });
+          assert.equal(code, 1, stderr);
+          assert.match(stderr, /^kvorum: .*EACCES/m);
+          assert.ok(
+            paths.some(path => stderr.includes(path)),
+            stderr,
+          );
+          assert.doesNotMatch(stderr, /damaged|missing|empty|no member data|member recover|snapshot restore/);
+        });
+      }
+      for (const path of paths) chmodSync(path, 0o700);
+    }
+    assert.deepEqual(listNames(), names);
+    assert.equal((await (await startTestCluster(t, { dataDir })).client().get('key'))?.value, 'kept');
+  },
+);

@@ -82,7 +82,7 @@ test('snapshot save reports a newer log that conflicts with the only intact memb
   assert.deepEqual([code, await read('k')], ['KVORUM_SNAPSHOT_INCOMPLETE', 'own']);
 });
 
-test('snapshot save warns without a majority of the logs, and writes no file without an intact member', async t => {
+test('snapshot save warns without a majority of the logs, and fails without an intact member', async t => {
   const dataDir = await stoppedCluster();
   damage(dataDir, 'm1', 'm2');
   const { code, text, read } = await saveStopped(t, dataDir);
@@ -90,7 +90,7 @@ test('snapshot save warns without a majority of the logs, and writes no file wit
   assert.match(text, /may lack the latest writes/);
   damage(dataDir, 'm3');
   const failed = await saveStopped(t, dataDir);
-  assert.deepEqual([failed.code, existsSync(failed.path)], ['KVORUM_DATA_DIR_CORRUPT', false]);
+  assert.deepEqual([failed.code, existsSync(failed.path)], ['KVORUM_SNAPSHOT_INCOMPLETE', true]);
 });
 
 test('a member whose commits fail is exported, but does not pass the test of member recover', async t => {

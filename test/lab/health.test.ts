@@ -21,7 +21,7 @@ const CASES: readonly (readonly [condition: string, input: HealthInput, level: s
     'damaged files',
     sampleState({ m3: { ...down, isDamaged: true } }),
     'degraded',
-    'm1 leads term 2, but m3 is down with damaged files.',
+    'm1 leads term 2, but m3 is down with damaged or unreadable files.',
   ],
   [
     'a blocked follower',

@@ -88,7 +88,7 @@ export class ChangeReporter {
       else if (state === 'running') lines.push(this.#paint('green', `${name} is running`));
       else {
         const subject = before.role === 'leader' && before.state === 'running' ? `${name}, the leader,` : name;
-        const reason = failure === undefined ? ' with damaged files' : ' after dying repeatedly';
+        const reason = failure === undefined ? ' with damaged or unreadable files' : ' after dying repeatedly';
         lines.push(this.#paint('red', `${subject} is ${state}${isDamaged === true ? reason : ''}`));
       }
     }

@@ -114,10 +114,8 @@ async function migrateCluster(directory: DataDirectory, description: ClusterDesc
       if (intact > voters.length) return;
       checkAccess('the cluster has no quorum', damaged);
       const causes = damaged.map(describeDamage).join('; ');
-      const remedy =
-        intact === 0
-          ? rescueRemedy([directory.path])
-          : `${saveRemedy([directory.path])}; to keep only the data of the other members, run: ${recoverCommand([], [directory.path])}`;
+      const recover = `to keep only the data of the other members, run: ${recoverCommand([], [directory.path])}`;
+      const remedy = intact === 0 ? rescueRemedy([directory.path]) : `${saveRemedy([directory.path])}; ${recover}`;
       throw new StartError(
         'KVORUM_DATA_DIR_CORRUPT',
         `the cluster has no quorum: ${causes}; ${NOT_MIGRATED}; ${remedy}`,

@@ -99,10 +99,11 @@ export class DamageReport {
     const isKnown = members.every(({ handle }) => handle.starts > 0);
     const retained = isKnown ? members.filter(member => !damaged.includes(member)).map(({ name }) => name) : [];
     const command = recoverCommand(retained, [this.#dataDir]);
+    const recover = `to keep only the data of the other members, stop kvorum and run: ${command}`;
     const remedy =
       damaged.length === members.length
         ? rescueRemedy([this.#dataDir])
-        : `put the files back; ${saveRemedy([this.#dataDir])}; to keep only the data of the other members, stop kvorum and run: ${command}`;
+        : `put the files back; ${saveRemedy([this.#dataDir])}; ${recover}`;
     return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}${stuck}; ${remedy}`);
   }
 

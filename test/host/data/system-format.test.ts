@@ -14,6 +14,7 @@ import { decodeStamp, encodeStamp, type Stamp } from '../../../src/base/format.j
 import { memberCommand } from '../../../src/cli/member/command.js';
 import type { ClusterDescription } from '../../../src/host/data/description.js';
 import { DataDirectory } from '../../../src/host/data/directory.js';
+import { saveStopped } from '../../cli/snapshot-stopped-support.js';
 import { withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { MemberProcesses } from '../../support/member-processes.js';
@@ -193,4 +194,12 @@ test('kvorum-etcd migrates only its own member, and only when no reachable peer 
   );
   assert.match(await start().waitForLine(/migrat(ing|ion) |pre-candidate/), /pre-candidate/);
   await processes.end([0], 'SIGKILL');
+});
+
+test('snapshot save has the last write of a directory of the first release without stamps and log folders', async t => {
+  for (const member of ['m1', 'm2', 'm3']) {
+    for (const name of ['stamp', 'log']) rmSync(join(directory, member, name), { recursive: true });
+  }
+  const { code, read } = await saveStopped(t, directory);
+  assert.deepEqual([code, await read('key-0')], ['KVORUM_SNAPSHOT_INCOMPLETE', 'last']);
 });

@@ -1,6 +1,6 @@
 /** Steps for files: data directories, snapshots and temporary data. */
 import assert from 'node:assert/strict';
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../../support/wait.js';
@@ -22,6 +22,15 @@ export const STORAGE_STEPS = {
         for (let at = 0; at < 20; at += 1) await put(endpoint, 'key', `${at}`.padEnd(20_000));
       });
     await Promise.all([1, 2, 3, 4].map(at => writeTo(`many-${at}.data`)));
+  },
+
+  async rescue() {
+    await withCluster({ dataDir: 'damaged', members: 1 }, async (_, client) => void (await client.put('key', 'saved')));
+    for (const name of ['stamp', 'log']) rmSync(`damaged/m1/${name}`, { recursive: true });
+    await kvorum(['snapshot', 'save', 'rescue.db', '--data-dir', 'damaged'], 1);
+    await withCluster({ fromSnapshot: 'rescue.db', members: 1 }, async (_, client) =>
+      assert.equal((await client.get('key'))?.value, 'saved'),
+    );
   },
 
   async snapshot() {
