@@ -20,9 +20,7 @@ const ENTRY_IMPORT = /'(?:\.\.\/)+src(\/(?:client|kubernetes|simulator|testing))
  */
 export async function createReleaseTree(release: string, root: string): Promise<readonly Adjustment[]> {
   const staging = temporaryDirectory();
-  const archive = join(staging, 'release.tar');
-  run(['git', 'archive', `--output=${archive}`, release], { cwd: packageRoot });
-  run(['tar', '-xf', archive], { cwd: root });
+  unpackRelease(release, root);
   const adjustments = adjustTests(root);
   run(['tar', '-xzf', await packPackage(staging)], { cwd: staging });
   renameSync(join(staging, 'package', 'dist'), join(root, 'dist'));
@@ -35,6 +33,13 @@ export async function createReleaseTree(release: string, root: string): Promise<
   run([process.execPath, compilerOf(root), '--noCheck'], { cwd: root });
   redirectEntryPoints(root);
   return adjustments;
+}
+
+/** Writes the release's files to the empty directory `root`. */
+export function unpackRelease(release: string, root: string): void {
+  const archive = join(temporaryDirectory(), 'release.tar');
+  run(['git', 'archive', `--output=${archive}`, release], { cwd: packageRoot });
+  run(['tar', '-xf', archive], { cwd: root });
 }
 
 /** The release's tests run the commands of its manual, which install the tarball by a name with the version. */

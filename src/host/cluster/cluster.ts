@@ -84,6 +84,8 @@ export type Faults = PermilleFaults;
 
 /** A running cluster, as {@link startCluster} returns it. */
 export class Cluster implements TestCluster {
+  /** The directory of the cluster's data. A relative path becomes absolute if the working directory changes. */
+  readonly dataDir!: string;
   /** The members, in the order in which they were added. */
   readonly members: readonly ClusterMember[];
   /** The client credentials, as PEM and as files, if kvorum has generated the certificates (`tls: true`). */
@@ -91,7 +93,6 @@ export class Cluster implements TestCluster {
   /** The cluster's pino logger. */
   readonly logger: Logger;
   readonly #options: ClusterOptions;
-  readonly #givenDataDir: string;
   readonly #resolved: ResolvedOptions;
   readonly #auth: HostAuth;
   readonly #directory: DataDirectory;
@@ -192,7 +193,12 @@ export class Cluster implements TestCluster {
     this.logger = logger;
     this.#log = log;
     this.tls = tls?.credentials;
-    this.#givenDataDir = options.dataDir ?? directory.path;
+    const dataDir = options.dataDir ?? directory.path;
+    // Unlike a getter of the class, an own property is copied by `{ ...cluster }`.
+    Object.defineProperty(this, 'dataDir', {
+      enumerable: true,
+      get: () => currentPath(resolved.baseDirectory, dataDir),
+    });
     this.members = membership.members;
     const { electionTimeoutMs, durable } = resolved.settings;
     this.#controls = new ClusterControls({
@@ -306,11 +312,6 @@ export class Cluster implements TestCluster {
    */
   get internals(): ClusterInternals {
     return this.#internals;
-  }
-
-  /** The directory of the cluster's data. A relative path becomes absolute if the working directory changes. */
-  get dataDir(): string {
-    return currentPath(this.#resolved.baseDirectory, this.#givenDataDir);
   }
 
   /** The client URLs, one for each member, in the order of the members. */
