@@ -243,6 +243,13 @@ test('code in the thread of a test uses no timer or clock that the test can fake
   assert.deepEqual(found, [], 'use src/runtime/real-clock.ts');
 });
 
+test("no request to kvorum's own servers uses fetch, which may go through a proxy", () => {
+  const found = files
+    .filter(({ path }) => /^src\/(?!console\/|kubernetes\/binaries\/download)/.test(path))
+    .flatMap(({ path, lines }) => lines.filter(line => /\bfetch\(/.test(line)).map(line => `${path}: ${line}`));
+  assert.deepEqual(found, [], 'use src/cli/connect/http.ts');
+});
+
 test('only the platform module asks which operating system it runs on', () => {
   const asks = /process\.platform|\b(platform|type)\b.* from 'node:os'|['"](win32|darwin)['"]/;
   const found = files

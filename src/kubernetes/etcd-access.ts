@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { explainFileError, invalidOption } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
 import { connectInternally } from '../client/connect.js';
+import { bypassProxy } from '../client/grpc/proxy.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { optionOrFlag } from '../host/config/option-names.js';
@@ -62,7 +63,9 @@ async function checkPermission(flags: Flags): Promise<void> {
     }
   };
   const tls = { ca: read('etcd-cafile'), cert: read('etcd-certfile'), key: read('etcd-keyfile') };
-  const client = connectInternally({ endpoints: String(flags['etcd-servers']).split(','), tls });
+  const endpoints = String(flags['etcd-servers']).split(',');
+  for (const url of endpoints) bypassProxy(url);
+  const client = connectInternally({ endpoints, tls });
   try {
     // Neither branch changes anything, but both are authorized.
     await client.txn({ compare: [], success: [{ get: REGISTRY }], failure: [{ delete: { prefix: REGISTRY } }] });

@@ -26,7 +26,7 @@ const ERROR_LINE = /^(?:Error: |panic: |[EF]\d{4} [^\]]*\] )(.*)/;
 export function runProgram(workspace: Workspace, path: string, flags: Flags): Program {
   const args = Object.entries(flags).flatMap(([name, value]) => [value ?? []].flat().map(each => `--${name}=${each}`));
   const logFile = join(workspace.directory, `${parse(path).name}.log`);
-  const env = { GOGC: GO_GC_PERCENT, ...process.env };
+  const env = { GOGC: GO_GC_PERCENT, ...process.env, ...exemptEtcdFromProxy(flags) };
   // The program has nothing to save, and after SIGTERM it would wait for open watches.
   const subprocess = workspace.run([path, ...args], { env, logFile, stopSignal: 'SIGKILL' });
   const name = platform.executableSuffix === '' ? basename(path) : parse(path).name;
@@ -35,6 +35,13 @@ export function runProgram(workspace: Workspace, path: string, flags: Flags): Pr
     return new StartError('KVORUM_KUBERNETES_EXITED', `${name} ${description}${reason}`);
   });
   return { logFile, exited, kill: () => subprocess.stop() };
+}
+
+/** Go uses a proxy for every address but loopback, and so for a cluster that listens on 0.0.0.0. */
+function exemptEtcdFromProxy({ 'etcd-servers': servers }: Flags): NodeJS.ProcessEnv {
+  const addresses = String(servers).match(/(?<=https?:\/\/)[^,/]+/g);
+  if (addresses === null) return {};
+  return { NO_PROXY: [process.env.NO_PROXY || process.env.no_proxy || [], addresses].flat().join(',') };
 }
 
 /** Returns the last error in the log, or else its last line, as the end of a message. */

@@ -1,4 +1,4 @@
-/** Writes and reads server-sent events. The console and `kvorum trace` read them with `fetch`, which can send a token. */
+/** Writes and reads server-sent events. The console does not use `EventSource`, which cannot send a token. */
 import { escapeJson } from '../base/escape.js';
 import type { StreamEvent } from './responses.js';
 

@@ -1,8 +1,14 @@
 /** Requests to the lab of a running cluster. */
+
+import type { IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { ReadableStream } from 'node:stream/web';
+import { urlToHttpOptions } from 'node:url';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { reportWait } from '../terminal/waiting.js';
 import { type Credentials, LOGIN_REMEDY } from './credentials.js';
+import { httpRequest } from './http.js';
 
 export interface LabAddress {
   readonly url: string;
@@ -10,6 +16,15 @@ export interface LabAddress {
   /** The result of a login, for the permissions of an etcd user. */
   readonly etcdToken?: string;
 }
+
+interface LabRequest {
+  readonly method?: 'POST';
+  readonly body?: string;
+  readonly signal?: AbortSignal;
+}
+
+/** An action such as an incident may take minutes, and an idle trace sends a comment more often than this. */
+const IDLE_TIMEOUT_MS = 300_000;
 
 /** Extracts the origin and token from either form of the lab URL. Throws StartError if it is invalid. */
 export function parseLabUrl(text: string): LabAddress {
@@ -20,14 +35,14 @@ export function parseLabUrl(text: string): LabAddress {
 }
 
 /** Sends a request and returns its JSON response. Rejects with StartError if the lab is unreachable or returns an error. */
-export async function requestLab(lab: LabAddress, path: string, request: RequestInit): Promise<unknown> {
+export async function requestLab(lab: LabAddress, path: string, request: LabRequest): Promise<unknown> {
   return await readJson(lab, await send(lab, `/lab/${path}`, request));
 }
 
 /** Opens a stream of server-sent events. Rejects like {@link requestLab}. */
 export async function streamLab(lab: LabAddress, path: string): Promise<ReadableStream<Uint8Array>> {
   const response = await send(lab, `/lab/${path}`, {});
-  if (response.headers.get('content-type') === 'text/event-stream' && response.body !== null) return response.body;
+  if (response.headers['content-type'] === 'text/event-stream') return ReadableStream.from(response);
   await readJson(lab, response);
   throw notALab(lab);
 }
@@ -49,20 +64,25 @@ export function formatQuery(params: object): string {
   return String(new URLSearchParams(entries));
 }
 
-function send({ url, token, etcdToken }: LabAddress, path: string, request: RequestInit): Promise<Response> {
+function send(
+  { url, token, etcdToken }: LabAddress,
+  path: string,
+  { body, ...request }: LabRequest,
+): Promise<IncomingMessage> {
   const login = etcdToken === undefined ? {} : { 'etcd-token': etcdToken };
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json', ...login };
   const subject = `the lab at ${url} to respond to ${path.split('?')[0]}`;
-  return reportWait(subject, fetch(url + path, { ...request, headers })).catch((error: Error) => {
+  const options = { ...urlToHttpOptions(new URL(url + path)), ...request, headers, timeout: IDLE_TIMEOUT_MS };
+  return reportWait(subject, httpRequest(options, false, body)).catch((error: NodeJS.ErrnoException) => {
     throw new StartError(
       'KVORUM_COMMAND_FAILED',
-      `cannot connect to the lab at ${url}: ${(error.cause as Error | undefined)?.message ?? error.message}`,
+      `cannot connect to the lab at ${url}: ${error.message || error.code}`,
     );
   });
 }
 
-async function readJson(lab: LabAddress, response: Response): Promise<unknown> {
-  const result = (await response.json().catch(() => {
+async function readJson(lab: LabAddress, response: IncomingMessage): Promise<unknown> {
+  const result = (await json(response).catch(() => {
     throw notALab(lab);
   })) as { readonly error?: string | { readonly code: string; readonly message: string } };
   // A rule has an `error` too, and so has a response of etcd's gateway. Both are strings.

@@ -8,6 +8,7 @@
  */
 import { resolve } from 'node:path';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import { bypassProxy } from '../../client/grpc/proxy.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import { hasRemoteMembers } from '../../host/data/description.js';
 import { readDescriptionFile } from '../../host/data/description-file.js';
@@ -83,6 +84,8 @@ export async function findRunningCluster(dataDir = defaultDataDir()): Promise<Ru
   const record = await findRecord(dataDir);
   if (record === undefined || record.members.length === 0) return undefined;
   const { pid, clusterId, members, labUrl, tls, crlFiles } = record;
+  // A member may listen on another address of this machine than a loopback address.
+  for (const url of members.flatMap(({ clientUrls }) => clientUrls)) bypassProxy(url);
   return { dataDir: resolve(dataDir), pid, clusterId, members, labUrl, tls, crlFiles };
 }
 

@@ -1,7 +1,7 @@
 /** HTTP requests to a member's metrics and to the health checks of Prometheus and Grafana. */
 import type { TlsOptions } from '../../client/connect.js';
 import type { ListenAddress } from '../../host/config/listen-address.js';
-import { httpGet } from '../connect/http-get.js';
+import { httpGet } from '../connect/http.js';
 
 interface GetOptions {
   readonly signal: AbortSignal;

@@ -87,8 +87,7 @@ async function* followLab(
       yield batch;
     }
   } catch (error) {
-    // fetch reports a closed connection as TypeError.
-    if (!(error instanceof TypeError)) throw error;
+    if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') throw error;
   }
   throw failed(ENDED);
 }

@@ -20,11 +20,17 @@ interface HttpProxy extends HostAndPort {
 }
 
 let hasWarned = false;
+const directAuthorities = new Set<string>();
+
+/** Exempts `http(s)://host:port` from proxies in this process, because kvorum itself serves it on this machine. */
+export function bypassProxy(url: string): void {
+  directAuthorities.add(url.replace(/^https?:\/\//, ''));
+}
 
 /** Returns the proxy for an address, or undefined for a direct connection. As in Go, loopback is always direct. */
 export function findProxy({ target, authority, isLoopback }: Address, env: NodeJS.ProcessEnv): HttpProxy | undefined {
   const variable = PROXY_VARIABLES.find(name => env[name]);
-  if (variable === undefined || isLoopback || 'path' in target) return undefined;
+  if (variable === undefined || isLoopback || 'path' in target || directAuthorities.has(authority)) return undefined;
   const exclusions = env.no_grpc_proxy || env.NO_PROXY || env.no_proxy || '';
   if (exclusions.split(',').some(entry => isExcluded(target.host, authority, entry.trim().toLowerCase())))
     return undefined;
