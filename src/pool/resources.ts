@@ -1,7 +1,7 @@
 /** The memory and the file descriptors that bound a pool. */
 import { readdirSync } from 'node:fs';
-import { freemem, totalmem } from 'node:os';
 import { openFilesMax } from '../host/config/connection-limits.js';
+import { readMemory } from '../runtime/machine.js';
 import { platform } from '../runtime/platform.js';
 
 /** About twice what a cluster of three members needs for a small test. */
@@ -9,7 +9,8 @@ const CLUSTER_BYTES = 128 << 20;
 const CLUSTER_FILES = 100;
 /** The rest is for the tests and for other programs. */
 const POOL_SHARE = 0.75;
-const FREE_BYTES_MIN = 512 << 20;
+/** At most this much of that rest must still be available, because the other programs may already use it. */
+const RESERVE_BYTES_MAX = 256 << 20;
 
 /** Returns whether another cluster fits, besides those that are `starting`. */
 export function fitsAnotherCluster(starting: number): boolean {
@@ -17,10 +18,9 @@ export function fitsAnotherCluster(starting: number): boolean {
 }
 
 function hasMemory(bytes: number): boolean {
-  // A container's limit. Without one, the value is 0 or larger than the machine's memory.
-  const limitBytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
+  const { limitBytes, availableBytes } = readMemory();
   if (process.memoryUsage.rss() + bytes > limitBytes * POOL_SHARE) return false;
-  return !platform.reportsAvailableMemory || freemem() - bytes >= FREE_BYTES_MIN;
+  return availableBytes - bytes >= Math.min(RESERVE_BYTES_MAX, limitBytes * (1 - POOL_SHARE));
 }
 
 function hasFiles(count: number): boolean {

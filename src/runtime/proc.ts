@@ -17,7 +17,7 @@ interface ProcessStat {
 
 /** Returns the text of /proc/PID/NAME. */
 export function readProcFile(pid: Process, name: string): string | undefined {
-  return readText(`/proc/${pid}/${name}`);
+  return readKernelFile(`/proc/${pid}/${name}`);
 }
 
 /** Parses /proc/PID/stat. */
@@ -37,7 +37,7 @@ export function readProcessStat(pid: Process): ProcessStat | undefined {
 
 /** Returns the clock ticks in which the host of this virtual machine ran other work although a CPU was needed here. */
 export function readStolenTicks(): number | undefined {
-  const stolen = /^cpu +(?:\d+ ){7}(\d+)/.exec(readText('/proc/stat') ?? '')?.[1];
+  const stolen = /^cpu +(?:\d+ ){7}(\d+)/.exec(readKernelFile('/proc/stat') ?? '')?.[1];
   return stolen === undefined ? undefined : Number(stolen);
 }
 
@@ -54,7 +54,8 @@ export function readSoftLimit(name: 'Max open files' | 'Max address space'): num
   return soft === 'unlimited' ? Number.POSITIVE_INFINITY : Number(soft);
 }
 
-function readText(path: string): string | undefined {
+/** Returns the text of a file that the kernel provides. */
+export function readKernelFile(path: string): string | undefined {
   try {
     return readFileSync(path, 'latin1');
   } catch {

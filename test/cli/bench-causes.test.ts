@@ -41,6 +41,8 @@ for (const [resources, kinds] of [
   [{ ownLoad: 0.3, otherLoad: 0.25 }, 'other-programs'],
   [{ ownLoad: 0.82, otherLoad: 0.1 }, 'other-programs'],
   [{ ownLoad: 0.95, mainThread: 0.95 }, 'cpus'],
+  [{ cpuQuota: 0.5, throttled: 0.9, mainThread: 0.95, longestSyncMs: 256 }, 'cpus'],
+  [{ cpuQuota: 4, throttled: 0.04, longestSyncMs: 256 }, 'fsync'],
   [{ mainThread: 0.9 }, 'thread'],
   [{ memberThread: 0.9 }, 'thread'],
   [{ ownLoad: 0.4, otherLoad: 0.6, memberThread: 0.95 }, 'other-programs'],
@@ -91,6 +93,12 @@ function measureResources(before: Partial<Usage>, after: Partial<Usage>) {
   const known = Object.entries(resources).filter(([, value]) => value !== undefined);
   return Object.fromEntries(known.map(([name, value]) => [name, Number(value.toFixed(2))]));
 }
+
+test('the throttling of a phase leaves out the periods before the phase', () => {
+  const before = { quota: { cpus: 0.5, periods: 900, throttledPeriods: 10 } };
+  const after = { quota: { cpus: 0.5, periods: 1_000, throttledPeriods: 90 } };
+  assert.deepEqual(measureResources(before, after), { cpuQuota: 0.5, throttled: 0.8 });
+});
 
 test('the resources of a phase are those of the worst member, without what happened before the phase', () => {
   const before = [createMetrics(500, 7, 3), createMetrics(0, 0, 0)];

@@ -58,6 +58,7 @@ function render(
     endpoints: [],
     isStartedForRun: true,
     hasTls: false,
+    isInMemory: false,
     members: 3,
     history: [],
     commands: [['server', '<a>']] as const,

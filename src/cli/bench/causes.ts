@@ -2,7 +2,7 @@
 import { BUSY_CPU_FRACTION } from './busy.js';
 import type { Outcome } from './measure.js';
 import { countErrors, type Goal, isGeneratorLimited, SATURATED_UTILIZATION } from './method.js';
-import { count, milliseconds } from './numbers.js';
+import { count, formatCpus, milliseconds } from './numbers.js';
 import { countNeededRequests } from './warm-up.js';
 
 export interface Cause {
@@ -21,6 +21,8 @@ interface Miss {
 
 /** A smaller share of the CPUs slows a run down only if they have no idle time. */
 const NOTICEABLE_CPU_FRACTION = 0.1;
+/** Pauses in this share of the periods delay enough writes to decide the p99. */
+const THROTTLED_FRACTION = 0.05;
 /** A write may wait for this many fsyncs in a row: one in progress and its own, on the leader and on a follower. */
 const FSYNCS_PER_WRITE = 4;
 
@@ -32,9 +34,15 @@ const UNKNOWN: Cause = {
 
 /** Returns every cause for which there is evidence, or else that the cause is unknown. */
 export function findCauses(miss: Miss): Cause[] {
-  const finders = [findQuota, findErrors, findOtherPrograms, findSaturation, findSlowFsync, findUnfinishedWarmUp];
+  const limits = isThrottled(miss.offered) ? [describeCpuQuota] : [findSaturation, findSlowFsync];
+  const finders = [findQuota, findErrors, findOtherPrograms, ...limits, findUnfinishedWarmUp];
   const causes = finders.flatMap(find => find(miss) ?? []);
   return causes.length > 0 ? causes : [UNKNOWN];
+}
+
+/** Returns whether a CPU quota has paused the measurement. Its pauses then count as the time of threads and fsyncs. */
+export function isThrottled({ resources }: Outcome): boolean {
+  return (resources?.throttled ?? 0) >= THROTTLED_FRACTION;
 }
 
 function findQuota({ offered }: Miss): Cause | undefined {
@@ -63,6 +71,15 @@ function findOtherPrograms({ offered }: Miss): Cause | undefined {
     kind: 'other-programs',
     evidence: `other programs or virtual machines used ${percent(otherLoad)} of the CPUs`,
     nextStep: 'repeat the run on an idle machine',
+  };
+}
+
+function describeCpuQuota({ offered }: Miss): Cause {
+  const { cpuQuota = 0, throttled = 0 } = offered.resources ?? {};
+  return {
+    kind: 'cpus',
+    evidence: `the CPU quota of ${formatCpus(cpuQuota)} throttled the run in ${percent(throttled)} of its periods`,
+    nextStep: 'raise the CPU limit of the container or cgroup, or lower --rate',
   };
 }
 

@@ -17,6 +17,7 @@ import { ERASE_LINE, type Printer } from '../terminal/printer.js';
 import { createPaint } from '../terminal/style.js';
 import { sampleOtherLoad } from './busy.js';
 import { runGroups } from './compare/run.js';
+import { moveTemporaryDirectoryToDisk } from './disk-directory.js';
 import { benchHelp, benchOptions, startsAllSides, type Values } from './flags.js';
 import { LiveView } from './live.js';
 import { type BenchProgram, createProgram } from './programs.js';
@@ -49,7 +50,9 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
 
 async function run(program: BenchProgram, values: Values, print: Printer): Promise<Report> {
   const sides = await findSides(values, process.env, program.mode === 'operation' ? program.plan : undefined);
-  const notes: string[] = [];
+  const needsDisk = program.mode === 'goal' && sides.some(side => typeof side === 'string');
+  const moved = needsDisk ? moveTemporaryDirectoryToDisk() : undefined;
+  const notes = moved === undefined ? [] : [moved];
   if (program.mode === 'goal') print.error(announce(sides[0] as Side));
   const options = {
     hasTls: values.tls === true,

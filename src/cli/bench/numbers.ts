@@ -15,3 +15,8 @@ export function median(values: readonly number[]): number {
   const sorted = values.toSorted((left, right) => left - right);
   return ((sorted[(values.length - 1) >> 1] ?? Number.NaN) + (sorted[values.length >> 1] ?? Number.NaN)) / 2;
 }
+
+/** Formats a CPU quota, such as `0.5 CPUs`. */
+export function formatCpus(cpus: number): string {
+  return `${Number(cpus.toFixed(3))} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
+}

@@ -1,6 +1,7 @@
 /** Measures how a phase has used the CPUs, the cluster's threads and its disk, from the system and the members' metrics. */
-import { availableParallelism } from 'node:os';
+
 import { cpuMicros, elapsed } from '../../load/processes.js';
+import { type CpuQuota, countUsableCpus, readCpuQuota } from '../../runtime/machine.js';
 import type { Metrics } from '../connect/server-metrics.js';
 import { type CpuTimes, calculateOtherLoad, calculateOwnMs, readCpuTimes } from './busy.js';
 import type { Target } from './target.js';
@@ -19,12 +20,17 @@ export interface Resources {
   readonly mainThread?: number | undefined;
   /** The same for the thread of a member, without its fsyncs and commits. */
   readonly memberThread?: number | undefined;
+  /** The CPU quota of the run's container, as a number of CPUs. */
+  readonly cpuQuota?: number | undefined;
+  /** The fraction of the scheduler's periods in which that quota has paused the container. */
+  readonly throttled?: number | undefined;
 }
 
 /** The cumulative counters at one time. */
 export interface Usage {
   readonly atMs: number;
   readonly cpus: number;
+  readonly quota?: CpuQuota | undefined;
   /** Undefined if the cluster's processes are unknown, because their CPU time would count as that of other programs. */
   readonly cpuTimes: CpuTimes | undefined;
   readonly members: readonly Metrics[];
@@ -41,7 +47,8 @@ export async function readUsage(target: Target): Promise<Usage> {
   const reported = members.slice(0, pids.length).reduce((sum, each) => sum + (readCpuMicros(each) ?? Number.NaN), 0);
   const clusterMicros = cpuMicros(pids) ?? reported;
   const cpuTimes = target.pids.length > 0 && !Number.isNaN(clusterMicros) ? readCpuTimes(clusterMicros) : undefined;
-  return { atMs: performance.now(), cpus: availableParallelism(), cpuTimes, members };
+  const quota = readCpuQuota();
+  return { atMs: performance.now(), cpus: countUsableCpus(quota), quota, cpuTimes, members };
 }
 
 /** Returns the CPU time of the process that has served the metrics. */
@@ -71,7 +78,13 @@ export function toResources(before: Usage, after: Usage): Resources {
     memberThread: findHighest(
       of => (of(`${BUSY}{thread="member"}`) - of(`${FSYNC}_sum`) - of(`${COMMIT}_sum`)) / seconds,
     ),
+    cpuQuota: after.quota?.cpus,
+    throttled: before.quota && after.quota && calculateThrottling(before.quota, after.quota),
   };
+}
+
+function calculateThrottling(before: CpuQuota, after: CpuQuota): number {
+  return (after.throttledPeriods - before.throttledPeriods) / Math.max(1, after.periods - before.periods);
 }
 
 /** Returns the increase of each counter. A counter that has fallen belongs to a restarted member, and is left out. */

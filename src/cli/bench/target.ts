@@ -12,9 +12,10 @@ import { Login } from '../../client/remote/login.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type Route, type TokenSource } from '../../load/route.js';
+import { isInMemory } from '../../runtime/machine.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { connectInternally, connectTo, type Server } from '../connect/server.js';
-import { assessFsync, type Fsync, type Metrics, readMetrics } from '../connect/server-metrics.js';
+import { assessFsync, type Fsync, hasDataInMemory, type Metrics, readMetrics } from '../connect/server-metrics.js';
 import { reclaimSpace } from '../reclaim/reclaim.js';
 import { collectStatus } from '../status/collect.js';
 import { escapeLine } from '../terminal/escape.js';
@@ -52,6 +53,8 @@ export interface ClusterInfo {
   readonly history: readonly MemberHistory[];
   /** The command line of each process that was started for the run. */
   readonly commands: readonly Command[];
+  /** Whether the data are on a file system such as tmpfs. Undefined if the cluster has not reported it. */
+  readonly isInMemory: boolean | undefined;
 }
 
 interface Probe extends MonitoredMember {
@@ -168,15 +171,18 @@ export class Target {
   /** Stops polling the members, and describes the cluster. */
   async describe(): Promise<ClusterInfo> {
     this.#monitoring.abort();
+    const metrics = await this.#readMetrics();
+    const inMemory = 'server' in this.#side ? hasDataInMemory(metrics) : isInMemory(this.#side.workspace.directory);
     return {
       name: this.name,
       endpoints: this.endpoints,
       isStartedForRun: !('server' in this.#side),
       hasTls: createRoute(this.endpoints[0] as string, this.#server.tls).tls !== undefined,
       members: this.#members,
-      fsync: assessFsync(await this.#readMetrics()),
+      fsync: assessFsync(metrics, inMemory),
       history: this.history,
       commands: 'server' in this.#side ? [] : this.#side.commands,
+      isInMemory: inMemory,
     };
   }
 

@@ -98,6 +98,11 @@ export function endpointFamilies(source: MetricsSource): Family[] {
       (sink, { durable }) => sink.series([], durable ? 1 : 0),
     ),
     gauge(
+      'kvorum_member_data_in_memory',
+      "Whether or not the member's files are on tmpfs or ramfs, where an fsync makes nothing durable.",
+      (sink, { hasDataInMemory }) => sink.series([], hasDataInMemory ? 1 : 0),
+    ),
+    gauge(
       'kvorum_member_up',
       "Whether or not the member's thread is running. 1 is running, 0 is not.",
       (sink, { running }) => sink.series([], running ? 1 : 0),

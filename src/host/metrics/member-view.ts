@@ -1,6 +1,8 @@
 /**
  * The view of a member for metrics: its identity, its thread's cells and its rings.
  */
+
+import { isInMemory } from '../../runtime/machine.js';
 import { sharedClockMs } from '../../transport/clock.js';
 import { Cell, type MemberSettings, quotaBytesDefault, type StatusCells } from '../../transport/control.js';
 import { type MetricCells, Scalar } from '../../transport/metric-cells.js';
@@ -19,6 +21,7 @@ export class MemberView implements MetricMember {
   readonly durable: boolean;
   readonly enabledGates: readonly string[];
   readonly #handle: MemberHandle;
+  #hasDataInMemory: boolean | undefined;
 
   constructor(handle: MemberHandle) {
     const { clusterId, identity, settings } = handle.bootConfig;
@@ -58,6 +61,12 @@ export class MemberView implements MetricMember {
   get diskFull(): boolean {
     // The member notices an injected fault only at its next write.
     return this.#handle.diskFaults.isFull || this.metrics.get(Scalar.isOutOfSpace) === 1;
+  }
+
+  get hasDataInMemory(): boolean {
+    // The member's folder may not exist yet.
+    this.#hasDataInMemory ??= isInMemory(this.#handle.bootConfig.directory);
+    return this.#hasDataInMemory === true;
   }
 
   get starts(): number {

@@ -25,6 +25,7 @@ export interface MetricMember {
   readonly quotaBytes: number;
   /** Whether the member syncs its writes to disk. */
   readonly durable: boolean;
+  readonly hasDataInMemory: boolean;
   /** etcd's feature gates that are enabled here. */
   readonly enabledGates: readonly string[];
   readonly metrics: MetricCells;

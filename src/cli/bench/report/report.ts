@@ -1,6 +1,7 @@
 /** The JSON report, from which every other output is derived. Fields of released versions keep their names and order. */
 import { arch, availableParallelism, cpus, loadavg, totalmem } from 'node:os';
 import { KVORUM_VERSION } from '../../../base/version.js';
+import { readCpuQuota, readMemory } from '../../../runtime/machine.js';
 import { platform } from '../../../runtime/platform.js';
 import { type Cause, findCauses } from '../causes.js';
 import type { GroupResult } from '../compare/run.js';
@@ -19,6 +20,9 @@ interface Machine {
   readonly load: readonly [number, number];
   /** The fraction of all CPUs that other processes used: before the run, and then in its pauses. */
   readonly otherLoad: readonly number[];
+  /** The limits of the run's container, if it has them. The quota is a number of CPUs. */
+  readonly cpuQuota?: number | undefined;
+  readonly memoryLimitBytes?: number | undefined;
 }
 
 export interface Verdict {
@@ -74,6 +78,7 @@ export interface MatrixReport extends CommonReport {
 export type Report = BenchReport | MatrixReport;
 
 export function describeMachine(loadBefore: number, otherLoad: readonly number[]): Machine {
+  const { limitBytes } = readMemory();
   return {
     cpus: availableParallelism(),
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
@@ -81,6 +86,8 @@ export function describeMachine(loadBefore: number, otherLoad: readonly number[]
     platform: `${platform.name} ${arch()}`,
     load: [loadBefore, loadavg()[0] as number],
     otherLoad,
+    cpuQuota: readCpuQuota()?.cpus,
+    memoryLimitBytes: limitBytes < totalmem() ? limitBytes : undefined,
   };
 }
 

@@ -6,13 +6,14 @@ import { mergeErrors } from '../../../load/recorder.js';
 import { hasLoadAverage } from '../../../runtime/platform.js';
 import { escapeLine } from '../../terminal/escape.js';
 import { describeBusyMachine } from '../busy.js';
+import { isThrottled } from '../causes.js';
 import type { GroupResult } from '../compare/run.js';
 import { MIN_PAIRS } from '../confidence.js';
 import { toThroughput } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, isGeneratorLimited } from '../method.js';
 import { listMemberEvents } from '../monitor.js';
-import { count, milliseconds } from '../numbers.js';
+import { count, formatCpus, milliseconds } from '../numbers.js';
 import type { BenchProgram } from '../programs.js';
 import type { ClusterInfo } from '../target.js';
 import { type BenchReport, listOutcomes, type Report, type Verdict } from './report.js';
@@ -121,10 +122,10 @@ export function listProblems({
 
 function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): VerdictSummary {
   const { isReached, shortfalls, offered, maximum, criteria, causes } = verdict;
-  const { fsync, name } = report.clusters[side] as ClusterInfo;
+  const cluster = report.clusters[side] as ClusterInfo;
   const rate = count(offered.rate ?? 0);
-  const writes = `${rate} ${fsync?.isOn ? 'durable ' : ''}writes/s${fsync?.isOn === false ? ' without fsync' : ''}`;
-  const subject = report.clusters.length > 1 ? ` by ${name}` : '';
+  const writes = `${rate} ${describeWrites(cluster)}`;
+  const subject = report.clusters.length > 1 ? ` by ${cluster.name}` : '';
   const percentiles = (['p50', 'p99', 'p999', 'max'] as const).map(
     statistic => `${statistic.replace('p999', 'p99.9')} ${formatLatency(offered, statistic)}`,
   );
@@ -156,6 +157,20 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
   };
 }
 
+/** Writes are durable only on evidence of both fsync and a disk. */
+function describeWrites({ fsync, isInMemory }: ClusterInfo): string {
+  if (isInMemory) return 'writes/s in memory';
+  if (fsync?.isOn === false) return 'writes/s without fsync';
+  return fsync?.isOn && isInMemory === false ? 'durable writes/s' : 'writes/s';
+}
+
+function describeStorage({ fsync, isInMemory }: ClusterInfo): string {
+  if (isInMemory) return 'data IN MEMORY';
+  if (fsync === undefined) return 'fsync unknown';
+  if (!fsync.isOn) return 'fsync OFF';
+  return `fsync on (mean ${milliseconds(fsync.meanMs)})${isInMemory === undefined ? ', file system unknown' : ''}`;
+}
+
 function listConditions(program: BenchProgram, { clusters, machine, kvorum, node }: Report): Fact[] {
   // The rows of these name their sizes and rates.
   const isVaried = program.mode === 'matrix' || (program.mode === 'compare' && program.groups[0]?.name === 'sizes');
@@ -167,16 +182,13 @@ function listConditions(program: BenchProgram, { clusters, machine, kvorum, node
   if (program.mode !== 'goal' && plan?.ratePerSecond !== undefined) {
     facts.push(['rate', `${count(plan.ratePerSecond)}/s offered; latency counts from when a request was due`]);
   }
-  for (const { name, members, isStartedForRun, hasTls, fsync, endpoints, commands } of clusters) {
+  for (const cluster of clusters) {
+    const { name, members, isStartedForRun, hasTls, endpoints, commands } = cluster;
     const parts = [
       ...(members === undefined ? [] : [plural(members, 'member')]),
       ...(isStartedForRun ? ['started for the run'] : name === 'running' ? [`at ${endpoints[0]}`] : []),
       ...(hasTls ? ['TLS'] : []),
-      fsync === undefined
-        ? 'fsync unknown'
-        : fsync.isOn
-          ? `fsync on (mean ${milliseconds(fsync.meanMs)})`
-          : 'fsync OFF',
+      describeStorage(cluster),
     ];
     facts.push(['cluster', `${name}: ${parts.join(', ')}`]);
     // The commands of the other members differ only in names and ports.
@@ -184,6 +196,11 @@ function listConditions(program: BenchProgram, { clusters, machine, kvorum, node
   }
   const memory = `${count(machine.memoryBytes / 2 ** 30)} GiB`;
   facts.push(['machine', `${plural(machine.cpus, 'CPU')} (${machine.cpuModel}), ${memory}, ${machine.platform}`]);
+  const limits = [
+    ...(machine.cpuQuota === undefined ? [] : [`CPU quota of ${formatCpus(machine.cpuQuota)}`]),
+    ...(machine.memoryLimitBytes === undefined ? [] : [`${count(machine.memoryLimitBytes / 2 ** 20)} MiB of memory`]),
+  ];
+  if (limits.length > 0) facts.push(['limits', limits.join(', ')]);
   if (hasLoadAverage(machine.platform.split(' ')[0] as string)) {
     facts.push(['load', `${machine.load[0].toFixed(1)} before the run, ${machine.load[1].toFixed(1)} after`]);
   }
@@ -232,13 +249,18 @@ export function listCaveats(report: Report): string[] {
     const names = affected.map(({ row, target }) => (report.clusters.length > 1 ? `${row} on ${target}` : row));
     if (names.length > 0) notes.push(`${text}: ${[...new Set(names)].join('; ')}.`);
   };
-  for (const { name, fsync } of report.clusters) {
-    if (fsync?.isOn !== false) continue;
+  for (const { name, fsync, isInMemory, isStartedForRun } of report.clusters) {
+    if (isInMemory) {
+      const remedy = `set ${isStartedForRun ? 'TMPDIR' : 'its --data-dir'} to a directory on a disk`;
+      notes.push(`The data of the cluster "${name}" are in memory, so its writes are not durable; ${remedy}.`);
+    }
+    if (isInMemory || fsync?.isOn !== false) continue;
     const cause = 'it runs with --ephemeral or --unsafe-no-fsync, or on a file system that does not sync';
     notes.push(`fsync is off in the cluster "${name}", so its writes are not durable: ${cause}.`);
   }
+  const wasThrottled = listOutcomes(report).some(isThrottled);
   for (const { name, fsync } of report.clusters) {
-    if (fsync?.isOn !== true || fsync.meanMs < SLOW_FSYNC_MS) continue;
+    if (fsync?.isOn !== true || fsync.meanMs < SLOW_FSYNC_MS || wasThrottled) continue;
     notes.push(
       `An fsync takes ${milliseconds(fsync.meanMs)} in the cluster "${name}", and every write waits for one, so the ` +
         'write results mostly measure the disk. That is normal on macOS, where each fsync flushes the cache of the ' +
