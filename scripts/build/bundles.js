@@ -3,7 +3,7 @@
  *
  * The format is CommonJS, so that `import`, `require` and CommonJS-only test runners share one copy of every class.
  * A dependency with a version range is loaded from node_modules. Every other package is bundled: the devDependencies,
- * and the dependencies that are pinned to one version. koffi is never imported, but required at run time.
+ * and the dependencies that are pinned to one version, except for koffi.
  */
 import { writeFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
@@ -16,6 +16,8 @@ import { isPinned, LIB, MANIFEST, ROOT, toProjectPath, WITH_SOURCE_MAPS } from '
 
 const EXTERNAL_PACKAGES = [
   ...Object.entries(MANIFEST.dependencies).flatMap(([name, range]) => (isPinned(range) ? [] : name)),
+  // It finds its addon among its own dependencies.
+  'koffi',
   ...Object.keys(MANIFEST.peerDependencies),
 ];
 
