@@ -74,6 +74,15 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   assert.equal((await client.get('key'))?.value, 'first');`,
     },
   ],
+  '0.4.0': [
+    {
+      file: 'test/cli/long-snapshot-stopped.test.ts',
+      kind: 'fixed result',
+      reason: '`snapshot save` wrote no file although all stores were intact; its exit code is still 1',
+      from: "['KVORUM_DATA_DIR_CORRUPT', false]",
+      to: "['KVORUM_SNAPSHOT_INCOMPLETE', true]",
+    },
+  ],
 };
 
 /** Edits the tests in the unpacked release `root`, and returns the adjustments. */
