@@ -2,7 +2,6 @@
 
 import type { IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { ReadableStream } from 'node:stream/web';
 import { urlToHttpOptions } from 'node:url';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
@@ -23,7 +22,7 @@ interface LabRequest {
   readonly signal?: AbortSignal;
 }
 
-/** An action such as an incident may take minutes, and an idle trace sends a comment more often than this. */
+/** An action such as an incident may take minutes. */
 const IDLE_TIMEOUT_MS = 300_000;
 
 /** Extracts the origin and token from either form of the lab URL. Throws StartError if it is invalid. */
@@ -42,7 +41,7 @@ export async function requestLab(lab: LabAddress, path: string, request: LabRequ
 /** Opens a stream of server-sent events. Rejects like {@link requestLab}. */
 export async function streamLab(lab: LabAddress, path: string): Promise<ReadableStream<Uint8Array>> {
   const response = await send(lab, `/lab/${path}`, {});
-  if (response.headers['content-type'] === 'text/event-stream') return ReadableStream.from(response);
+  if (response.headers['content-type'] === 'text/event-stream') return toWebStream(response);
   await readJson(lab, response);
   throw notALab(lab);
 }
@@ -78,6 +77,21 @@ function send(
       'KVORUM_COMMAND_FAILED',
       `cannot connect to the lab at ${url}: ${error.message || error.code}`,
     );
+  });
+}
+
+/** Not every runtime has `ReadableStream.from`. */
+function toWebStream(response: IncomingMessage): ReadableStream<Uint8Array> {
+  // A slow reader, such as a pager, also leaves the connection idle.
+  response.setTimeout(0);
+  const chunks = response[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: () => void response.destroy(),
   });
 }
 
