@@ -46,8 +46,8 @@ async function createCluster(t: TestContext, isKilled: boolean): Promise<string>
   for (const [run, options] of [{ snapshotCount: 5, snapshotCatchUpEntries: 1 }, {}].entries()) {
     const cluster = await startTestCluster(t, { ...ONE_THREAD, ...options, dataDir });
     for (const key of KEYS.slice(10 * run, 10 * run + 10)) await cluster.client().put(key, key);
-    if (run === 0) for (const member of cluster.members) await cluster.client({ member }).defragment();
     for (const member of cluster.members) await cluster.client({ member }).get('applied');
+    if (run === 0) for (const member of cluster.members) await cluster.client({ member }).defragment();
     if (run === 1 && isKilled) await Promise.all(cluster.members.map(member => member.kill()));
     await cluster.close();
   }

@@ -4,7 +4,7 @@ import fs, { copyFileSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { saveStopped } from '../../cli/snapshot-stopped-support.js';
-import { followersOf, leaderOf, startTestCluster } from '../../support/cluster.js';
+import { followersOf, leaderOf, startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
 import { eventually } from '../../support/wait.js';
@@ -54,11 +54,16 @@ describe('a lost file of a running member', { ...needsPosix('deletes open files'
     await lagging.stop();
     for (let put = 0; put < 30; put += 1) await cluster.client().put('key', 'value');
     await cluster.client({ member: leaderOf(cluster) }).defragment();
+    await cluster.client({ member: defragmented }).get('key');
     await cluster.client({ member: defragmented }).defragment();
     await lagging.start();
     await cluster.client({ member: lagging }).get('key');
+    await waitUntilSettled(cluster);
     for (const member of [defragmented, lagging]) {
-      const path = join(dataDir, member.name, 'state-2', 'data.mdb');
+      // With so short a log, either follower may have needed a further snapshot.
+      const states = fs.readdirSync(join(dataDir, member.name)).filter(name => name.startsWith('state-'));
+      assert.match(states.join(), /^state-[2-9]$/);
+      const path = join(dataDir, member.name, states.join(), 'data.mdb');
       rmSync(path);
       const damage = await eventually(() => member.damage);
       assert.ok(damage.includes(path), damage);
