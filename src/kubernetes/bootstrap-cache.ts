@@ -11,6 +11,7 @@ import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync, w
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { KVORUM_VERSION } from '../base/version.js';
+import { attempt } from '../runtime/file-errors.js';
 import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
 import { renamePath } from '../runtime/rename.js';
@@ -115,13 +116,4 @@ function removeOldFiles(directory: string): void {
 
 function sha256(text: string): string {
   return createHash('sha256').update(text).digest('hex');
-}
-
-/** Returns undefined if `action` throws. */
-function attempt<Value>(action: () => Value): Value | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
-  }
 }

@@ -44,7 +44,7 @@ export function migrateDirectory(
   steps: readonly Migration[] = MIGRATIONS,
 ): string {
   while (prepareMigration(disk, directory, expected, steps)) commitMigration(disk.files, directory);
-  return findCurrent(disk.files, directory);
+  return findCurrentDirectory(disk.files, directory);
 }
 
 /**
@@ -54,7 +54,7 @@ export function migrateDirectory(
 export function prepareMigration(disk: Disk, directory: string, expected: Stamp, steps = MIGRATIONS): boolean {
   const { files } = disk;
   const unfinished = join(directory, UNFINISHED_FOLDER);
-  const current = findCurrent(files, directory);
+  const current = findCurrentDirectory(files, directory);
   const stamp = inspectStamp(files, current);
   if (stamp !== undefined) checkOwner(expected, stamp, current);
   removeLeftovers(directory, current, files);
@@ -85,7 +85,8 @@ export function commitMigration(files: Files, directory: string): void {
   removeLeftovers(directory, current, files);
 }
 
-function findCurrent(files: Files, directory: string): string {
+/** Returns the directory with the member's files, which is a subfolder after a migration. */
+export function findCurrentDirectory(files: Files, directory: string): string {
   return join(directory, currentFolder(files.list(directory)));
 }
 

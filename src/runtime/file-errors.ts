@@ -1,4 +1,4 @@
-/** Separates a path that does not exist from one that cannot be read. `existsSync` returns false for both. */
+/** Handles errors of the file system. Unlike `existsSync`, it separates a missing path from an unreadable one. */
 import { readFileSync, statSync } from 'node:fs';
 
 /** Returns whether a system error says that nothing exists at its path. */
@@ -25,5 +25,14 @@ export function readWholeFile(path: string): Buffer {
   } catch (thrown) {
     const error = thrown as NodeJS.ErrnoException;
     throw error.path === undefined ? Object.assign(error, { path, message: `${error.message} '${path}'` }) : error;
+  }
+}
+
+/** Returns undefined if `action` throws. For optional work on files, whose failure must not disturb the caller. */
+export function attempt<Result>(action: () => Result): Result | undefined {
+  try {
+    return action();
+  } catch {
+    return undefined;
   }
 }

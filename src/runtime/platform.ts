@@ -47,6 +47,8 @@ export const platform = {
   hasUnixSockets: !isWindows,
   /** The environment variable that selects the temporary directory. */
   temporaryDirectoryVariable: isWindows ? 'TEMP' : 'TMPDIR',
+  /** The temporary directory that Unix systems preserve across reboots, and so keep on a disk. */
+  diskTemporaryDirectory: '/var/tmp',
   /** The longest path of a unix socket in bytes. */
   socketPathBytesMax: isLinux ? 107 : 103,
 

@@ -6,7 +6,7 @@
  * Invariant: the result never runs as a member, because it may lack votes and acknowledged entries.
  */
 import { join } from 'node:path';
-import { currentFolder, FORMAT_VERSION, isStateFolder } from '../base/format.js';
+import { FORMAT_VERSION, isStateFolder } from '../base/format.js';
 import { openEnvironment } from '../member/log/log-open.js';
 import { joinLogSuffix, type LogPart } from '../member/log/log-suffix.js';
 import { RaftLog } from '../member/log/raft-log.js';
@@ -15,6 +15,7 @@ import { readLogRecord } from '../member/log/wal-record.js';
 import { WAL_NAMES } from '../member/log/write-ahead-log.js';
 import { bootstrapLog } from '../member/membership/bootstrap.js';
 import { Members } from '../member/membership/members.js';
+import { findCurrentDirectory } from '../member/migration.js';
 import { type Entry, NO_MEMBER, type SnapshotMetadata } from '../member/raft/types.js';
 import { writeFileDurably } from '../member/store/files.js';
 import { lmdbDiskUnsynced as disk } from '../member/store/lmdb-disk.js';
@@ -38,7 +39,7 @@ const NOTHING_APPLIED = { index: 0, term: 0 };
 /** Returns the stamp of a copy, if any of its files has one. Rewrites a missing or damaged file `stamp`. */
 export function restoreStamp({ directory: root }: { readonly directory: string }): TaskOutcome<FoundStamp | undefined> {
   try {
-    const directory = join(root, currentFolder(files.list(root)));
+    const directory = findCurrentDirectory(files, root);
     const found = unlessDamaged(() => inspectStamp(files, directory));
     if (found !== undefined) return { value: found };
     const stamp =
@@ -60,7 +61,7 @@ export function restoreStamp({ directory: root }: { readonly directory: string }
  */
 export function salvageMember({ member, initialMembers, target }: SalvageTask): TaskOutcome<bigint | undefined> {
   try {
-    const directory = join(member.directory, currentFolder(files.list(member.directory)));
+    const directory = findCurrentDirectory(files, member.directory);
     const found = unlessDamaged(() => inspectStamp(files, directory));
     if (found?.clusterId !== member.clusterId || found.formatVersion > FORMAT_VERSION) return { value: undefined };
     const [state] = listStates(directory)
@@ -92,8 +93,9 @@ function readStateStamp(directory: string): Stamp | undefined {
 
 /** Reads every record. Returns undefined for an unfinished defragmentation or transfer, which has no stamp yet. */
 function verifyState(directory: string, stamp: Stamp): IntactState | undefined {
-  if (readStateStamp(directory) === undefined) return undefined;
-  return closing(StateStore.open({ ...EXISTING_STATE, disk, directory, stamp }), store => {
+  return closing(disk.open({ ...EXISTING_STATE, directory }), environment => {
+    if (environment.get(STAMP_KEY) === undefined) return undefined;
+    const store = StateStore.open({ ...EXISTING_STATE, disk, directory, stamp, environment });
     store.scanRecords({ main: 0, sub: 0 }, () => true);
     const members = new Members(store, 0).list();
     const voters = members.flatMap(({ id, isLearner }) => (isLearner ? [] : id));

@@ -1,8 +1,8 @@
 /** Opens the files of a member that is not running. */
-import { join } from 'node:path';
-import { currentFolder } from '../base/format.js';
+
 import { MEMBER_DEFAULTS } from '../host/config/defaults.js';
 import { RaftLog } from '../member/log/raft-log.js';
+import { findCurrentDirectory } from '../member/migration.js';
 import { type OpenMember, openMember } from '../member/open.js';
 import { lmdbDisk } from '../member/store/lmdb-disk.js';
 import { checkOwner, FORMAT_VERSION, inspectStamp } from '../member/store/stamp.js';
@@ -32,7 +32,7 @@ export async function withLog<Result>(
   { clusterId, id, directory: root }: StoredMember,
   use: (log: RaftLog) => Result | Promise<Result>,
 ): Promise<Result | undefined> {
-  const directory = join(root, currentFolder(lmdbDisk.files.list(root)));
+  const directory = findCurrentDirectory(lmdbDisk.files, root);
   const stamp = inspectStamp(lmdbDisk.files, directory);
   // Without a stamp, the open would create a log.
   if (stamp === undefined) return undefined;

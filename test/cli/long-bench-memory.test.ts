@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import type { Report } from '../../src/cli/bench/report/report.js';
+import { platform } from '../../src/runtime/platform.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -23,7 +24,8 @@ async function bench(t: TestContext, args: readonly string[]) {
 describe('bench with a temporary directory in memory', needsLinux('uses a tmpfs'), () => {
   test('the default run uses a disk, says which, and removes its files there', async t => {
     const { stdout, cluster } = await bench(t, SHORT_GOAL);
-    const dataDir = cluster.commands[0]?.find(word => word.startsWith('/var/tmp/kvorum-bench')) ?? assert.fail(stdout);
+    const prefix = join(platform.diskTemporaryDirectory, 'kvorum-bench');
+    const dataDir = cluster.commands[0]?.find(word => word.startsWith(prefix)) ?? assert.fail(stdout);
     assert.deepEqual([cluster.isInMemory, existsSync(dataDir)], [false, false]);
     assert.match(stdout, /\/var\/tmp/);
   });

@@ -13,7 +13,9 @@ import { escapeLine } from '../terminal/escape.js';
 export function moveTemporaryDirectoryToDisk(): string | undefined {
   const previous = tmpdir();
   if (!isInMemory(previous)) return undefined;
-  const directory = ['/var/tmp', findWorkingDirectory(), process.env.HOME].find(path => path && isWritableDisk(path));
+  const directory = [platform.diskTemporaryDirectory, findWorkingDirectory(), process.env.HOME].find(
+    path => path && isWritableDisk(path),
+  );
   if (directory === undefined) return undefined;
   process.env[platform.temporaryDirectoryVariable] = directory;
   return escapeLine(`The run kept its data in ${directory}, because the temporary directory ${previous} is in memory.`);

@@ -7,11 +7,12 @@
 import { closeSync, lstatSync, lutimesSync, openSync, readdirSync, realpathSync, type Stats } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, sep } from 'node:path';
+import { attempt } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { lockFile } from './file-lock.js';
 
-/** Much shorter than the maximum age, because timers stand still while the machine is suspended. */
+/** Much shorter than the maximum age, because timers do not run while the machine is suspended. */
 export const REFRESH_INTERVAL_MS = 10_000;
 const AGE_MS_MAX = 10 * 60_000;
 /** The names that the host creates in a data directory (directory.ts). */
@@ -37,6 +38,7 @@ export function refreshFileTimes(dataDir: string, memberFolders: readonly string
   });
 }
 
+/** Ignores errors: a member may have just removed a file, or another user may own it. */
 function refreshTree(path: string): void {
   attempt(() => {
     if (refresh(path).isDirectory()) for (const name of readdirSync(path)) refreshTree(join(path, name));
@@ -53,14 +55,7 @@ function refresh(path: string): Stats {
 
 function isInTemporaryDirectory(path: string): boolean {
   const real = realpathSync.native(path) + sep;
-  return [tmpdir(), '/tmp', '/var/tmp'].some(root => attempt(() => real.startsWith(realpathSync.native(root) + sep)));
-}
-
-/** A member may have just removed a file, or another user may own it. Neither must disturb the cluster. */
-function attempt<Result>(action: () => Result): Result | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
-  }
+  return [tmpdir(), '/tmp', platform.diskTemporaryDirectory].some(root =>
+    attempt(() => real.startsWith(realpathSync.native(root) + sep)),
+  );
 }
