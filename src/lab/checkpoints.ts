@@ -1,7 +1,7 @@
 /** The lab's checkpoints, by their generated names: c1, c2, … */
 
-import type { Checkpoint } from '../host/cluster/checkpoints.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import { type AnyCheckpoint, CheckpointStack } from '../runtime/checkpoint-stack.js';
 import { LabError } from './error.js';
 import type { CheckpointState } from './responses.js';
 
@@ -13,8 +13,10 @@ interface NamedCheckpoint {
   readonly revision: number;
 }
 
-/** A checkpoint of Kubernetes needs no release. */
-export type AnyCheckpoint = Omit<Checkpoint, 'release'> & Partial<Checkpoint>;
+interface Entry {
+  readonly name: string;
+  readonly checkpoint: AnyCheckpoint;
+}
 
 /** The Kubernetes that runs on the cluster. Its checkpoints replace the cluster's, which would break its API server. */
 export interface LabKubernetes {
@@ -27,11 +29,12 @@ export class Checkpoints {
   readonly #source: Pick<LabKubernetes, 'checkpoint'>;
   readonly #initial: AnyCheckpoint | undefined;
   readonly #hasKubernetes: boolean;
-  readonly #byName = new Map<string, AnyCheckpoint>();
+  readonly #stack: CheckpointStack<Entry>;
   #taken = 0;
 
   /** `initial` is the state to which `reset` returns while there is no checkpoint. */
-  constructor(cluster: Pick<Cluster, 'checkpoint'>, kubernetes?: LabKubernetes, initial?: AnyCheckpoint) {
+  constructor(cluster: Cluster, kubernetes?: LabKubernetes, initial?: AnyCheckpoint) {
+    this.#stack = new CheckpointStack(checkpoint => cluster.internals.hasCheckpoint(checkpoint));
     this.#source = kubernetes ?? cluster;
     this.#initial = kubernetes?.initial ?? initial;
     this.#hasKubernetes = kubernetes !== undefined;
@@ -39,36 +42,35 @@ export class Checkpoints {
 
   /** Name of the latest checkpoint, or null if there is none. */
   get last(): string | null {
-    return [...this.#byName.keys()].at(-1) ?? null;
+    return this.#stack.entries.at(-1)?.name ?? null;
   }
 
   get state(): CheckpointState[] {
     const retainsHistory = !this.#hasKubernetes;
-    return [...this.#byName].map(([name, { revision }]) => ({ name, revision, retainsHistory }));
+    return this.#stack.entries.map(({ name, checkpoint: { revision } }) => ({ name, revision, retainsHistory }));
   }
 
   async take(): Promise<NamedCheckpoint> {
     const checkpoint = await this.#source.checkpoint();
     this.#taken += 1;
     const name = `c${this.#taken}`;
-    this.#byName.set(name, checkpoint);
-    const [oldest] = this.#byName.keys();
-    if (this.#byName.size > CHECKPOINTS_MAX) await this.release(oldest);
+    this.#stack.push({ name, checkpoint });
+    for (const oldest of this.#stack.entries.slice(0, -CHECKPOINTS_MAX)) await this.#stack.release(oldest);
     return { checkpoint: name, revision: checkpoint.revision };
   }
 
   /** Restores the checkpoint of this name, or the last one, and releases those that were taken after it. */
   async restore(wanted?: string): Promise<NamedCheckpoint> {
-    const [name, checkpoint] = this.#find(wanted);
+    const { name, checkpoint } = this.#find(wanted);
     await this.restoreWith(name, () => checkpoint.restore());
     return { checkpoint: name, revision: checkpoint.revision };
   }
 
   /** Like {@link restore}, for a caller that restores the checkpoint as part of another operation. */
   async restoreWith<Result>(name: string, restore: (checkpoint: AnyCheckpoint) => Promise<Result>): Promise<Result> {
-    const result = await restore(this.#find(name)[1]);
-    const names = [...this.#byName.keys()];
-    for (const later of names.slice(names.indexOf(name) + 1)) await this.release(later);
+    const entry = this.#find(name);
+    const result = await restore(entry.checkpoint);
+    await this.#stack.releaseAfter(entry);
     return result;
   }
 
@@ -89,17 +91,17 @@ export class Checkpoints {
 
   /** Releases the checkpoint of this name, or the last one. */
   async release(wanted?: string): Promise<NamedCheckpoint> {
-    const [name, checkpoint] = this.#find(wanted);
-    await checkpoint.release?.();
-    this.#byName.delete(name);
-    return { checkpoint: name, revision: checkpoint.revision };
+    const entry = this.#find(wanted);
+    await this.#stack.release(entry);
+    return { checkpoint: entry.name, revision: entry.checkpoint.revision };
   }
 
-  #find(wanted: string | undefined): [name: string, checkpoint: AnyCheckpoint] {
+  #find(wanted: string | undefined): Entry {
+    const { entries } = this.#stack;
     const name = wanted ?? this.last;
-    const checkpoint = name === null ? undefined : this.#byName.get(name);
-    if (name !== null && checkpoint !== undefined) return [name, checkpoint];
-    const names = [...this.#byName.keys()].join(', ');
+    const found = entries.find(entry => entry.name === name);
+    if (found !== undefined) return found;
+    const names = entries.map(entry => entry.name).join(', ');
     const hint = names === '' ? 'create one with POST /lab/checkpoint' : `available checkpoints: ${names}`;
     if (name === null) throw new LabError(409, 'checkpoint', `no checkpoint exists; ${hint}`);
     throw new LabError(404, 'checkpoint', `unknown checkpoint ${name}; ${hint}`);

@@ -7,6 +7,7 @@ import type { EtcdClient, Watch } from '../client/client.js';
 import { followTrace } from '../host/api/trace-feed.js';
 import type { ReadAccess } from '../host/auth/read-access.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import type { AnyCheckpoint } from '../runtime/checkpoint-stack.js';
 import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
@@ -19,7 +20,7 @@ import {
   isAction,
   LISTED_ACTIONS,
 } from './actions.js';
-import { type AnyCheckpoint, Checkpoints, type LabKubernetes } from './checkpoints.js';
+import { Checkpoints, type LabKubernetes } from './checkpoints.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events } from './events.js';

@@ -195,13 +195,15 @@ test('a provisional checkpoint that is too large for a copy survives compactions
   assert.equal((await client.get('key'))?.value, 'later');
 });
 
-test("with Kubernetes, reset returns to its latest remaining checkpoint, and never uses the cluster's", async () => {
+test("with Kubernetes, reset returns to its latest remaining checkpoint, and never uses the cluster's", async t => {
+  const { cluster } = await startTestLab(t, { members: 1 });
+  t.mock.method(cluster, 'checkpoint', () => assert.fail('a checkpoint of the cluster'));
   const restored: number[] = [];
   let taken = 0;
   const create = (revision: number) => ({ revision, restore: async () => void restored.push(revision) });
   const kubernetes = { initial: create(0), checkpoint: async () => create(++taken) };
   const recover = () => assert.fail('a recovery of the cluster');
-  const checkpoints = new Checkpoints({ checkpoint: () => assert.fail('a checkpoint of the cluster') }, kubernetes);
+  const checkpoints = new Checkpoints(cluster, kubernetes);
   assert.deepEqual(await checkpoints.reset(recover), {});
   await checkpoints.take();
   await checkpoints.take();

@@ -2,6 +2,8 @@
  * Creates, restores and releases checkpoints. Each is a log entry that every member applies (member/lab/checkpoints.ts).
  *
  * A request is retried if the leader fails before it responds. The members deduplicate it by its number.
+ *
+ * Invariant: the host has no rule for which checkpoints exist. It keeps those that the members' last response has listed.
  */
 
 import { StartError } from '../../base/start-error.js';
@@ -20,7 +22,7 @@ export interface Checkpoint {
   /**
    * Restores the state, any number of times, on the same ports. Members that are down, paused or partitioned follow when
    * they are back. Watches are canceled with a `compact_revision` one above `revision`, and open range streams fail.
-   * Members that were added since are removed, and later checkpoints are released.
+   * Members that were added since are removed. Checkpoints of a later revision or compaction are released.
    *
    * @throws {@link StartError} with `KVORUM_CHECKPOINT_RELEASED`, with `KVORUM_MEMBERSHIP_CHANGED` if a member was
    * removed or promoted since, with `KVORUM_KUBERNETES_RUNNING` under `startKubernetes`, or with `KVORUM_NO_LEADER`.
@@ -44,7 +46,7 @@ export interface CheckpointOptions {
    * it had no checkpoint. member/lab/checkpoints.ts has the exception for a large state.
    */
   readonly isProvisional?: boolean;
-  /** Whether the incident `restore-backup` may restore the checkpoint. True by default. */
+  /** Whether the incident `restore-backup` may choose the checkpoint. True by default. */
   readonly isBackup?: boolean;
   /** The checkpoint has the keys of this revision, or of the oldest one that is not compacted. */
   readonly backdateTo?: number;
@@ -52,7 +54,11 @@ export interface CheckpointOptions {
 
 /** The host's part of a checkpoint. */
 interface SavedState {
+  readonly checkpoint: Checkpoint;
   readonly number: number;
+  readonly isBackup: boolean;
+  /** The latest backup when the checkpoint was created. */
+  readonly previous: SavedState | undefined;
   readonly memberIds: readonly string[];
   readonly tokenOffsetMs: number;
   /** The records of a provisional checkpoint. */
@@ -64,6 +70,11 @@ interface SavedState {
 /** The growth of a file that a restore accepts. Every commit can add a few pages, whatever it writes. */
 const GROWTH_FACTOR = 1.1;
 const GROWTH_BYTES = 128 << 10;
+
+/** The numbers of requests, and therefore of checkpoints, start at 1. */
+const NO_CHECKPOINT = 0;
+const UNKNOWN_CHECKPOINT =
+  'the checkpoint was released, or is not of this cluster; pass the result of cluster.checkpoint()';
 
 interface CheckpointUsers {
   /** The programs that keep their state in the cluster, and therefore forbid a restore. */
@@ -77,7 +88,9 @@ export class Checkpoints {
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
   readonly #internals: CheckpointUsers;
-  readonly #live = new Set<Checkpoint>();
+  readonly #existing = new Map<object, SavedState>();
+  /** The checkpoint that was created or restored last. The current state derives from it. */
+  #current: SavedState | undefined;
   #number = 0;
 
   constructor(
@@ -94,13 +107,36 @@ export class Checkpoints {
     this.#internals = internals;
   }
 
-  /** The checkpoints that the incident `restore-backup` can restore, oldest first. */
-  get live(): Checkpoint[] {
-    return [...this.#live];
+  /** Whether `checkpoint` is a checkpoint of this cluster that has not been released. */
+  has(checkpoint: object): boolean {
+    return this.#existing.has(checkpoint);
+  }
+
+  /**
+   * Returns the checkpoint for the incident `restore-backup`: `given`, or else the latest backup, if there is one. Rejects
+   * with the error that its restore would have, and changes nothing.
+   */
+  findBackup(given: Checkpoint | undefined): Promise<Checkpoint | undefined> {
+    return this.#requests.enqueue(async () => {
+      this.#checkRestorable();
+      // This only updates the list: a request that has timed out may have taken effect since the last response.
+      await this.#propose({ release: NO_CHECKPOINT });
+      const saved = given === undefined ? this.#findLatestBackup() : this.#existing.get(given);
+      if (saved !== undefined) await this.#propose({ check_restore: saved.number, has_copy: saved.copy !== undefined });
+      else if (given !== undefined) throw new StartError('KVORUM_CHECKPOINT_RELEASED', UNKNOWN_CHECKPOINT);
+      return saved?.checkpoint;
+    });
+  }
+
+  /** Skips a checkpoint whose changes a restore has undone. Such a checkpoint still exists if no key had changed. */
+  #findLatestBackup(): SavedState | undefined {
+    let saved = this.#current;
+    while (saved !== undefined && !(saved.isBackup && this.has(saved.checkpoint))) saved = saved.previous;
+    return saved;
   }
 
   /** Throws if a program on the cluster forbids a restore. */
-  checkRestorable(): void {
+  #checkRestorable(): void {
     const [dependent] = this.#internals.dependents;
     if (dependent !== undefined) throw dependent.createRestoreError();
   }
@@ -115,8 +151,16 @@ export class Checkpoints {
         throw error;
       });
       const number = this.#number;
+      const checkpoint: Checkpoint = {
+        revision: Number(response.revision),
+        restore: () => requests.enqueue(() => this.#restore(saved)),
+        release: () => requests.enqueue(async () => void (await this.#propose({ release: number }))),
+      };
       const saved: SavedState = {
+        checkpoint,
         number,
+        isBackup,
+        previous: this.#findLatestBackup(),
         memberIds: this.#membership.members.map(({ id }) => id),
         tokenOffsetMs: this.#tokens?.clockOffsetMs ?? 0,
         copy: response.copy,
@@ -124,30 +168,20 @@ export class Checkpoints {
           ? Number(response.size_bytes) * GROWTH_FACTOR + GROWTH_BYTES
           : Number.POSITIVE_INFINITY,
       };
-      const restore = async (): Promise<void> => {
-        await this.#restore(saved);
-        for (const other of this.#live) if (other.revision > checkpoint.revision) this.#live.delete(other);
-      };
-      const release = async (): Promise<void> => {
-        this.#live.delete(checkpoint);
-        await this.#propose({ release: number });
-      };
-      const checkpoint: Checkpoint = {
-        revision: Number(response.revision),
-        restore: () => requests.enqueue(restore),
-        release: () => requests.enqueue(release),
-      };
-      if (isBackup) this.#live.add(checkpoint);
+      this.#existing.set(checkpoint, saved);
+      this.#current = saved;
       return checkpoint;
     });
   }
 
-  async #restore({ number, memberIds, tokenOffsetMs, copy, sizeBytesMax }: SavedState): Promise<void> {
-    this.checkRestorable();
+  async #restore(saved: SavedState): Promise<void> {
+    const { number, memberIds, tokenOffsetMs, copy, sizeBytesMax } = saved;
+    this.#checkRestorable();
     this.#internals.interceptor.skipRevision(undefined);
     const request = { restore: number, has_copy: copy !== undefined };
     const response = await this.#propose(request);
     if (response.needs_copy) await this.#propose({ ...request, copy });
+    this.#current = saved;
     // A JWT that was valid at the checkpoint is valid again, as a simple token is.
     if (this.#tokens !== undefined) this.#tokens.clockOffsetMs = tokenOffsetMs;
     // The file keeps its size, which counts against the quota.
@@ -163,6 +197,8 @@ export class Checkpoints {
     // A retry of a slow request with a large copy would only add to the members' work.
     const options = action.copy === undefined ? undefined : { timeoutMs: this.#requests.topology.timeoutMs };
     const response = await this.#requests.withLeader(leader => this.#requests.send(leader, request, options));
+    const listed = new Set(response.checkpoints);
+    for (const [checkpoint, { number }] of this.#existing) if (!listed.has(number)) this.#existing.delete(checkpoint);
     if (response.rejection === '') return response;
     if (action.keep !== undefined && !response.is_gone) throw new StartError('KVORUM_NO_SPACE', response.rejection);
     throw new StartError(

@@ -233,6 +233,7 @@ export class Cluster implements TestCluster {
       listProxies: () => this.proxies,
       healAll: options => this.healAll(options),
       createCheckpoint: options => this.#checkpoints.create(options),
+      hasCheckpoint: checkpoint => this.#checkpoints.has(checkpoint),
     });
     this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session, this.#internals);
     this.#incidents = new Incidents(

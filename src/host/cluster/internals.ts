@@ -46,6 +46,7 @@ interface InternalsContext {
   listProxies(): readonly TestProxy[];
   healAll(options: HealAllOptions): Promise<void>;
   createCheckpoint(options: CheckpointOptions): Promise<Checkpoint>;
+  hasCheckpoint(checkpoint: object): boolean;
 }
 
 export class ClusterInternals {
@@ -120,6 +121,11 @@ export class ClusterInternals {
   /** Saves the state with which tests start. The checkpoint belongs to no scope, and lets compactions free space. */
   createProvisionalCheckpoint({ isBackup = false } = {}): Promise<Checkpoint> {
     return this.#context.createCheckpoint({ isProvisional: true, isBackup });
+  }
+
+  /** Whether the members still have `checkpoint`. The restore of another checkpoint may have released it. */
+  hasCheckpoint(checkpoint: object): boolean {
+    return this.#context.hasCheckpoint(checkpoint);
   }
 
   /**

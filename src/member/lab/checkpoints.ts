@@ -17,6 +17,8 @@
  * one host process (a session) have ascending numbers, and a number that is not above the last one has no effect.
  * Checkpoints expire with their session: the next leader releases them.
  *
+ * Only this file decides which checkpoints survive a restore. Every response lists them for the host.
+ *
  * Invariants: all records of a restored checkpoint's revision still exist, or are in the entry. Membership belongs to
  * Raft and is never rolled back.
  */
@@ -70,6 +72,7 @@ interface Outcome {
 }
 
 type Request = Message<'kvorumpb.LabRequest'>;
+type CheckpointRow = Message<'kvorumpb.Checkpoint'>;
 export const HISTORY_KEY = utf8Encode('history');
 const GONE: Outcome = {
   rejection: 'this checkpoint is gone: it was released, or an older one was restored',
@@ -125,10 +128,14 @@ export class Checkpoints {
     return this.#checkpoints.size > 0 ? this.restores : undefined;
   }
 
+  /** Returns the numbers of the checkpoints of one host process. */
+  list(session: bigint): number[] {
+    return [...this.#checkpoints.values()].filter(each => each.session === session).map(({ number }) => number);
+  }
+
   /** Whether there are checkpoints of host processes other than `session`. */
   hasOthersThan(session: bigint): boolean {
-    for (const checkpoint of this.#checkpoints.values()) if (checkpoint.session !== session) return true;
-    return false;
+    return this.list(session).length < this.#checkpoints.size;
   }
 
   /** Applies a request. `now` has the current revisions of the key space. */
@@ -140,7 +147,8 @@ export class Checkpoints {
       return {};
     }
     const isRepeated = session === this.#history.session && number <= this.#history.number;
-    const target = request.keep !== undefined ? number : (request.restore ?? request.release ?? 0);
+    const target =
+      request.keep !== undefined ? number : (request.restore ?? request.release ?? request.check_restore ?? 0);
     const checkpoint = this.#checkpoints.get(nameOf({ session, number: target }));
     if (request.release !== undefined) {
       if (checkpoint !== undefined) this.#release(checkpoint);
@@ -161,11 +169,17 @@ export class Checkpoints {
     if (checkpoint === undefined) return GONE;
     const isCompacted = checkpoint.isProvisional && now.compactRevision > checkpoint.compactRevision;
     if (isCompacted && !request.has_copy) return COMPACTED;
+    const stored = this.#storage.get('lab', checkpointKey(checkpoint))?.slice();
+    const row = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
+    const savedMembers = rowsOf(row, 'members').map(({ value }) => value);
+    const rejection = members.findRestoreConflict(savedMembers);
+    if (rejection !== undefined) return { rejection };
+    if (request.check_restore !== undefined) return {};
     // An ordinary checkpoint that has retained the records may also need older ones, which the copy lacks.
     const needsCopy = isCompacted && this.holdsAbove > checkpoint.compactRevision;
     if (needsCopy && request.copy === undefined) return { needsCopy };
-    const timesLeft = this.#restore(checkpoint, members, request.has_copy);
-    if (typeof timesLeft === 'string') return { rejection: timesLeft };
+    members.restore(savedMembers);
+    const timesLeft = this.#restore(checkpoint, row, request.has_copy);
     this.#record({ session, number, restores: this.restores + 1 });
     return { checkpoint, restored: { ...checkpoint, timesLeft, copy: needsCopy ? request.copy : undefined } };
   }
@@ -184,18 +198,10 @@ export class Checkpoints {
     return this.#add(checkpoint);
   }
 
-  /**
-   * Restores the small tables and returns the remaining time of the leases. If the members cannot be restored, returns
-   * the reason and changes nothing.
-   */
-  #restore(checkpoint: Checkpoint, members: Members, hasCopy: boolean): RestoredCheckpoint['timesLeft'] | string {
-    const stored = this.#storage.get('lab', checkpointKey(checkpoint))?.slice();
-    const row = decode('kvorumpb.Checkpoint', stored ?? new Uint8Array());
-    const { tables: copies, lease_times: times } = row;
-    const rowsOf = (table: CheckpointTable) => copies.find(({ name }) => name === table)?.rows ?? [];
-    const rejection = members.restore(rowsOf('members').map(({ value }) => value));
-    if (rejection !== undefined) return rejection;
-    for (const table of RESTORED_TABLES) this.#restoreTable(table, rowsOf(table));
+  /** Restores the small tables and returns the remaining time of the leases. */
+  #restore(checkpoint: Checkpoint, row: CheckpointRow, hasCopy: boolean): RestoredCheckpoint['timesLeft'] {
+    const { lease_times: times } = row;
+    for (const table of RESTORED_TABLES) this.#restoreTable(table, rowsOf(row, table));
     if (checkpoint.isProvisional && !hasCopy) {
       checkpoint.isProvisional = false;
       this.#storage.put(
@@ -241,6 +247,10 @@ export class Checkpoints {
     this.#storage.put('lab', HISTORY_KEY, history);
     this.#history = decode('kvorumpb.LabHistory', history);
   }
+}
+
+function rowsOf({ tables }: CheckpointRow, table: CheckpointTable) {
+  return tables.find(({ name }) => name === table)?.rows ?? [];
 }
 
 type CheckpointId = Pick<Checkpoint, 'session' | 'number'>;

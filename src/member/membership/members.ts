@@ -159,24 +159,26 @@ export class Members {
   }
 
   /**
-   * Restores the members' peer URLs from a checkpoint. `records` are the values of the members table at that time.
-   * Membership cannot be rolled back: if a member was removed or promoted since, returns the reason and changes
-   * nothing.
+   * Returns why a checkpoint cannot be restored: membership cannot be rolled back, so no member may have been removed or
+   * promoted since. `records` are the values of the members table at the checkpoint.
    */
-  restore(records: readonly Uint8Array[]): string | undefined {
-    const saved = records.flatMap(record => decodeMemberRecord(record)?.member ?? []);
-    for (const { id, name, isLearner } of saved) {
+  findRestoreConflict(records: readonly Uint8Array[]): string | undefined {
+    for (const { id, name, isLearner } of decodeMembers(records)) {
       const existing = this.byId.get(id);
       const label = `member ${name === '' ? idToHex(id) : name}`;
       if (existing === undefined) return `${label} was removed since then, and a removed member never comes back`;
       if (isLearner && !existing.isLearner)
         return `${label} was promoted since then, and a voter never becomes a learner again`;
     }
-    for (const { id, peerUrls } of saved) {
+    return undefined;
+  }
+
+  /** Restores the members' peer URLs from the values of the members table at a checkpoint. */
+  restore(records: readonly Uint8Array[]): void {
+    for (const { id, peerUrls } of decodeMembers(records)) {
       const existing = this.byId.get(id);
       if (existing !== undefined && existing.peerUrls.join() !== peerUrls.join()) this.save({ ...existing, peerUrls });
     }
-    return undefined;
   }
 
   private change(type: ConfChangeType, nodeId: MemberId, context: ChangeContext | undefined): void {
@@ -241,4 +243,8 @@ export function confChangeFields({ type, nodeId, error }: AppliedConfChange): Re
     'raft-conf-change-node-id': nodeId.toString(16),
     refused: error !== undefined,
   };
+}
+
+function decodeMembers(records: readonly Uint8Array[]) {
+  return records.flatMap(record => decodeMemberRecord(record)?.member ?? []);
 }

@@ -231,6 +231,7 @@ export class CommittedEntries {
     const canCopy = wantsCopy && checkpoint?.compactRevision === compactRevision;
     return {
       revision: checkpoint?.revision,
+      checkpoints: checkpoints.list(request.session),
       rejection,
       is_gone: isGone,
       is_full: isFull,

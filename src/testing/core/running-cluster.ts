@@ -6,8 +6,9 @@
  * Members catch up before the restore, because a write that waited at a paused or partitioned member would otherwise
  * be applied after it. If Kubernetes runs on the cluster, its checkpoints replace the cluster's.
  */
-import { type Checkpoint, type Cluster, type ClusterOptions, KvorumError, startCluster } from 'kvorum';
-import type { Kubernetes, KubernetesCheckpoint, KubernetesOptions } from 'kvorum/kubernetes';
+import { type Cluster, type ClusterOptions, KvorumError, startCluster } from 'kvorum';
+import type { Kubernetes, KubernetesOptions } from 'kvorum/kubernetes';
+import { type AnyCheckpoint, CheckpointStack } from '../../runtime/checkpoint-stack.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { retry, withTimeout } from '../../runtime/retry.js';
 import { ApiServerLog } from './api-server-log.js';
@@ -24,7 +25,7 @@ const RETRY_DELAY_MS = 20;
 
 interface Saved {
   readonly baseline: Baseline;
-  readonly checkpoint: Checkpoint | KubernetesCheckpoint;
+  readonly checkpoint: AnyCheckpoint;
   readonly membership: string;
 }
 
@@ -39,8 +40,7 @@ export class RunningCluster {
   readonly initialEndpoints: readonly string[];
   /** Belongs to no scope, and is not given to tests. */
   readonly #client: ReturnType<Cluster['client']>;
-  /** Each entry was made on top of the previous one. */
-  readonly #saved: Saved[] = [];
+  readonly #saved = new CheckpointStack<Saved>(checkpoint => this.cluster.internals.hasCheckpoint(checkpoint));
   readonly #initialMembership: string;
   /** The scopes of suite hooks, which last until the end of the test file. */
   readonly #suiteScopes: Scope[] = [];
@@ -80,12 +80,12 @@ export class RunningCluster {
 
   /** Whether the cluster has a checkpoint of `baseline`. */
   has(baseline: Baseline): boolean {
-    return this.#saved.some(saved => saved.baseline === baseline);
+    return this.#find(baseline) !== undefined;
   }
 
   /** Returns the checkpoint of a baseline that the cluster {@link has}. */
-  checkpointOf(baseline: Baseline): Saved['checkpoint'] {
-    return (this.#saved.find(saved => saved.baseline === baseline) as Saved).checkpoint;
+  checkpointOf(baseline: Baseline): AnyCheckpoint {
+    return (this.#find(baseline) as Saved).checkpoint;
   }
 
   /** Clears all faults, and waits until every member has caught up. */
@@ -112,14 +112,12 @@ export class RunningCluster {
 
   /** Restores `baseline` and clears all faults. Returns false if the cluster has to be replaced instead. */
   async reset(baseline: Baseline): Promise<boolean> {
-    const at = this.#saved.findIndex(saved => saved.baseline === baseline);
-    const saved = this.#saved[at];
+    const saved = this.#find(baseline);
     if (saved === undefined) return false;
     try {
       return await limitRecovery(async () => {
         if (!(await this.#recoverUnchanged(saved.membership))) return false;
-        for (const { checkpoint } of this.#saved.splice(at + 1))
-          if ('release' in checkpoint) await checkpoint.release();
+        await this.#saved.releaseAfter(saved);
         await saved.checkpoint.restore();
         return true;
       });
@@ -131,7 +129,7 @@ export class RunningCluster {
   /** Rejects if the members' data differ. A cluster that a test closed, or left without a quorum for good, passes. */
   async compareMembers(): Promise<void> {
     const hashes = await limitRecovery(async signal => {
-      const isUnchanged = await this.#recoverUnchanged(this.#saved.at(-1)?.membership);
+      const isUnchanged = await this.#recoverUnchanged(this.#saved.entries.at(-1)?.membership);
       if (isUnchanged) return await retryAnyError(() => this.cluster.internals.hashes(), signal);
       if (this.cluster.closed) return undefined;
       // After a membership change, the members that are left may never have a quorum again.
@@ -179,6 +177,10 @@ export class RunningCluster {
     } finally {
       this.#log?.close();
     }
+  }
+
+  #find(baseline: Baseline): Saved | undefined {
+    return this.#saved.entries.find(saved => saved.baseline === baseline);
   }
 
   /** Recovers the cluster. Returns false if it is closed or has another membership, and so perhaps no quorum. */

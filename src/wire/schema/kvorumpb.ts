@@ -13,6 +13,8 @@ export const kvorumpb = {
     release: [5, 'uint32', 'oneof verb'],
     /** Releases the checkpoints of other sessions. */
     release_others: [6, 'bool', 'oneof verb'],
+    /** Changes nothing, and gets the rejection that a restore of this checkpoint would get. */
+    check_restore: [24, 'uint32', 'oneof verb'],
     /** The next six actions are handled by the receiving member and are not written to the log. */
     pass: [7, 'kvorumpb.PassTime', 'oneof verb'],
     fork: [8, 'kvorumpb.Fork', 'oneof verb'],
@@ -93,6 +95,8 @@ export const kvorumpb = {
     needs_copy: [11, 'bool'],
     /** The size of the database file before a restore, including the changes that are not committed yet. */
     size_bytes: [12, 'int64'],
+    /** The numbers of the session's checkpoints that exist after the request. */
+    checkpoints: [13, 'uint32', 'packed'],
   },
   'kvorumpb.KeySpaceCopy': { records: [1, 'kvorumpb.CopiedRecord', 'repeated'] },
   'kvorumpb.CopiedRecord': { main: [1, 'int64'], sub: [2, 'uint32'], tombstone: [3, 'bool'], value: [4, 'bytes'] },

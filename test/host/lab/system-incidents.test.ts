@@ -185,6 +185,15 @@ test('restore-backup needs a checkpoint on a durable cluster, and uses the given
   await cluster.close();
 });
 
+test('restore-backup stops no member if a member of its checkpoint was removed', async t => {
+  const cluster = await startTestCluster(t, { strictReconfigCheck: false });
+  const learner = await cluster.addMember({ learner: true });
+  await cluster.checkpoint();
+  await cluster.removeMember(learner.name);
+  for (const member of cluster.members) t.mock.method(member, 'kill', () => assert.fail(`${member.name} was killed`));
+  await assert.rejects(cluster.incident('restore-backup', BRIEF), { code: 'KVORUM_MEMBERSHIP_CHANGED' });
+});
+
 test('healAll ends an outage and fails the queued incidents, and so does close', async t => {
   const cluster = await startTestCluster(t, FAST_ELECTIONS);
   const long = { durationMs: 3_600_000 };

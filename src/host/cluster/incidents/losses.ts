@@ -4,7 +4,6 @@ import { plural } from '../../../base/prose.js';
 import { StartError } from '../../../base/start-error.js';
 import { type EtcdClient, type EtcdError, GrpcCode } from '../../../client/client.js';
 import { EtcdErrorCode, etcdError } from '../../../wire/errors.js';
-import type { Checkpoint } from '../checkpoints.js';
 import { readRevision } from '../revision.js';
 import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
 import { formatWatches, restart } from './outages.js';
@@ -44,8 +43,12 @@ export function compactWatches({ client, controls, interceptor }: IncidentContex
 
 /** The restore of a checkpoint cancels watches, so it happens after the restart, before any client is served again. */
 export async function restoreBackup(context: IncidentContext): Promise<Effects> {
-  const { client } = context;
-  const checkpoint = findCheckpoint(context);
+  const { client, checkpoints, isTemporary } = context;
+  const checkpoint = await checkpoints.findBackup(context.checkpoint);
+  if (checkpoint === undefined && !isTemporary) {
+    const remedy = 'create one first, with cluster.checkpoint() or kvorum lab checkpoint';
+    throw impossible(`restore-backup discards data, so a cluster with a data directory needs a checkpoint; ${remedy}`);
+  }
   return await restart(context, async restarted => {
     const [from, leasesBefore] = await Promise.all([readRevision(client), client.leases()]);
     await (checkpoint?.restore() ?? restoreInitialKeys(context));
@@ -67,19 +70,6 @@ async function putAndDelete(client: EtcdClient, key: string): Promise<number> {
   const { revision } = await client.delete(key);
   await client.leaseRevoke(lease);
   return revision;
-}
-
-/** Returns the checkpoint to restore; undefined if a temporary cluster has none. Throws StartError. */
-function findCheckpoint({ checkpoints, checkpoint: given, isTemporary }: IncidentContext): Checkpoint | undefined {
-  checkpoints.checkRestorable();
-  const checkpoint = given ?? checkpoints.live.at(-1);
-  if (checkpoint === undefined && !isTemporary) {
-    const remedy = 'create one first, with cluster.checkpoint() or kvorum lab checkpoint';
-    throw impossible(`restore-backup discards data, so a cluster with a data directory needs a checkpoint; ${remedy}`);
-  }
-  if (checkpoint === undefined || checkpoints.live.includes(checkpoint)) return checkpoint;
-  const message = 'the checkpoint was released, or is not of this cluster; pass the result of cluster.checkpoint()';
-  throw new StartError('KVORUM_CHECKPOINT_RELEASED', message);
 }
 
 /** Only keys have a history. The users therefore stay, and the leases are derived from the restored keys. */

@@ -22,7 +22,8 @@ export interface IncidentOptions {
   /**
    * The state to which `restore-backup` returns.
    *
-   * @default the latest checkpoint; on a temporary cluster without one, the keys at its start or last compaction
+   * @default the checkpoint that was created or restored last; on a temporary cluster without one, the keys at its start
+   * or last compaction
    */
   readonly checkpoint?: Checkpoint | undefined;
 }
