@@ -9,6 +9,8 @@ interface ProcessStat {
   /** One letter, such as `R` for running, `T` for suspended and `Z` for a zombie. */
   readonly state: string;
   readonly parentPid: number;
+  readonly groupId: number;
+  readonly sessionId: number;
   /** The user and system time in clock ticks. */
   readonly cpuTicks: number;
   /** In clock ticks after boot. */
@@ -30,6 +32,8 @@ export function readProcessStat(pid: Process): ProcessStat | undefined {
   return {
     state: field(3),
     parentPid: Number(field(4)),
+    groupId: Number(field(5)),
+    sessionId: Number(field(6)),
     cpuTicks: Number(field(14)) + Number(field(15)),
     startTime: field(22),
   };

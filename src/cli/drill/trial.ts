@@ -20,7 +20,6 @@ import type { Command } from '../../host/data/watchdog.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
-import { platform } from '../../runtime/platform.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import { spawnUserCommand } from '../../runtime/user-command.js';
@@ -52,6 +51,7 @@ const SAMPLE_INTERVAL_MS = 100;
 const CONNECT_TIMEOUT_MS_MIN = 15_000;
 const CHECK_TIMEOUT_MS_MIN = 60_000;
 const REQUESTS_SHOWN = 10;
+const PATH_ADVICE = 'check its path and its permissions';
 const ENDPOINTS_ADVICE =
   "make it read KVORUM_ENDPOINTS or ETCDCTL_ENDPOINTS, pass them with sh -c 'PROGRAM --endpoints $KVORUM_ENDPOINTS', " +
   'or serve its fixed port with --port 2379';
@@ -99,12 +99,12 @@ class Trial {
   }
 
   async run(): Promise<TrialResult> {
-    const { cluster, workspace } = this.#resources;
+    const { cluster } = this.#resources;
     await this.#setUp();
     const backupRevision = this.#name === 'restore-backup' ? await this.#takeBackup() : undefined;
     const trace = cluster.trace({ limit: REQUESTS_SHOWN });
     cluster.internals.interceptor.setObserver(this.#activity);
-    const program = workspace.run(this.#drill.command, { env: this.#environment, spawn: spawnUserCommand });
+    const program = this.#startProgram();
     void program.exited.then(exit => {
       this.#exit = exit;
     });
@@ -125,10 +125,22 @@ class Trial {
   }
 
   async #setUp(): Promise<void> {
-    const { setup } = this.#drill;
+    const { setup, signal } = this.#drill;
     if (setup === undefined) return;
-    const { code, description, lastLines } = await this.#runInShell('--setup', setup);
+    const shell = this.#startShell('--setup', setup);
+    const { code, description, lastLines } = await orAborted(shell.exited, signal);
     if (code !== 0) throw commandFailed(`--setup ${description}; it must succeed on a new cluster`, lastLines);
+    // The requests of a process that the setup has left would count as the program's.
+    await shell.stop();
+  }
+
+  #startProgram(): Subprocess {
+    const { command } = this.#drill;
+    try {
+      return this.#resources.workspace.run(command, { env: this.#environment, spawn: spawnUserCommand });
+    } catch (error) {
+      throw commandFailed(`cannot run ${command[0]}: ${(error as Error).message}; ${PATH_ADVICE}`, []);
+    }
   }
 
   async #takeBackup(): Promise<number> {
@@ -169,7 +181,7 @@ class Trial {
       return `every request of ${program} failed (${error}); create its users and data with --setup`;
     const code = this.#exit?.code;
     if (pid === undefined || code === EXIT_NOT_FOUND || code === EXIT_NOT_EXECUTABLE) {
-      return `cannot run ${program}: it ${ending}; check its path and its permissions`;
+      return `cannot run ${program}: it ${ending}; ${PATH_ADVICE}`;
     }
     const when = ending === undefined ? `within ${limitMs / 1_000} s` : `and ${ending}`;
     return `${program} did not connect ${when}; ${ENDPOINTS_ADVICE}`;
@@ -254,13 +266,14 @@ class Trial {
 
   /** Runs the user's check, if the incident has happened and the drill has found no failure. */
   async #check(outcome: Outcome): Promise<Outcome> {
-    const { check, timeoutMs } = this.#drill;
+    const { check, timeoutMs, signal } = this.#drill;
     const { verdict, warnings } = outcome;
     if (check === undefined || this.#affected === undefined || verdict === 'failed' || verdict === 'exited')
       return outcome;
     const limitMs = Math.max(timeoutMs, CHECK_TIMEOUT_MS_MIN);
     const deadlineMs = realClock.nowMs() + limitMs;
-    const { code, description, lastLines } = await this.#runInShell('--check', check, { timeoutMs: limitMs });
+    const shell = this.#startShell('--check', check, { timeoutMs: limitMs });
+    const { code, description, lastLines } = await orAborted(shell.exited, signal);
     const isLate = realClock.nowMs() >= deadlineMs;
     if (code === 0 && !isLate) return outcome;
     const reason = `--check ${isLate ? `did not finish within ${limitMs / 1_000} s` : description}`;
@@ -279,17 +292,14 @@ class Trial {
     return poll(realClock, step, { delayMs: SAMPLE_INTERVAL_MS, signal: this.#drill.signal });
   }
 
-  #runInShell(flag: string, line: string, limit: { readonly timeoutMs?: number } = {}): Promise<Exit> {
-    const { workspace } = this.#resources;
-    const options = { env: this.#environment, ...limit };
+  #startShell(flag: string, line: string, limit: { readonly timeoutMs?: number } = {}): Subprocess {
     this.#showProgress(`running ${flag}`);
-    const { exited } = platform.hasPosixShell
-      ? workspace.run(['/bin/sh', '-c', line], options)
-      : workspace.run([line], {
-          ...options,
-          spawn: (_program, _args, given) => spawn(line, { ...given, shell: true }),
-        });
-    return orAborted(exited, this.#drill.signal);
+    return this.#resources.workspace.run([line], {
+      env: this.#environment,
+      ...limit,
+      // Node rejects an empty command.
+      spawn: (_program, _args, given) => spawn(line || 'exit', { ...given, shell: true }),
+    });
   }
 
   /** A heal before the check could rescue the program, so the check gets only the members that have a quorum. */

@@ -1,10 +1,17 @@
-/** A program that a workspace runs: its output, its exit, and how it is stopped. */
+/**
+ * A program that a workspace runs: its output, its exit, and how it is stopped.
+ *
+ * The program may be a wrapper such as npm or a shell, which exits before its children. Its process group therefore gets
+ * the stop signal once, at `stop` or at the program's exit, and SIGKILL only after the whole grace period.
+ */
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { platform } from '../../runtime/platform.js';
+import { isGroupRunning, signalGroup } from '../../runtime/process-group.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { poll } from '../../runtime/retry.js';
 import { type Command, STOP_TIMEOUT_MS, type StopSignal, type WatchedProcess } from '../data/watchdog.js';
 
 export interface RunOptions {
@@ -25,7 +32,7 @@ export interface RunOptions {
    * @default true
    */
   readonly hasOwnSession?: boolean;
-  /** Replaces Node's `spawn`. */
+  /** Replaces Node's `spawn` and the shell that precedes the program, which drops variables with names such as `a.b`. */
   readonly spawn?: (program: string, args: readonly string[], options: SpawnOptions) => ChildProcess;
 }
 
@@ -49,6 +56,9 @@ type Watch = (process: WatchedProcess) => () => void;
 /** Becomes the program after a line of input. The watchdog has its id by then, so no kill can leave it running. */
 const START_SCRIPT = 'read -r _ && exec "$@"';
 const LAST_LINES_MAX = 15;
+/** The time to read the output of a program that has exited, if a descendant holds its pipes open. */
+const DRAIN_TIMEOUT_MS = 250;
+const POLL_INTERVAL_MS_MAX = 50;
 
 export class Subprocess {
   /** Resolves when the program has exited for any reason. Never rejects. */
@@ -58,35 +68,39 @@ export class Subprocess {
   readonly #isGroup: boolean;
   readonly #lineListeners = new Set<(line: string) => void>();
   readonly #lastLines: string[] = [];
+  readonly #unwatch: (() => void) | undefined;
+  /** Whether the program has exited and its pipes are closed. */
+  #isClosed = false;
+  #stopped: Promise<void> | undefined;
 
   constructor(command: Command, options: RunOptions, watch: Watch) {
     const { input = '', logFile, onLine, stopSignal = 'SIGTERM', timeoutMs, hasOwnSession = true } = options;
     this.#stopSignal = stopSignal;
     this.#isGroup = hasOwnSession && platform.hasSignals;
-    const prefix = platform.hasPosixShell ? (['/bin/sh', '-c', START_SCRIPT, 'sh'] as const) : undefined;
+    const prefix =
+      platform.hasPosixShell && !options.spawn ? (['/bin/sh', '-c', START_SCRIPT, 'sh'] as const) : undefined;
     const child = spawnWithOutput(prefix ? [...prefix, ...command] : command, options, this.#isGroup);
     this.#child = child;
     const { pid } = child;
-    const unwatch = pid === undefined ? undefined : watch({ target: this.#isGroup ? -pid : pid, stopSignal });
+    this.#unwatch = pid === undefined ? undefined : watch({ target: this.#isGroup ? -pid : pid, stopSignal });
     child.stdin?.on('error', () => {}).end(prefix ? `\n${input}` : input);
     if (onLine !== undefined) this.#lineListeners.add(onLine);
     if (logFile === undefined) this.#readLines();
     else child.unref();
     const timer = timeoutMs === undefined ? undefined : realClock.setTimeout(() => void this.stop(), timeoutMs);
-    child.on('exit', () => {
-      // A descendant would otherwise keep running, and keep the pipes open.
-      if (this.#isGroup) signalGroup(pid as number, 'SIGKILL');
-      unwatch?.();
-    });
     this.exited = new Promise<Omit<Exit, 'lastLines'>>(resolve => {
       child.on('error', error => resolve({ code: undefined, description: `could not be run: ${error.message}` }));
-      child.on('close', (code, signal) => {
+      child.on('exit', (code, signal) => {
         const description = code === null ? `was ended by ${signal}` : `exited with code ${code}`;
-        resolve({ code: code ?? undefined, description });
+        const report = (): void => resolve({ code: code ?? undefined, description });
+        child.on('close', report);
+        realClock.setTimeout(() => realClock.setImmediate(report), DRAIN_TIMEOUT_MS).unref();
       });
+      child.on('close', () => (this.#isClosed = true));
     }).then(exit => {
       timer?.close();
-      return { ...exit, lastLines: this.#lastLines };
+      void this.stop();
+      return { ...exit, lastLines: this.lastLines };
     });
   }
 
@@ -113,24 +127,32 @@ export class Subprocess {
     });
   }
 
-  /** Stops the program, and resolves when it has exited. */
-  async stop(): Promise<void> {
-    this.#signal(this.#stopSignal);
-    const timer = realClock.setTimeout(() => {
-      this.#signal('SIGKILL');
-      // A descendant that the signals have missed would keep the pipes open, and `exited` pending.
-      for (const pipe of this.#child.stdio) pipe?.destroy();
-    }, STOP_TIMEOUT_MS);
-    await keepAliveUntil(this.exited);
-    timer.close();
+  /** Stops the program and the rest of its process group, and resolves when they have exited. */
+  stop(): Promise<void> {
+    this.#stopped ??= keepAliveUntil(this.#stop());
+    return this.#stopped;
   }
 
-  #signal(signal: StopSignal): void {
+  async #stop(): Promise<void> {
+    if (!(await this.#signalAndWait(this.#stopSignal))) {
+      // A descendant outside the group may hold the pipes open.
+      for (const pipe of this.#child.stdio) pipe?.destroy();
+      await this.#signalAndWait('SIGKILL');
+    }
+    await this.exited;
+    this.#unwatch?.();
+  }
+
+  /** Resolves with false if a process still runs or holds the pipes at the timeout. */
+  async #signalAndWait(signal: StopSignal): Promise<boolean> {
     const { pid, exitCode, signalCode } = this.#child;
-    if (pid === undefined || exitCode !== null || signalCode !== null) return;
+    if (pid === undefined) return true;
     if (this.#isGroup) signalGroup(pid, signal);
     else if (platform.hasSignals || signal === 'SIGKILL') this.#child.kill(signal);
-    else terminateTree(this.#child);
+    else if (exitCode === null && signalCode === null) terminateTree(this.#child);
+    const hasEnded = (): boolean => this.#isClosed && !(this.#isGroup && isGroupRunning(pid));
+    const delayMs = (attempt: number): number => Math.min(attempt, POLL_INTERVAL_MS_MAX);
+    return (await poll(realClock, hasEnded, { delayMs, timeoutMs: STOP_TIMEOUT_MS })) === true;
   }
 
   #readLines(): void {
@@ -160,14 +182,6 @@ function spawnWithOutput([program, ...args]: Command, options: RunOptions, detac
 function openEmptyLog(path: string): number {
   writeFileSync(path, '', { mode: 0o600 });
   return openSync(path, 'a');
-}
-
-function signalGroup(pid: number, signal: StopSignal): void {
-  try {
-    process.kill(-pid, signal);
-  } catch {
-    // The group has no processes.
-  }
 }
 
 /** Terminates a process on Windows together with its descendants, which it gets no chance to stop. */

@@ -55,7 +55,7 @@ export class Workspace {
     this.#checkRunning(`run ${command[0]}`);
     const subprocess = this.#start(command, options);
     this.#subprocesses.add(subprocess);
-    void subprocess.exited.then(() => this.#subprocesses.delete(subprocess));
+    void subprocess.exited.then(() => subprocess.stop()).then(() => this.#subprocesses.delete(subprocess));
     return subprocess;
   }
 
