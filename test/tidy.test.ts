@@ -250,6 +250,19 @@ test("no request to kvorum's own servers uses fetch, which may go through a prox
   assert.deepEqual(found, [], 'use src/cli/connect/http.ts');
 });
 
+test('only the main module of the commands handles signals and the exit of the parent', () => {
+  // An event that is not a literal in lowercase may be a signal.
+  const handles = /\bprocess\s*\.(on|once|addListener|prepend\w+)\((?!\s*'[a-z])|\.(on|once)\('SIG|\bonce\(process,/;
+  const find = (pattern: RegExp) =>
+    files
+      .filter(({ path, lines }) => /^(src|workers)\//.test(path) && pattern.test(lines.join('\n')))
+      .map(({ path }) => path);
+  // `exec` forwards signals to its command, and `pool` must survive those of its tests.
+  const allowed = ['src/cli/exec/command.ts', 'src/cli/interruption.ts', 'src/cli/pool/command.ts'];
+  assert.deepEqual(find(handles).sort(), allowed, "call the command's trapSignals");
+  assert.deepEqual(find(/new Interruption\(|package-manager\.js/), ['src/cli/main.ts']);
+});
+
 test('only the platform module asks which operating system it runs on', () => {
   const asks = /process\.platform|\b(platform|type)\b.* from 'node:os'|['"](win32|darwin)['"]/;
   const found = files

@@ -2,6 +2,8 @@
  * The `kvorum` command. Without a subcommand, it runs `start`.
  *
  * A startup error prints one line with its remedy to stderr and exits with code 1.
+ *
+ * This file owns the signals and the parent of the process. The exit of its package manager counts as SIGTERM.
  */
 import { isatty } from 'node:tty';
 import { didYouMean } from '../base/nearest.js';
@@ -10,15 +12,17 @@ import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
+import { watchPackageManager } from '../runtime/package-manager.js';
 import { clusterOptions, readFlags, readLabFlags } from './args/cluster-options.js';
 import { toValues } from './args/parse.js';
 import { START_HELP_FLAGS } from './args/start-flags.js';
 import type { ControlName } from './control/subcommands.js';
 import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
+import { Interruption, type TrapSignals } from './interruption.js';
 import { escapeText } from './terminal/escape.js';
 import type { Printer } from './terminal/printer.js';
 
-type Command = (args: readonly string[], print: Printer) => Promise<number>;
+type Command = (args: readonly string[], print: Printer, trapSignals: TrapSignals) => Promise<number>;
 
 const loadControl = (name: ControlName) => async () => (await import('./control/subcommands.js')).controlCommand(name);
 
@@ -63,8 +67,14 @@ const ALL_COMMANDS: typeof COMMANDS = {
 
 /** Runs the command that `args` name, and sets the exit code of the process. */
 export async function main(args: readonly string[]): Promise<void> {
+  const interruption = new Interruption();
+  // The callers of a pool send options, not flags, and end it by closing its standard input.
+  if (args[0] !== 'pool') {
+    enableFlagNames();
+    watchPackageManager(() => interruption.terminate());
+  }
   try {
-    await dispatch(args);
+    await dispatch(args, interruption);
   } catch (thrown) {
     const error = explainFileError(thrown);
     if (!(error instanceof StartError)) throw error;
@@ -73,16 +83,14 @@ export async function main(args: readonly string[]): Promise<void> {
   }
 }
 
-async function dispatch(given: readonly string[]): Promise<void> {
-  // The callers of a pool send options, not flags.
-  if (given[0] !== 'pool') enableFlagNames();
+async function dispatch(given: readonly string[], interruption: Interruption): Promise<void> {
   const args = await withCommandFirst(given);
   const forEtcd = argumentsForEtcd(process.argv[1] ?? '', args);
-  if (forEtcd !== undefined) return await etcdCommand(forEtcd);
+  if (forEtcd !== undefined) return await etcdCommand(forEtcd, interruption.trap);
   const subcommand = args[0] !== undefined && !args[0].startsWith('-') ? args[0] : 'start';
   const rest = subcommand === args[0] ? args.slice(1) : args;
   // `kvorum help put` is `kvorum put --help`.
-  if (subcommand === 'help') return await dispatch([...rest.slice(0, 1), '--help']);
+  if (subcommand === 'help') return await dispatch([...rest.slice(0, 1), '--help'], interruption);
   const command = Object.hasOwn(ALL_COMMANDS, subcommand) ? await ALL_COMMANDS[subcommand]?.() : undefined;
   if (command !== undefined) {
     const printer: Printer = {
@@ -91,7 +99,7 @@ async function dispatch(given: readonly string[]): Promise<void> {
       outBytes: print,
       error: text => void process.stderr.write(text),
     };
-    process.exitCode = await command(rest, printer);
+    process.exitCode = await command(rest, printer, interruption.trap).finally(() => interruption.release());
     return;
   }
   if (subcommand !== 'start') {
@@ -109,7 +117,7 @@ async function dispatch(given: readonly string[]): Promise<void> {
   const members = Math.min(options.members ?? 1, MEMBERS_MAX);
   const threads = new MemberThreads(options).load(members);
   const { start } = await import('./start/start.js');
-  await start(wantsLab, texts, options, threads);
+  await start(wantsLab, texts, options, threads, interruption.trap);
 }
 
 /** etcdctl's flags may precede its command, as in `--endpoints URL defrag`. */

@@ -1,91 +1,100 @@
 /**
- * Detects that the package manager that runs this command has exited: npm, pnpm, Yarn or another one.
+ * Detects the exit of a package manager that waits for this command.
  *
- *     npm exec ── sh -c kvorum ── this process
+ *     npm run dev ── sh -c 'npm run etcd' ── npm run etcd ── sh -c kvorum ── this process
  *
  * A signal sent to npm (`docker stop`, a process manager, `kill %1`) reaches npm and its shell, but not the shell's
- * child, so a server would hold its ports and data directory forever. SIGTERM terminates the shell. After SIGINT some
- * shells keep waiting, and npm with them, until npm is killed. A server that is meant to outlive its shell keeps
- * running.
+ * child, so a server would hold its ports and data directory forever.
+ *
+ * The rule: a command ends with the package managers that run it in the foreground, through nothing but their shells and
+ * each other. Any other program, a `&` or a new session ends that chain, because the command may be meant to outlive it.
  */
+import { basename } from 'node:path';
+import { platform } from './platform.js';
 import { readProcessStat, readProcFile } from './proc.js';
+import { signalGroup } from './process-group.js';
 
 const POLL_INTERVAL_MS = 500;
 
-const MANAGER_VARIABLES = ['npm_config_user_agent', 'npm_lifecycle_event', 'npm_lifecycle_script'];
+/** A package manager sets one of the first for a script, and one of the second for any program. */
+const SCRIPT_VARIABLES = /^npm_lifecycle_(event|script)=/;
+const MANAGER_VARIABLES = /^npm_(config_user_agent|command)=/;
 
-/** Matches the kvorum command, but not another command whose name contains "kvorum". */
-const KVORUM_COMMAND = /(^|[\s'"/&|;(])kvorum(-etcd)?($|[\s'"@&|;)])|cli\/main\.js/;
+/** Matches the kvorum command, but not another command whose name contains "kvorum". The group is its subcommand. */
+const KVORUM_COMMAND = /(?:(?<![^\s'"/&|;(])kvorum(?:-etcd)?(?![^\s'"@&|;)])|cli\/main\.js)(?: +([a-z][a-z-]*))?/g;
 
-/** Returns true if the package's script runs kvorum in the foreground. */
-export function isForegroundScript({
-  npm_lifecycle_event: event,
-  npm_lifecycle_script: script = '',
-}: NodeJS.ProcessEnv) {
-  return event !== undefined && runsInForeground(script);
+interface ProcessInfo {
+  readonly pid: number;
+  readonly parentPid: number;
+  readonly sessionId: number;
+  /** The name of the program or of its Node.js script, without an extension or a version. */
+  readonly name: string;
+  readonly args: readonly string[];
+  /** The variables with which the process was started, as `NAME=value`. */
+  readonly variables: readonly string[];
 }
 
-function runsInForeground(script: string): boolean {
-  if (!KVORUM_COMMAND.test(script)) return false;
-  const unquoted = script.replace(/'[^']*'|"(?:[^"\\]|\\.)*"/g, '');
-  const isBackground = /(^|[^&>|])&(?![&>])/.test(unquoted);
-  return !isBackground && !/\b(nohup|setsid|disown|daemonize)\b/.test(unquoted);
-}
-
-/** Calls `onExit` once when the package manager or its shell has exited. Returns a function that stops the polling. */
-export function watchPackageManager(onExit: () => void): () => void {
-  const ancestors = findWaitingAncestors();
-  if (ancestors.length === 0) return () => {};
+/** Calls `onExit` once when a process of the chain has exited. The polling does not keep this process alive. */
+export function watchPackageManager(onExit: () => void): void {
+  const ancestors = platform.hasProcFileSystem ? findWaitingAncestors(readProcess(process.pid)) : guessWaitingParent();
+  if (ancestors.length === 0) return;
   const timer = setInterval(() => {
-    const parents = [process.ppid, ...ancestors.slice(0, -1).map(parentOf)];
+    const parents = [process.ppid, ...ancestors.slice(0, -1).map(pid => readProcessStat(pid)?.parentPid)];
     // A parent is also unknown if /proc cannot be read for lack of descriptors. An exit changes that of a child.
     if (parents.every((parent, at) => parent === undefined || parent === ancestors[at])) return;
     clearInterval(timer);
     onExit();
-  }, POLL_INTERVAL_MS);
-  timer.unref();
-  return () => clearInterval(timer);
+  }, POLL_INTERVAL_MS).unref();
 }
 
-/**
- * Returns the processes from the parent up to the package manager. Returns none if another program in the script has
- * started this one, because it may intend the server to keep running.
- */
-function findWaitingAncestors(): number[] {
-  const { env, ppid: parent } = process;
-  const script = env.npm_lifecycle_script;
-  if (script && !isForegroundScript(env)) return [];
-  const grandparent = parentOf(parent);
-  if (grandparent === undefined) return script ? [parent] : [];
-  if (isPackageManager(parent)) return withLauncher(parent);
-  const [, flag, argument = ''] = readList(parent, 'cmdline') ?? [];
-  const command = flag === '-c' ? argument : '';
-  // `pnpm exec`, `yarn kvorum` and Yarn 4 do not name a script.
-  const isAwaited = script
-    ? command.includes(script) || isPackageManager(grandparent)
-    : runsInForeground(command) && isPackageManager(grandparent);
-  return isAwaited ? [parent, ...withLauncher(grandparent)] : [];
+/** Returns the ancestors of `child` up to the outermost package manager of its chain. */
+function findWaitingAncestors(child: ProcessInfo | undefined, isManager = false): number[] {
+  const parent = child && readProcess(child.parentPid);
+  if (child === undefined || parent?.sessionId !== child.sessionId) return [];
+  // A subshell repeats its parent's command line, and so does a native package manager that a script has launched.
+  const isSameProgram = parent.name === child.name && parent.args.join() === child.args.join();
+  if ((isManager && isSameProgram) || isManagerOf(parent, child))
+    return [parent.pid, ...findWaitingAncestors(parent, true)];
+  const [flag, script = ''] = parent.args;
+  const isShell = parent.name.endsWith('sh') && flag === '-c';
+  const waits = isShell && isForeground(script) && (isSameProgram || mentions(script, child));
+  const above = waits ? findWaitingAncestors(parent) : [];
+  return above.length === 0 ? [] : [parent.pid, ...above];
 }
 
-/** pnpm 12 is a native program. The script that may have launched it forwards no signals. */
-function withLauncher(manager: number): number[] {
-  const launcher = parentOf(manager) ?? 0;
-  return /(^|\/)pnpm(\.[cm]?js)?$/.test(readList(launcher, 'cmdline')?.[1] ?? '') ? [manager, launcher] : [manager];
+/** Bun also sets variables for a file that it runs in its own process, so they alone do not show that it waits. */
+function isManagerOf(parent: ProcessInfo, child: ProcessInfo): boolean {
+  const hasSet = (pattern: RegExp) =>
+    child.variables.some(each => pattern.test(each) && !parent.variables.includes(each));
+  const script = child.variables.find(each => each.startsWith('npm_lifecycle_script=')) ?? '';
+  const isNamed = parent.args.some(argument => argument.search(KVORUM_COMMAND) >= 0);
+  return isForeground(script) && (hasSet(SCRIPT_VARIABLES) || (hasSet(MANAGER_VARIABLES) && isNamed));
 }
 
-/** Returns the parent's process ID, or undefined without /proc. */
-function parentOf(pid: number): number | undefined {
-  return readProcessStat(pid)?.parentPid;
+/** Without /proc, only the innermost script is known. A detached process has a process group of its own. */
+function guessWaitingParent(): number[] {
+  const script = process.env.npm_lifecycle_script ?? '';
+  const [, , first] = process.argv;
+  const isNamed = [...script.matchAll(KVORUM_COMMAND)].some(([, subcommand = first]) => subcommand === first);
+  return platform.hasSignals && isNamed && isForeground(script) && !signalGroup(process.pid, 0) ? [process.ppid] : [];
 }
 
-/** Whether an ancestor has set a package manager's variables, instead of inheriting them. Its name may be just `node`. */
-function isPackageManager(pid: number): boolean {
-  const inherited = pid > 1 ? readList(pid, 'environ') : undefined;
-  if (inherited === undefined) return false;
-  return MANAGER_VARIABLES.some(name => name in process.env && !inherited.includes(`${name}=${process.env[name]}`));
+function isForeground(script: string): boolean {
+  return !/(^|[^&>|])&(?![&>])|\bnohup\b/.test(script.replace(/'[^']*'|"(?:[^"\\]|\\.)*"/g, ''));
 }
 
-function readList(pid: number, name: 'cmdline' | 'environ'): string[] | undefined {
-  const bytes = readProcFile(pid, name);
-  return bytes ? Buffer.from(bytes, 'latin1').toString().split('\0') : undefined;
+/** A shell may have started a child that its script does not mention in the background, from a file that it has read. */
+function mentions(script: string, { pid, name }: ProcessInfo): boolean {
+  return script.search(KVORUM_COMMAND) >= 0 || (pid !== process.pid && script.split(/\W+/).includes(name));
+}
+
+function readProcess(pid: number): ProcessInfo | undefined {
+  const stat = readProcessStat(pid);
+  const variables = readProcFile(pid, 'environ')?.split('\0');
+  if (stat === undefined || variables === undefined) return undefined;
+  const words = readProcFile(pid, 'cmdline')?.split('\0').filter(Boolean) ?? [];
+  // npm replaces its command line with one text.
+  const [program = '', ...args] = words.length === 1 ? words.join().split(' ') : words;
+  const path = basename(program).startsWith('node') ? (args.shift() ?? '') : program;
+  return { pid, ...stat, name: basename(path).replace(/\W.*/, ''), args, variables };
 }

@@ -9,3 +9,8 @@ export function allowManyListeners(signal: AbortSignal): void {
     // The signal is not Node's, so it has no such warning.
   }
 }
+
+/** Resolves when `signal` is aborted. */
+export async function whenAborted(signal: AbortSignal): Promise<undefined> {
+  if (!signal.aborted) await new Promise(resolve => signal.addEventListener('abort', resolve, { once: true }));
+}

@@ -4,7 +4,6 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { connect } from '../../src/client/index.js';
-import { isForegroundScript } from '../../src/runtime/package-manager.js';
 import { KVORUM, readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { IMPOSSIBLE_PATH, needsPosix } from '../support/platform.js';
@@ -62,20 +61,6 @@ test('kvorum prints its help and version', async () => {
   ] as const) {
     assert.match(await readOutput(process.execPath, [KVORUM, flag]), expected);
   }
-});
-
-test('isForegroundScript is true only for a script that runs kvorum in the foreground', () => {
-  const isAwaited = (script: string | undefined, event: string | undefined = 'dev') =>
-    isForegroundScript({ npm_lifecycle_event: event, npm_lifecycle_script: script });
-  assert.ok(isAwaited("'kvorum'", 'npx'));
-  assert.ok(isAwaited('build && kvorum --data-dir "a & b" 2>&1 | tee log'));
-  assert.ok(isAwaited('exec node dist/lib/src/cli/main.js'));
-  assert.ok(!isAwaited('kvorum & vite'));
-  assert.ok(!isAwaited('nohup kvorum'));
-  assert.ok(!isAwaited('setsid kvorum'));
-  assert.ok(!isAwaited('sh services.sh'), 'a server started by another script may be meant to keep running');
-  assert.ok(!isAwaited('node start-kvorum.js && jest'));
-  assert.ok(!isForegroundScript({}));
 });
 
 test("kvorum start raises V8's heap growth while it serves large values", async t => {

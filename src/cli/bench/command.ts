@@ -12,6 +12,7 @@ import { KEY_PREFIX } from '../../load/request-templates.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
+import { type TrapSignals, trapNothing } from '../interruption.js';
 import { escapeLine } from '../terminal/escape.js';
 import { ERASE_LINE, type Printer } from '../terminal/printer.js';
 import { createPaint } from '../terminal/style.js';
@@ -29,15 +30,20 @@ import { summarize } from './report/summary.js';
 import { formatSummary } from './report/text.js';
 import { type Results, runProgram } from './runner.js';
 import { describeUnusedCluster, findSides, type Side } from './sides.js';
+import type { Target } from './target.js';
 
 /** Runs the command. The exit code is 1 if the goal was missed or, with an operation, if a request failed. */
-export async function benchCommand(args: readonly string[], print: Printer): Promise<number> {
+export async function benchCommand(
+  args: readonly string[],
+  print: Printer,
+  trapSignals = trapNothing,
+): Promise<number> {
   const { values, words } = parseArguments(args, benchOptions);
   if (printHelp(values, benchHelp, print)) return 0;
   const program = createProgram(values, words);
   const { json, svg, html } = values;
   await checkOutputs({ json, svg, html });
-  const report = await run(program, values, print).catch((error: Error) => {
+  const report = await run(program, values, print, trapSignals).catch((error: Error) => {
     throw toStartError(error);
   });
   const summary = summarize(program, report);
@@ -48,13 +54,16 @@ export async function benchCommand(args: readonly string[], print: Printer): Pro
   return exitCodeOf(report);
 }
 
-async function run(program: BenchProgram, values: Values, print: Printer): Promise<Report> {
+async function run(program: BenchProgram, values: Values, print: Printer, trapSignals: TrapSignals): Promise<Report> {
   const sides = await findSides(values, process.env, program.mode === 'operation' ? program.plan : undefined);
   const needsDisk = program.mode === 'goal' && sides.some(side => typeof side === 'string');
   const moved = needsDisk ? moveTemporaryDirectoryToDisk() : undefined;
   const notes = moved === undefined ? [] : [moved];
   if (program.mode === 'goal') print.error(announce(sides[0] as Side));
+  const signal = trapSignals();
   const options = {
+    signal,
+    pendingCleanups: new Set<Target>(),
     hasTls: values.tls === true,
     compacts: values.compact === true,
     // Polling would add a little load to the comparisons, whose reports have no timeline.
@@ -62,6 +71,14 @@ async function run(program: BenchProgram, values: Values, print: Printer): Promi
     note: (text: string) => void notes.push(text),
     warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : ERASE_LINE}kvorum: ${text}\n`),
   };
+  // After the exit, watchdogs stop the clusters that were started for the run.
+  const exitIfInterrupted = (): void => {
+    if (signal.aborted && options.pendingCleanups.size === 0) process.exit(signal.reason.exitCode);
+  };
+  signal.addEventListener('abort', () => {
+    exitIfInterrupted();
+    options.warn("deleting the run's keys; press Ctrl-C again to exit immediately");
+  });
   const otherLoad = [await sampleOtherLoad()];
   const sampleMachine = async (pids: readonly number[]) => void otherLoad.push(await sampleOtherLoad(pids));
   const view = new LiveView(print, terminalWidth, program.mode === 'compare');
@@ -76,7 +93,8 @@ async function run(program: BenchProgram, values: Values, print: Printer): Promi
   };
   const results = await (program.mode === 'compare'
     ? runGroups(program.groups, context, save)
-    : runProgram(program, context));
+    : runProgram(program, context)
+  ).finally(exitIfInterrupted);
   // Two sides are sampled between their pairs. A cluster of the user may still be working off the run.
   if (sides.length === 1 && startsAllSides(values)) await sampleMachine([]);
   if ('plan' in program && values.target === undefined && startsAllSides(values)) {

@@ -125,12 +125,10 @@ export async function runProgram(program: Program, context: RunContext): Promise
   const begin = (pair: number, target: Target, row: string): void =>
     view.begin([program.pairs > 1 ? `${pair + 1}/${program.pairs}` : '', target.name, row]);
   const measurePair = async (step: Step, pair: number, provide: ProvideTarget): Promise<void> => {
-    let signal: AbortSignal | undefined;
     const onSide = async <Result>(run: (target: Target) => Promise<Result>): Promise<Result[]> => {
       const results: Result[] = [];
       for (const side of orderSides(sides.length, pair + steps.indexOf(step))) {
         results[side] = await provide(step, side, target => {
-          ({ signal } = target);
           begin(pair, target, step.row);
           return run(target).finally(() => view.end());
         });
@@ -138,7 +136,7 @@ export async function runProgram(program: Program, context: RunContext): Promise
       return results;
     };
     await step.measurePair(onSide).catch((error: Error) => {
-      if (onFailure === undefined || signal?.aborted === true) throw error;
+      if (onFailure === undefined) throw error;
       failed.add(step);
       onFailure(step.row, error);
     });

@@ -5,7 +5,6 @@
  * also after Ctrl-C. It compacts only on request, because that discards the history of the user's keys too.
  */
 import { randomInt } from 'node:crypto';
-import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/channel.js';
 import type { EtcdClient, MemberStatus } from '../../client/client.js';
 import { Login } from '../../client/remote/login.js';
@@ -35,6 +34,10 @@ export interface TargetOptions {
   readonly compacts?: boolean;
   /** Polls the members during the run. */
   readonly monitors?: boolean;
+  /** Aborted when the user interrupts the run. */
+  readonly signal?: AbortSignal;
+  /** Contains each target from the choice of its prefix until its keys are deleted. */
+  readonly pendingCleanups?: Set<Target>;
   /** Receives remarks for the report. */
   readonly note?: (text: string) => void;
   /** Receives messages that the user must see even if there is no report. */
@@ -67,8 +70,6 @@ const CLEANUP_ATTEMPTS = 3;
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 /** Base 36. With `bench/`, a slash and five digits for the index, a key keeps its default size. */
 const RUN_ID_DIGITS = 4;
-/** npm forwards the signal that the terminal has also sent to this process. */
-const DUPLICATE_SIGNAL_MS = 1_000;
 
 export class Target {
   readonly name: string;
@@ -96,9 +97,9 @@ export class Target {
   #members: number | undefined;
   readonly #monitoring = new AbortController();
 
-  constructor(side: UserSide | StartedCluster, options: TargetOptions, signal: AbortSignal) {
+  constructor(side: UserSide | StartedCluster, options: TargetOptions) {
     this.name = side.name;
-    this.signal = signal;
+    this.signal = options.signal ?? new AbortController().signal;
     this.#side = side;
     this.#options = options;
     if ('server' in side) {
@@ -110,7 +111,7 @@ export class Target {
       this.#server = { endpoints: side.endpoints, ...(side.tls && { tls: side.tls }) };
     }
     this.#client = connectTo(this.#server);
-    this.leases = new RunLeases(this.#client, signal);
+    this.leases = new RunLeases(this.#client, this.signal);
     this.#tokens = createTokenSource(this.#server, this.#client);
   }
 
@@ -147,7 +148,10 @@ export class Target {
     }
     if (user === undefined || user.pid !== undefined) this.#orderEndpoints(probes);
     await this.#tokens?.token();
-    if (user?.keepsKeys === false) this.prefix = await this.#findUnusedPrefix();
+    if (user?.keepsKeys === false) {
+      this.prefix = await this.#findUnusedPrefix();
+      this.#options.pendingCleanups?.add(this);
+    }
     const statuses = probes.flatMap(({ status }) => status ?? []);
     this.space = await this.#createBudget(statuses);
     const members = await this.#client.memberList({ ...CALL_OPTIONS, serializable: true }).catch(() => undefined);
@@ -190,6 +194,7 @@ export class Target {
   async close(): Promise<void> {
     this.#monitoring.abort();
     if (this.prefix !== KEY_PREFIX) await this.#cleanUp();
+    this.#options.pendingCleanups?.delete(this);
     this.#client.close();
     if (!('server' in this.#side)) await this.#side.close();
   }
@@ -286,10 +291,7 @@ export class Target {
   }
 }
 
-/**
- * Opens the sides, followed by `tlsSides` with TLS, calls `use`, and closes them. On SIGINT or SIGTERM it cleans up and
- * exits the process.
- */
+/** Opens the sides, followed by `tlsSides` with TLS, calls `use`, and closes them, also after an interruption. */
 export async function withTargets<Result>(
   sides: readonly Side[],
   use: (targets: readonly Target[]) => Promise<Result>,
@@ -297,32 +299,18 @@ export async function withTargets<Result>(
   tlsSides: readonly Side[] = [],
 ): Promise<Result> {
   const targets: Target[] = [];
-  const interrupt = new AbortController();
-  let first: { readonly atMs: number; readonly exitCode: number } | undefined;
-  const onSignal = (name: NodeJS.Signals): void => {
-    const exitCode = name === 'SIGINT' ? 130 : 143;
-    const isRepeated = first !== undefined && performance.now() - first.atMs > DUPLICATE_SIGNAL_MS;
-    // After the exit, watchdogs stop the clusters that were started for the run.
-    if (isRepeated || targets.every(({ prefix }) => prefix === KEY_PREFIX)) process.exit(exitCode);
-    if (first !== undefined) return;
-    first = { atMs: performance.now(), exitCode };
-    options.warn?.("deleting the run's keys; press Ctrl-C again to exit immediately");
-    interrupt.abort(new StartError('KVORUM_COMMAND_FAILED', 'the run was interrupted'));
-  };
-  process.on('SIGINT', onSignal).on('SIGTERM', onSignal);
   try {
     for (const [at, side] of [...sides, ...tlsSides].entries()) {
       const hasTls = options.hasTls === true || at >= sides.length;
       const opened = typeof side === 'string' ? await startOwnCluster(side, hasTls, options.flags) : side;
-      const target = new Target(opened, options, interrupt.signal);
+      const target = new Target(opened, options);
       targets.push(target);
       await target.prepare();
     }
     return await use(targets);
   } finally {
     for (const target of targets) await target.close();
-    process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
-    if (first !== undefined) process.exit(first.exitCode);
+    options.signal?.throwIfAborted();
   }
 }
 

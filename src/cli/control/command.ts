@@ -15,6 +15,7 @@ import { describeValues } from '../args/values.js';
 import { ETCDCTL_DEFAULTS, etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
 import { targetFlags } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, type Server } from '../connect/server.js';
+import type { TrapSignals } from '../interruption.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
@@ -30,6 +31,7 @@ export interface Invocation<Table extends FlagTable = Record<never, never>> {
   readonly command: readonly string[];
   readonly output: Output;
   readonly print: Printer;
+  readonly trapSignals: TrapSignals;
   /** Options for the requests to which etcdctl applies --command-timeout. */
   readonly callOptions: CallOptions;
   /** Finds the cluster. A subcommand checks its words first, so that their errors do not depend on a cluster. */
@@ -94,6 +96,7 @@ export async function runSubcommand(
   subcommand: Subcommand,
   args: readonly string[],
   printer: Printer,
+  trapSignals: TrapSignals,
 ): Promise<number> {
   const print = escapeOnTerminal(printer);
   const clients: EtcdClient[] = [];
@@ -129,6 +132,7 @@ export async function runSubcommand(
       command,
       output,
       print,
+      trapSignals,
       callOptions,
       findServer,
       connect,

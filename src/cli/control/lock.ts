@@ -4,6 +4,7 @@
  */
 import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv/requests.js';
+import { whenAborted } from '../../runtime/signals.js';
 import { runUserCommand } from '../../runtime/user-command.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
@@ -24,7 +25,7 @@ export const lockSubcommand: Subcommand<typeof flags> = {
   examples: ['kvorum lock backup', 'kvorum lock backup -- ./backup.sh', 'kvorum lock backup --ttl 60 -- ./backup.sh'],
   runsCommand: true,
   flags,
-  async run({ connect, output, values, words, command }) {
+  async run({ connect, output, values, words, command, trapSignals }) {
     const [name, ...others] = words;
     const [program, ...args] = [...others, ...command];
     if (name === undefined) {
@@ -34,11 +35,11 @@ export const lockSubcommand: Subcommand<typeof flags> = {
       );
     }
     const client = await connect();
-    const interrupted = new AbortController();
-    const interrupt = (): void => interrupted.abort(new ControlError(ExitCode.Error, 'context canceled'));
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, interrupt);
+    const signal = trapSignals();
     const ttlSeconds = Math.max(values.ttl, 0) || DEFAULT_TTL_SECONDS;
-    const lock = await reportWait(`the lock ${name}`, client.lock(name, { ttlSeconds, signal: interrupted.signal }));
+    const lock = await reportWait(`the lock ${name}`, client.lock(name, { ttlSeconds, signal })).catch(error => {
+      throw signal.aborted ? new ControlError(ExitCode.Error, 'context canceled') : error;
+    });
     if (program !== undefined) {
       try {
         return await runWith(lock, program, args);
@@ -48,7 +49,7 @@ export const lockSubcommand: Subcommand<typeof flags> = {
     }
     const response = await client.channel.unary(Method.KvRange, encodeRange(lock.keyBytes, undefined));
     output.range(decode('etcdserverpb.RangeResponse', response));
-    await Promise.race([aborted(interrupted.signal), aborted(lock.lost)]);
+    await Promise.race([signal, lock.lost].map(whenAborted));
     if (lock.lost.aborted) throw new ControlError(ExitCode.Error, 'session expired');
     await lock.unlock();
     return 0;
@@ -63,11 +64,4 @@ async function runWith(lock: Lock, program: string, args: readonly string[]): Pr
     throw new ControlError(ExitCode.Error, error.message);
   });
   return exitCode;
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  return new Promise(resolve => {
-    if (signal.aborted) resolve();
-    signal.addEventListener('abort', () => resolve(), { once: true });
-  });
 }

@@ -1,4 +1,6 @@
 /** The etcdctl-compatible subcommands by name. */
+
+import { trapNothing } from '../interruption.js';
 import type { Printer } from '../terminal/printer.js';
 import { runSubcommand, type Subcommand } from './command.js';
 import { delSubcommand } from './del.js';
@@ -26,5 +28,6 @@ const SUBCOMMANDS = {
 export type ControlName = keyof typeof SUBCOMMANDS;
 
 export function controlCommand(name: ControlName) {
-  return (args: readonly string[], print: Printer): Promise<number> => runSubcommand(SUBCOMMANDS[name], args, print);
+  return (args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> =>
+    runSubcommand(SUBCOMMANDS[name], args, print, trapSignals);
 }

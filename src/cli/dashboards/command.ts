@@ -18,6 +18,7 @@ import {
   targetFlags,
 } from '../connect/running-cluster.js';
 import { accessFlags, readServer } from '../connect/server.js';
+import { type TrapSignals, trapNothing } from '../interruption.js';
 import type { Printer } from '../terminal/printer.js';
 import { chooseRuntime } from './choose-runtime.js';
 import {
@@ -60,13 +61,17 @@ const help = {
 type Values = ConnectionValues & FlagValues<typeof flags>;
 
 /** Runs the command and returns its exit code. Rejects with StartError. */
-export async function dashboardsCommand(args: readonly string[], print: Printer): Promise<number> {
+export async function dashboardsCommand(
+  args: readonly string[],
+  print: Printer,
+  trapSignals = trapNothing,
+): Promise<number> {
   const { values, words } = parseArguments(args, { ...flags, ...accessFlags });
   if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`dashboards takes only flags, got ${words[0]}`);
   if (values.out === '') throw invalidOption('--out must not be empty');
   if (values.overwrite && values.out === undefined) throw invalidOption('--overwrite requires --out');
-  if (values.up) return await runUp(values, print);
+  if (values.up) return await runUp(values, print, trapSignals);
   if (values.runtime !== undefined) throw invalidOption('--runtime requires --up');
   if (values.out === undefined) {
     throw invalidOption('dashboards requires --up or --out: kvorum dashboards --up, or kvorum dashboards --out DIR');
@@ -85,7 +90,7 @@ export async function dashboardsCommand(args: readonly string[], print: Printer)
   return 0;
 }
 
-async function runUp(values: Values, print: Printer): Promise<number> {
+async function runUp(values: Values, print: Printer, trapSignals: TrapSignals): Promise<number> {
   const runtime = await chooseRuntime(values.runtime, findConsoleCommand(values), print);
   // The default endpoints may belong to the cluster of another project.
   const { server, cluster: running } = await findTarget(values, process.env, { requiresCluster: true });
@@ -102,7 +107,13 @@ async function runUp(values: Values, print: Printer): Promise<number> {
     const cluster = await discover();
     await checkTls(cluster);
     if (values.out !== undefined) await writeFiles(values.out, cluster, values, print);
-    return await runServers(runtime, readFilesToRun(values.out), discover, print);
+    return await runServers(
+      runtime,
+      readFilesToRun(values.out),
+      discover,
+      print,
+      trapSignals({ alwaysCleansUp: true }),
+    );
   } finally {
     finished.abort();
   }

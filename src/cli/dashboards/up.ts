@@ -9,9 +9,9 @@ import { StartError } from '../../base/start-error.js';
 import { freePorts } from '../../host/endpoint/ports.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
-import { watchPackageManager } from '../../runtime/package-manager.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
+import { whenAborted } from '../../runtime/signals.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
 import { type Discovery, instanceOf, type ScrapedCluster } from './discovery.js';
@@ -20,7 +20,6 @@ import { Relay } from './relay.js';
 import type { Program, Row, RunPlan, RunSettings, Runtime } from './runtime.js';
 import { DATA_SOURCE, type Texts } from './templates.js';
 
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Grafana creates its database at every start, which can take a minute on a slow disk. */
 const READY_TIMEOUT_MS = 180_000;
 /** The time for an engine to forward the port of a Prometheus that has logged its readiness. */
@@ -48,15 +47,19 @@ export async function checkTls({ targets, tls }: ScrapedCluster): Promise<void> 
 }
 
 /**
- * Runs the servers with the files in `texts` until a signal arrives, and returns the exit code. Rejects with StartError
+ * Runs the servers with the files in `texts` until `stop` is aborted, and returns the exit code. Rejects with StartError
  * if a server does not become ready or exits. Either way, nothing is left running.
  */
-export async function runServers(runtime: Runtime, texts: Texts, discover: Discovery, print: Printer): Promise<number> {
+export async function runServers(
+  runtime: Runtime,
+  texts: Texts,
+  discover: Discovery,
+  print: Printer,
+  stop: AbortSignal,
+): Promise<number> {
   const [relayPort, prometheus, grafana] = (await freePorts(3)) as [number, number, number];
   const ending = new AbortController();
-  const interrupt = (): void => ending.abort('interrupted');
-  for (const signal of STOP_SIGNALS) process.on(signal, interrupt);
-  const stopWatchingParent = watchPackageManager(interrupt);
+  void whenAborted(stop).then(() => ending.abort('interrupted'));
   const relay = new Relay(discover, line => print.error(`${line}\n`));
   const workspace = new Workspace('dashboards');
   try {
@@ -78,8 +81,6 @@ export async function runServers(runtime: Runtime, texts: Texts, discover: Disco
   }
   relay.close();
   const problem = await reportWait('the servers to stop', workspace.close()).catch((error: Error) => error.message);
-  for (const signal of STOP_SIGNALS) process.off(signal, interrupt);
-  stopWatchingParent();
   if (problem !== undefined) print.error(`kvorum: ${problem}\n`);
   const { reason } = ending.signal;
   if (reason === 'interrupted') return problem === undefined ? 0 : 1;
@@ -172,8 +173,4 @@ function describeServers(
     ['Cluster', `${name} (${targets.map(({ member }) => member).join(', ')}), scraped every second`],
   ];
   return `${rows.map(([label, text]) => `${label.padEnd(12)}${text}\n`).join('')}Press Ctrl-C to stop.\n`;
-}
-
-async function whenAborted(signal: AbortSignal): Promise<undefined> {
-  if (!signal.aborted) await new Promise(resolve => signal.addEventListener('abort', resolve, { once: true }));
 }

@@ -3,14 +3,13 @@
  *
  * trial.ts runs one incident. activity.ts records the program's requests, from which baseline.ts and findings.ts decide.
  */
-import { constants } from 'node:os';
+
 import { escapeJson } from '../../base/escape.js';
 import { INCIDENT_NAMES, INCIDENTS, type IncidentName } from '../../base/incidents.js';
 import { invalidOption } from '../../base/start-error.js';
 import { shellQuote } from '../../host/data/files.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
-import { watchPackageManager } from '../../runtime/package-manager.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
 import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options.js';
 import type { FlagTable } from '../args/flag.js';
@@ -19,6 +18,7 @@ import { type FlagTexts, toValues } from '../args/parse.js';
 import { KUBERNETES_FLAGS } from '../args/start-flags.js';
 import { CHAOS_FLAGS } from '../exec/chaos/flags.js';
 import { commonFlags as execFlags } from '../exec/command.js';
+import { trapNothing } from '../interruption.js';
 import { withServer } from '../start/from.js';
 import { startFlags } from '../start/help.js';
 import { escapeText } from '../terminal/escape.js';
@@ -62,10 +62,12 @@ const help: HelpText = {
   lists: { Incidents: INCIDENT_NAMES.map(name => [name, INCIDENTS[name].effect]) },
 };
 
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-
 /** Runs the drill and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
-export async function drillCommand(args: readonly string[], print: Printer): Promise<number> {
+export async function drillCommand(
+  args: readonly string[],
+  print: Printer,
+  trapSignals = trapNothing,
+): Promise<number> {
   const separator = args.includes('--') ? args.indexOf('--') : args.length;
   const [program, ...rest] = args.slice(separator + 1);
   const texts = readFlags(args.slice(0, separator), process.env, { ...ownFlags, ...CHAOS_FLAGS });
@@ -73,8 +75,7 @@ export async function drillCommand(args: readonly string[], print: Printer): Pro
   if (printHelp(values, help, print)) return 0;
   if (!program) throw invalidOption('no command to run; add it after --: kvorum drill -- COMMAND');
   const options = await withServer(readClusterOptions(texts, values.tls));
-  using interruption = listenForInterruption();
-  const { signal } = interruption;
+  const signal = trapSignals({ alwaysCleansUp: true });
   const drill: Drill = {
     options,
     command: [program, ...rest],
@@ -99,7 +100,7 @@ export async function drillCommand(args: readonly string[], print: Printer): Pro
     }
   } catch (error) {
     if (!signal.aborted) throw error;
-    return 128 + constants.signals[signal.reason as NodeJS.Signals];
+    return signal.reason.exitCode;
   }
   const repeat = ({ name }: TrialResult): string => formatRepeatCommand(name, args, separator);
   const failed = results.filter(({ verdict }) => verdict === 'failed');
@@ -123,21 +124,6 @@ function readClusterOptions(texts: FlagTexts, hasTls: boolean) {
   // The members' warnings would only repeat the incidents.
   if (!texts.has('log-level')) texts.set('log-level', 'error');
   return clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
-}
-
-/** Returns a signal whose reason is the name of the process's signal. Under npm, one Ctrl-C can arrive twice. */
-function listenForInterruption(): Disposable & { readonly signal: AbortSignal } {
-  const controller = new AbortController();
-  const stop = (name: NodeJS.Signals): void => controller.abort(name);
-  for (const name of STOP_SIGNALS) process.on(name, stop);
-  const stopWatchingParent = watchPackageManager(() => stop('SIGTERM'));
-  return {
-    signal: controller.signal,
-    [Symbol.dispose]: () => {
-      stopWatchingParent();
-      for (const name of STOP_SIGNALS) process.off(name, stop);
-    },
-  };
 }
 
 function drawProgress(print: Printer, line: string): void {

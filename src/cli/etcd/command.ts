@@ -9,6 +9,7 @@ import { variableOf } from '../args/flag.js';
 import type { FlagTexts } from '../args/parse.js';
 import { readVariable } from '../args/parse.js';
 import { isTrue } from '../args/values.js';
+import { trapNothing } from '../interruption.js';
 import { readArguments, UsageError } from './command-line.js';
 import { resolveSettings, type Settings } from './settings.js';
 import { resolveWithVariables } from './variables.js';
@@ -25,7 +26,7 @@ export function argumentsForEtcd(program: string, args: readonly string[]): read
 }
 
 /** Runs a member until it receives a signal. On failure, sets the exit code. */
-export async function etcdCommand(args: readonly string[]): Promise<void> {
+export async function etcdCommand(args: readonly string[], trapSignals = trapNothing): Promise<void> {
   const program = basename(process.argv[1] ?? '', '.js');
   if (/etcd/i.test(program)) setProcessName(program);
   let settings: Settings;
@@ -49,7 +50,7 @@ export async function etcdCommand(args: readonly string[]): Promise<void> {
   }
   const { members = 1 } = settings.options;
   const threads = new MemberThreads(settings.options).load(members);
-  await (await import('./serve.js')).serve(settings, threads);
+  await (await import('./serve.js')).serve(settings, threads, trapSignals);
 }
 
 /** Sets the process name, which would be `node`, because scripts stop the server by name (`pkill etcd`). */

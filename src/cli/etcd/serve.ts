@@ -10,8 +10,8 @@ import type { ClusterOptions } from '../../host/config/options.js';
 import { type Log, openLog } from '../../host/logger.js';
 import { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
-import { watchPackageManager } from '../../runtime/package-manager.js';
 import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
+import type { TrapSignals } from '../interruption.js';
 import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
 import { registerShutdown } from '../start/start.js';
@@ -20,10 +20,9 @@ import type { Settings } from './settings.js';
 import { notifySystemd } from './systemd.js';
 
 /** Runs until it receives a signal or its member ends. On failure, sets the exit code. `threads` are already loading. */
-export async function serve(settings: Settings, threads: MemberThreads): Promise<void> {
+export async function serve(settings: Settings, threads: MemberThreads, trapSignals: TrapSignals): Promise<void> {
   const { options, warnings, servesLab, peers, fallback } = settings;
   announceServer(options.dataDir);
-  const stopWatchingParent = watchPackageManager(() => process.kill(process.pid, 'SIGTERM'));
   let cluster: Cluster;
   let remote: MemberProcess | undefined;
   try {
@@ -32,13 +31,12 @@ export async function serve(settings: Settings, threads: MemberThreads): Promise
     const starting = Cluster.start(all, threads, { remote, allowsExpiredCertificate: true });
     cluster = await reportWait(describeStart(options), starting);
   } catch (error) {
-    stopWatchingParent();
     if (!(error instanceof StartError)) throw error;
     const retry = error.code === 'KVORUM_ADDRESS_IN_USE' ? undefined : tryFallback(fallback, error);
-    if (retry !== undefined) return await serve(retry, new MemberThreads(retry.options));
+    if (retry !== undefined) return await serve(retry, new MemberThreads(retry.options), trapSignals);
     return logEnd('failed to start etcd', error, options);
   }
-  registerShutdown(cluster, stopWatchingParent, exitWithSignal);
+  registerShutdown(cluster, trapSignals(), exitWithSignal);
   if (servesLab) await (await import('../start/serve-lab.js')).serveLabForPrograms(cluster);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);

@@ -12,7 +12,6 @@ import { invalidOption } from '../../base/start-error.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { MEMBERS_MAX } from '../../host/resolve-options.js';
 import { Workspace } from '../../host/workspace/workspace.js';
-import { watchPackageManager } from '../../runtime/package-manager.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
 import { runUserCommand } from '../../runtime/user-command.js';
@@ -20,6 +19,7 @@ import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { toValues } from '../args/parse.js';
+import { type TrapSignals, trapNothing } from '../interruption.js';
 import { describeStart } from '../start/describe-start.js';
 import { withServer } from '../start/from.js';
 import { startFlags } from '../start/help.js';
@@ -71,7 +71,7 @@ export const EXIT_NOT_FOUND = 127;
 export const EXIT_NOT_EXECUTABLE = 126;
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
-export async function execCommand(args: readonly string[], print: Printer): Promise<number> {
+export async function execCommand(args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> {
   const separator = args.indexOf('--');
   const flags = separator === -1 ? args : args.slice(0, separator);
   const [command, ...rest] = separator === -1 ? [] : args.slice(separator + 1);
@@ -102,7 +102,14 @@ export async function execCommand(args: readonly string[], print: Printer): Prom
     ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster, kubernetes)
     : undefined;
   const runCommand = (endpoints: readonly string[]): Promise<number> =>
-    run(command, rest, { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment }, workspace, print);
+    run(
+      command,
+      rest,
+      { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment },
+      workspace,
+      print,
+      trapSignals,
+    );
   if (seed === undefined) return await runCommand(cluster.endpoints);
   return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);
 }
@@ -114,6 +121,7 @@ async function run(
   env: NodeJS.ProcessEnv,
   workspace: Workspace,
   print: Printer,
+  trapSignals: TrapSignals,
 ): Promise<number> {
   // On a terminal, the command must stay in this process group to read input. The terminal signals both processes.
   const onTerminal = process.stdin.isTTY === true;
@@ -134,7 +142,6 @@ async function run(
     }
   };
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
-  const stopWatchingParent = watchPackageManager(() => forward('SIGTERM'));
   const spareDescendants = terminateDescendantsOnExit();
   try {
     return (await runUserCommand(command, args, { stdio: 'inherit', env, detached: ownGroup }, onSpawn)).exitCode;
@@ -146,7 +153,8 @@ async function run(
     // The command may have started a daemon on purpose.
     spareDescendants?.();
     unwatch?.();
-    stopWatchingParent();
+    // The duplicate of a signal that has ended the command must not end the cleanup.
+    trapSignals();
     for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   }
 }

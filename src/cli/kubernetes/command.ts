@@ -1,5 +1,5 @@
 /** `kvorum kubernetes install [VERSION]`: the only part of kvorum that downloads the programs of Kubernetes. */
-import { constants } from 'node:os';
+
 import { invalidOption } from '../../base/start-error.js';
 import { installRelease } from '../../kubernetes/binaries/install.js';
 import { parseHttpUrl } from '../../kubernetes/binaries/release-index.js';
@@ -8,13 +8,13 @@ import { parseVersionPattern } from '../../kubernetes/binaries/versions.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
+import { type InterruptSignal, trapNothing } from '../interruption.js';
 import type { Printer } from '../terminal/printer.js';
 import { beginWait } from '../terminal/waiting.js';
 import { DownloadProgress } from './progress.js';
 
 const ENVTEST_INDEX = 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml';
 const INDEX_VARIABLE = 'KVORUM_KUBERNETES_INDEX';
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 const flags = {
   index: {
@@ -40,13 +40,22 @@ const help: HelpText = {
 };
 
 /** Runs `kvorum kubernetes` and returns the exit code. Rejects with StartError. */
-export async function kubernetesCommand(args: readonly string[], print: Printer): Promise<number> {
+export async function kubernetesCommand(
+  args: readonly string[],
+  print: Printer,
+  trapSignals = trapNothing,
+): Promise<number> {
   const { values, words } = parseArguments(args, flags);
   if (printHelp(values, help, print)) return 0;
   const [subcommand, version, extra] = words;
   oneOf('kubernetes', ['install'], subcommand);
   if (extra !== undefined) throw invalidOption(`unexpected argument ${extra}; usage: kvorum ${help.usage[0]}`);
-  return await install(parseVersionPattern(version), readIndexUrl(values.index), print);
+  return await install(
+    parseVersionPattern(version),
+    readIndexUrl(values.index),
+    print,
+    trapSignals({ alwaysCleansUp: true }),
+  );
 }
 
 function readIndexUrl(flag: string | undefined): URL {
@@ -56,22 +65,24 @@ function readIndexUrl(flag: string | undefined): URL {
   throw invalidOption(`${flag === undefined ? INDEX_VARIABLE : '--index'} must be an http or https URL without a user`);
 }
 
-async function install(pattern: string | undefined, indexUrl: URL, print: Printer): Promise<number> {
+async function install(
+  pattern: string | undefined,
+  indexUrl: URL,
+  print: Printer,
+  signal: InterruptSignal,
+): Promise<number> {
   const progress = new DownloadProgress(print, process.stderr.isTTY ? process.stderr.columns || 80 : undefined);
   let endWait = beginWait(`the list of releases from ${indexUrl.host}`);
   const waitFor = (subject: string): void => {
     endWait();
     endWait = beginWait(subject);
   };
-  const stopped = new AbortController();
-  const stop = (signal: NodeJS.Signals): void => stopped.abort(signal);
-  for (const signal of STOP_SIGNALS) process.once(signal, stop);
   try {
     const { directory, isNew } = await installRelease({
       store: findStore(process.env),
       indexUrl,
       pattern,
-      signal: stopped.signal,
+      signal,
       onRelease: ({ version, url }) => {
         print.error(`downloading Kubernetes ${version} from ${url}\n`);
         waitFor('the download');
@@ -85,11 +96,10 @@ async function install(pattern: string | undefined, indexUrl: URL, print: Printe
     print.out(`${directory}\n`);
     return 0;
   } catch (error) {
-    if (!stopped.signal.aborted) throw error;
+    if (!signal.aborted) throw error;
     print.error('kvorum: interrupted; nothing was installed\n');
-    return 128 + constants.signals[stopped.signal.reason as NodeJS.Signals];
+    return signal.reason.exitCode;
   } finally {
     endWait();
-    for (const signal of STOP_SIGNALS) process.off(signal, stop);
   }
 }

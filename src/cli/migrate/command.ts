@@ -16,6 +16,7 @@ import { prepareServer } from '../connect/prepare-server.js';
 import { findTarget, type Target } from '../connect/running-cluster.js';
 import { accessFlags, endpointsFlag, parseEndpoints, readServer, type Server } from '../connect/server.js';
 import { readTlsOptions } from '../connect/tls.js';
+import { type TrapSignals, trapNothing } from '../interruption.js';
 import type { Printer } from '../terminal/printer.js';
 import { sourceAccess } from './commands.js';
 import { type CertificateFiles, checkPath, createPlan } from './plan.js';
@@ -105,20 +106,25 @@ const help = {
 type Values = FlagValues<typeof flags>;
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed migration. */
-export function migrateCommand(args: readonly string[], print: Printer): Promise<number> {
-  return run('migrate', args, print);
+export function migrateCommand(args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> {
+  return run('migrate', args, print, trapSignals);
 }
 
 /** The deprecated name of {@link migrateCommand}. Its README keeps that name, for scripts that extract the command. */
-export function moveOutCommand(args: readonly string[], print: Printer): Promise<number> {
-  return run('move-out', args, print);
+export function moveOutCommand(args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> {
+  return run('move-out', args, print, trapSignals);
 }
 
-async function run(subcommand: string, args: readonly string[], print: Printer): Promise<number> {
+async function run(
+  subcommand: string,
+  args: readonly string[],
+  print: Printer,
+  trapSignals: TrapSignals,
+): Promise<number> {
   const { values, words } = parseArguments(args, flags);
   if (printHelp(values, help, print)) return 0;
   if (words.length > 0) throw invalidOption(`migrate takes only flags, got ${words[0]}`);
-  if (values.live === true || values.to !== undefined) return await runLive(values, print);
+  if (values.live === true || values.to !== undefined) return await runLive(values, print, trapSignals);
   if (values['snapshot-revision'] !== undefined) throw invalidOption('--snapshot-revision requires --live');
   const { hosts, out } = values;
   if (hosts === undefined) throw invalidOption('migrate requires the new hosts: --hosts m1=10.0.0.1,m2=10.0.0.2,…');
@@ -148,7 +154,7 @@ async function run(subcommand: string, args: readonly string[], print: Printer):
   return 0;
 }
 
-async function runLive(values: Values, print: Printer): Promise<number> {
+async function runLive(values: Values, print: Printer, trapSignals: TrapSignals): Promise<number> {
   if (values.live !== true) throw invalidOption('--to requires --live: kvorum migrate --live --to URL,…');
   if (values.to === undefined) throw invalidOption('--live requires the client URLs of the new etcd: --to URL,…');
   if (values.out !== undefined || values.hosts !== undefined) {
@@ -164,7 +170,7 @@ async function runLive(values: Values, print: Printer): Promise<number> {
   await keepUpToDate(
     await prepareServer(from),
     to,
-    { mayOverwrite: values.overwrite === true, snapshotRevision },
+    { mayOverwrite: values.overwrite === true, snapshotRevision, stop: trapSignals() },
     print,
   );
   return 0;

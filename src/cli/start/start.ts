@@ -7,10 +7,10 @@
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';
-import { watchPackageManager } from '../../runtime/package-manager.js';
 import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
 import type { FlagTexts } from '../args/parse.js';
 import { announceServer, announceStopping } from '../connect/announcement.js';
+import type { InterruptSignal, TrapSignals } from '../interruption.js';
 import type { ControlPlane, RunningKubernetes } from '../kubernetes/control-plane.js';
 import { reportWait } from '../terminal/waiting.js';
 import { describeStart } from './describe-start.js';
@@ -23,12 +23,12 @@ export async function start(
   texts: FlagTexts,
   options: ClusterOptions,
   threads: MemberThreads,
+  trapSignals: TrapSignals,
 ): Promise<void> {
   const isTerminal = process.stdout.isTTY === true;
   const startedMs = performance.now();
   announceServer(options.dataDir);
   const controlPlane = await prepareKubernetes(texts);
-  const stopWatchingParent = watchPackageManager(() => process.kill(process.pid, 'SIGTERM'));
   const quiet = isTerminal && !texts.has('log-level');
   const settings = {
     ...(await withServer(options)),
@@ -44,7 +44,7 @@ export async function start(
     await controlPlane?.close();
     await cluster.close();
   };
-  registerShutdown({ close, logger: cluster.logger, internals: cluster.internals }, stopWatchingParent);
+  registerShutdown({ close, logger: cluster.logger, internals: cluster.internals }, trapSignals());
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   // An ephemeral cluster has no record yet.
@@ -119,38 +119,24 @@ function logReady(
   );
 }
 
-/**
- * Shuts down gracefully on the first signal (each step has its own timeout), and exits immediately on the second. Exits
- * with code 1 if the cluster loses its data directory.
- */
+/** Shuts down gracefully when `interrupted` is aborted. Exits with code 1 if the cluster loses its data directory. */
 export function registerShutdown(
   cluster: Pick<Cluster, 'close' | 'logger' | 'internals'>,
-  onStopping: () => void,
+  interrupted: InterruptSignal,
   end: (signal: NodeJS.Signals) => void = () => process.exit(0),
 ): void {
-  let closingSinceMs: number | undefined;
-  const onSignal = (signal: NodeJS.Signals): void => {
-    if (closingSinceMs !== undefined) {
-      if (performance.now() - closingSinceMs < DUPLICATE_SIGNAL_MS) return;
-      process.exit(signal === 'SIGINT' ? 130 : 143);
-    }
-    closingSinceMs = performance.now();
+  interrupted.addEventListener('abort', () => {
+    const { signal } = interrupted.reason;
     announceStopping();
-    onStopping();
     cluster.logger.info({ signal }, 'received signal; shutting down');
     setTimeout(() => process.exit(1), SHUTDOWN_TIMEOUT_MS).unref();
     void reportWait('the cluster to stop', cluster.close()).then(() => end(signal));
-  };
-  process.on('SIGINT', onSignal);
-  process.on('SIGTERM', onSignal);
+  });
   void cluster.internals.directoryLost.then(async () => {
     await cluster.close();
-    if (closingSinceMs === undefined) process.exit(1);
+    if (!interrupted.aborted) process.exit(1);
   });
 }
-
-/** Under `npm start` one Ctrl-C arrives twice, from the terminal and from npm. Signals this close count as one. */
-const DUPLICATE_SIGNAL_MS = 200;
 
 /** The process exits anyway if the shutdown takes longer. No acknowledged write depends on the shutdown. */
 const SHUTDOWN_TIMEOUT_MS = 5_000;

@@ -46,6 +46,7 @@ export async function runGroups(
     context.view.log(`${formatClock(fromMs - runFromMs)}  group ${at + 1} of ${groups.length}: ${group.name}`);
     const failures: GroupResult['failures'][number][] = [];
     const onFailure = (row: string, error: Error): void => {
+      context.options.signal?.throwIfAborted();
       // The arguments are wrong, so the other groups would fail too.
       if (error instanceof StartError && error.code === 'KVORUM_INVALID_OPTION' && at === 0) throw error;
       errors.push(error);

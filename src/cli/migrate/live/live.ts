@@ -5,27 +5,21 @@ import type { Printer } from '../../terminal/printer.js';
 import { migrationError } from './errors.js';
 import { type MirrorOptions, mirror } from './mirror.js';
 
-const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
-
-/** Resolves after the first signal, when both clusters have been compared. A second signal kills the process. */
+/** Resolves after `options.stop` was aborted, when both clusters have been compared. */
 export async function keepUpToDate(
   from: Server,
   to: Server,
-  options: Pick<MirrorOptions, 'mayOverwrite' | 'snapshotRevision'>,
+  options: Pick<MirrorOptions, 'mayOverwrite' | 'snapshotRevision' | 'stop'>,
   print: Printer,
 ): Promise<void> {
   const source = connectTo(from);
   const target = connectTo(to);
-  const stop = new AbortController();
   const log = (line: string): void => print.error(`${line}\n`);
-  const onSignal = (): void => {
-    for (const signal of SIGNALS) process.off(signal, onSignal);
-    log('catching up, then comparing both clusters; a second signal exits immediately');
-    stop.abort();
-  };
-  for (const signal of SIGNALS) process.on(signal, onSignal);
+  options.stop.addEventListener('abort', () =>
+    log('catching up, then comparing both clusters; a second signal exits immediately'),
+  );
   try {
-    const { revision, sourceRevision } = await mirror({ ...options, source, target, stop: stop.signal, log });
+    const { revision, sourceRevision } = await mirror({ ...options, source, target, log });
     if (sourceRevision > revision) {
       log(
         `warning: the source has moved on to revision ${sourceRevision}, and changes after ${revision} were not ` +
@@ -36,7 +30,6 @@ export async function keepUpToDate(
   } catch (error) {
     throw error instanceof EtcdError ? migrationError(`migrate --live: ${error.message}`) : error;
   } finally {
-    for (const signal of SIGNALS) process.off(signal, onSignal);
     source.close();
     target.close();
   }
