@@ -18,7 +18,7 @@ const base = temporaryDirectory();
 mkdirSync(join(base, 'node_modules', '.bin'), { recursive: true });
 const shim = `#!/bin/sh\nexec node '${KVORUM}' "$@"\n`;
 writeFileSync(join(base, 'node_modules', '.bin', 'kvorum'), shim, { mode: 0o755 });
-const scripts = { etcd: `kvorum ${flags}`, background: `nohup kvorum ${flags} > log 2>&1 &` };
+const scripts = { dev: 'npm run etcd', etcd: `kvorum ${flags}`, background: `nohup kvorum ${flags} > log 2>&1 &` };
 writeFileSync(join(base, 'package.json'), JSON.stringify({ name: 'user', version: '1.0.0', scripts }));
 
 /** Starts npm in a process group of its own, and kills the group when the test ends. */
@@ -55,6 +55,7 @@ for (const [name, words, cwd] of [
   ['npm start', ['start', '--', ...flags.split(' ')], packageRoot],
   ['npx kvorum', ['exec', '--', 'kvorum', ...flags.split(' ')], undefined],
   ['a custom script', ['run', 'etcd'], undefined],
+  ['a nested script', ['run', 'dev'], undefined],
 ] as const) {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     test(`${name}: ${signal} to npm also stops the server`, async t => {

@@ -60,11 +60,12 @@ export async function poolCommand(args: readonly string[], print: Printer): Prom
   );
   // The parent may have been killed already.
   process.stdout.on('error', () => {});
-  print.out(`${pool.url}\n`);
-  await new Promise(resolve => {
+  const stopped = new Promise(resolve => {
     process.stdin.on('end', resolve).on('error', resolve).resume();
     for (const signal of stopSignals) process.on(signal, resolve);
   });
+  print.out(`${pool.url}\n`);
+  await stopped;
   await pool.close();
   // The exit removes the clusters in any state, whereas closing one waits for its start, its reset and its clients.
   process.exit(0);
