@@ -67,6 +67,7 @@ describe('kvorum drill', { concurrency: 3 }, () => {
   for (const [title, args, message] of [
     ['never connects', ['--', process.execPath, '-p', '"\\x07bell"'], /did not connect.*KVORUM_ENDPOINTS.*\\abell/s],
     ['does not exist', ['--', 'no-such-program'], /cannot run no-such-program/],
+    ['is below a file', ['--', join(KVORUM, 'program')], /^kvorum: cannot run /],
     ['exits before the incident', ['--', process.execPath, KVORUM, 'get', 'k'], /before the incident/],
     ['has a failing setup', ['--setup', 'exit 4', ...SERVICE], /--setup exited with code 4/],
   ] as const) {
@@ -76,6 +77,24 @@ describe('kvorum drill', { concurrency: 3 }, () => {
       assert.match(stderr, message);
     });
   }
+
+  test('gives the program the same variables as exec does', async t => {
+    const file = join(temporaryDirectory(t), 'names');
+    const program = [
+      process.execPath,
+      '-e',
+      'fs.writeFileSync(process.argv[1], Object.keys(process.env).join())',
+      file,
+    ];
+    const listNames = async (command: string): Promise<string[]> => {
+      writeFileSync(file, '');
+      await runKvorum([command, '--members', '1', '--', ...program], { env: { 'app.log-level': 'x', PWD: undefined } });
+      return readFileSync(file, 'utf8').split(',').sort();
+    };
+    const names = await listNames('drill');
+    assert.ok(names.includes('app.log-level'));
+    assert.deepEqual(names, await listNames('exec'));
+  });
 
   test('rejects invalid flags, and the flags of exec that would falsify it', async () => {
     const print = { out: assert.fail, error: assert.fail };

@@ -10,11 +10,14 @@ import { startOwner, WAITING_SCRIPT } from './owner.js';
 
 const SCRIPT = `process.on('SIGTERM', () => {}); ${WAITING_SCRIPT}`;
 
-test('close kills a program that ignores SIGTERM', needsPosix('sends signals'), async () => {
+test('close kills a program that ignores SIGTERM, also behind a wrapper', needsPosix('sends signals'), async () => {
   const workspace = new Workspace('test');
   const subprocess = workspace.run([process.execPath, '-e', SCRIPT]);
   await subprocess.waitForLine(/^\d+$/);
+  const wrapper = workspace.run(['sh', '-c', '"$@"; exit', 'sh', process.execPath, '-e', SCRIPT]);
+  const pid = Number(await wrapper.waitForLine(/^\d+$/));
   await workspace.close();
+  assert.equal(isAlive({ pid, startTime: '' }), false);
   assert.equal((await subprocess.exited).description, 'was ended by SIGKILL');
 });
 

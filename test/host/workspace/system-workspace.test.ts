@@ -7,7 +7,7 @@ import { Workspace } from '../../../src/host/workspace/workspace.js';
 import { keepAliveUntil } from '../../../src/runtime/hold-process.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { needsPosix } from '../../support/platform.js';
-import { eventually } from '../../support/wait.js';
+import { eventually, withDeadline } from '../../support/wait.js';
 import { startOwner, WAITING_SCRIPT } from './owner.js';
 
 const node = (script: string, ...args: string[]) => [process.execPath, '-e', script, ...args] as const;
@@ -59,6 +59,46 @@ test('close stops the programs and their descendants, runs the final command, an
   await haveExited([parent.pid as number, descendant]);
   assert.deepEqual([readFileSync(mark, 'utf8'), existsSync(workspace.directory)], ['kept until the end', false]);
   assert.throws(() => workspace.run(node('')), { code: 'KVORUM_CLUSTER_CLOSED' });
+});
+
+for (const ending of ['stop', 'its own exit']) {
+  test(
+    `after ${ending}, the child of a wrapper gets one SIGTERM and can finish its shutdown`,
+    needsPosix('sends signals'),
+    async () => {
+      await using workspace = new Workspace('test');
+      const file = workspace.write('state', '');
+      // Without the pipes, only its process group shows that the child runs.
+      const child = `const [, file] = process.argv;
+      process.on('SIGTERM', () => fs.appendFileSync(file, ' stopping'));
+      fs.writeFileSync(file, 'ready');
+      setInterval(() => {
+        if (fs.existsSync(file + '.finish')) process.exit(fs.appendFileSync(file, ' stopped'));
+      }, 20);`;
+      const wrapper = workspace.run(['sh', '-c', '"$@" >/dev/null 2>&1; exit', 'sh', ...node(child, file)]);
+      const read = () => readFileSync(file, 'utf8');
+      await eventually(read);
+      if (ending === 'stop') void wrapper.stop();
+      else process.kill(wrapper.pid as number, 'SIGKILL');
+      await wrapper.exited;
+      await eventually(read, state => state === 'ready stopping');
+      workspace.write('state.finish', '');
+      await workspace.stopPrograms();
+      assert.equal(read(), 'ready stopping stopped');
+    },
+  );
+}
+
+test("a program's exit is reported while a detached descendant holds its pipes", async () => {
+  await using workspace = new Workspace('test');
+  const program = workspace.run(
+    node(`const options = { stdio: 'inherit', detached: true };
+      console.log(String(child_process.spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)'], options).pid));
+      process.exit(3);`),
+  );
+  const pid = await program.waitForLine(/^\d+$/);
+  const { code, lastLines } = await withDeadline(program.exited, 'the exit').finally(() => process.kill(Number(pid)));
+  assert.deepEqual([code, lastLines], [3, [pid]]);
 });
 
 test('close rejects if the final command fails, and still removes the directory', async () => {
