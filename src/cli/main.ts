@@ -21,6 +21,7 @@ import { argumentsForEtcd, etcdCommand } from './etcd/command.js';
 import { Interruption, type TrapSignals } from './interruption.js';
 import { escapeText } from './terminal/escape.js';
 import type { Printer } from './terminal/printer.js';
+import { clearProgress, hideProgressForJsonLog } from './terminal/progress.js';
 
 type Command = (args: readonly string[], print: Printer, trapSignals: TrapSignals) => Promise<number>;
 
@@ -74,7 +75,7 @@ export async function main(args: readonly string[]): Promise<void> {
     watchPackageManager(() => interruption.terminate());
   }
   try {
-    await dispatch(args, interruption);
+    await dispatch(args, interruption).finally(clearProgress);
   } catch (thrown) {
     const error = explainFileError(thrown);
     if (!(error instanceof StartError)) throw error;
@@ -97,7 +98,7 @@ async function dispatch(given: readonly string[], interruption: Interruption): P
       isTerminal: isatty(1),
       out: print,
       outBytes: print,
-      error: text => void process.stderr.write(text),
+      error: text => print(text, process.stderr),
     };
     process.exitCode = await command(rest, printer, interruption.trap).finally(() => interruption.release());
     return;
@@ -112,6 +113,7 @@ async function dispatch(given: readonly string[], interruption: Interruption): P
   if (help || helpAll) return print((await import('./start/help.js')).startHelp(helpAll));
   if (version) return print(`kvorum ${KVORUM_VERSION}\netcd API ${ETCD_VERSION}\n`);
   const options = clusterOptions(texts, DEFAULT_CLIENT_PORTS);
+  hideProgressForJsonLog(options);
   const wantsLab = readLabFlags(texts);
   // Start the member threads before loading the rest of the host, so that both load concurrently.
   const members = Math.min(options.members ?? 1, MEMBERS_MAX);
@@ -130,6 +132,7 @@ async function withCommandFirst(args: readonly string[]): Promise<readonly strin
   return isCommand(moved[0]) ? moved : args;
 }
 
-function print(text: string | Uint8Array): void {
-  process.stdout.write(text);
+function print(text: string | Uint8Array, stream: NodeJS.WriteStream = process.stdout): void {
+  clearProgress();
+  stream.write(text);
 }

@@ -18,6 +18,7 @@ import { createPaint } from '../../src/cli/terminal/style.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { Schedule } from '../../src/load/schedule.js';
 import { packageRoot } from '../support/package-root.js';
+import { imitateTerminal } from './terminal.js';
 
 const OUTCOME: Outcome = {
   target: '<a>',
@@ -210,16 +211,18 @@ test('an operation is formatted as a table with the spread of the ratios, and as
 
 test('the progress line shows a bar, the current rate, errors and latencies', t => {
   t.mock.timers.enable({ apis: ['setInterval'] });
-  let columns = 120;
-  const shown: string[] = [];
-  const print = { out: assert.fail, error: (text: string) => void shown.push(text.replace('\r\x1b[K', '')) };
-  const view = new LiveView(print, () => columns);
+  const terminal = imitateTerminal(t);
+  const { shown } = terminal;
+  const view = new LiveView({ out: assert.fail, error: assert.fail });
   view.begin(['', 'embedded', 'put']);
   const [recorder, schedule] = [new Recorder(0), new Schedule(0, { requests: 200 })];
   view.measuring({ recorder, schedule });
   for (let call = 0; call < 100; call += 1) recorder.succeed(schedule.start(0), 2);
   recorder.fail(8, '', 2);
-  for (columns of [120, 60, 30]) t.mock.timers.tick(200);
+  for (terminal.columns of [120, 60, 30]) {
+    terminal.nowMs += 200;
+    t.mock.timers.tick(200);
+  }
   view.end();
   assert.equal(shown[0], 'embedded  put  preparing');
   assert.match(

@@ -3,18 +3,23 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { freePorts } from '../../src/host/endpoint/ports.js';
 import { followersOf, startTestCluster } from '../support/cluster.js';
 import { KVORUM, runKvorum, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requirePython } from '../support/peers.js';
 import { needsLinux, temporaryDirectoryVariables } from '../support/platform.js';
 
-/** Runs a command line, and resolves when it has said that it waits for `subject`. */
-async function expectWait(t: TestContext, python: string, line: string, subject: string): Promise<void> {
+function startOnTerminal(t: TestContext, python: string, line: string) {
   const cwd = temporaryDirectory(t);
   const args = ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', process.execPath, KVORUM, ...line.split(' ')];
   // When Python exits, its terminal closes and the command gets SIGHUP.
-  const terminal = startCommand(t, python, args, { cwd, env: temporaryDirectoryVariables(cwd) });
+  return startCommand(t, python, args, { cwd, env: temporaryDirectoryVariables(cwd) });
+}
+
+/** Runs a command line, and resolves when it has said that it waits for `subject`. */
+async function expectWait(t: TestContext, python: string, line: string, subject: string): Promise<void> {
+  const terminal = startOnTerminal(t, python, line);
   await terminal.waitForLine(new RegExp(`kvorum: waiting for .*${subject}`), 'stdout');
   await terminal.stop();
 }
@@ -61,3 +66,22 @@ test('commands name a member that is down, a held lock, and standard input', nee
     ),
   );
 });
+
+test(
+  'a JSON log on a terminal has no other text while its member waits for a majority',
+  needsLinux('uses a pty'),
+  async t => {
+    const python = requirePython(t);
+    if (python === undefined) return;
+    const [client, peer, absent] = (await freePorts(3)).map(port => `http://127.0.0.1:${port}`);
+    const line =
+      `--name a --listen-client-urls ${client} --advertise-client-urls ${client} --listen-peer-urls ${peer} ` +
+      `--initial-advertise-peer-urls ${peer} --initial-cluster a=${peer},b=${absent}`;
+    const terminal = startOnTerminal(t, python, line);
+    await terminal.waitForLine('failed to connect to a peer', 'stdout');
+    // The member's report would be due before that of a command that starts later.
+    await expectWait(t, python, `get k --endpoints ${client} --command-timeout 10m`, '');
+    const lines = (await terminal.stop()).stdout.split('\n').slice(0, -1);
+    for (const each of lines) assert.doesNotThrow(() => JSON.parse(each), each);
+  },
+);

@@ -15,7 +15,7 @@ async function runOnTwoSides(t: TestContext, program: Program) {
   const results = await runProgram(program, {
     sides: ['a', 'b'].map(name => ({ name, server: { endpoints }, keepsKeys: true })),
     options: {},
-    view: new LiveView({ out() {}, error() {} }, () => undefined),
+    view: new LiveView({ out() {}, error() {} }),
     sampleMachine: async () => {},
     onFailure: row => failures.push(row),
   });

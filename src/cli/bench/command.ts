@@ -14,7 +14,7 @@ import { printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { type TrapSignals, trapNothing } from '../interruption.js';
 import { escapeLine } from '../terminal/escape.js';
-import { ERASE_LINE, type Printer } from '../terminal/printer.js';
+import type { Printer } from '../terminal/printer.js';
 import { createPaint } from '../terminal/style.js';
 import { sampleOtherLoad } from './busy.js';
 import { runGroups } from './compare/run.js';
@@ -69,7 +69,7 @@ async function run(program: BenchProgram, values: Values, print: Printer, trapSi
     // Polling would add a little load to the comparisons, whose reports have no timeline.
     monitors: 'plan' in program,
     note: (text: string) => void notes.push(text),
-    warn: (text: string) => print.error(`${terminalWidth() === undefined ? '' : ERASE_LINE}kvorum: ${text}\n`),
+    warn: (text: string) => print.error(`kvorum: ${text}\n`),
   };
   // After the exit, watchdogs stop the clusters that were started for the run.
   const exitIfInterrupted = (): void => {
@@ -81,7 +81,7 @@ async function run(program: BenchProgram, values: Values, print: Printer, trapSi
   });
   const otherLoad = [await sampleOtherLoad()];
   const sampleMachine = async (pids: readonly number[]) => void otherLoad.push(await sampleOtherLoad(pids));
-  const view = new LiveView(print, terminalWidth, program.mode === 'compare');
+  const view = new LiveView(print, program.mode === 'compare');
   const context = { sides, options, view, sampleMachine };
   const loadBefore = loadavg()[0] as number;
   const toReport = (results: Results): Report =>
@@ -118,8 +118,4 @@ function toStartError(error: Error): StartError {
     error instanceof EtcdError && (error.code === GrpcCode.PermissionDenied || /user name/.test(error.message));
   const remedy = isDenied ? `; use --user with a user who may read and write the prefix ${KEY_PREFIX}` : '';
   return new StartError('KVORUM_COMMAND_FAILED', `the run failed: ${escapeLine(error.message)}${remedy}`);
-}
-
-function terminalWidth(): number | undefined {
-  return process.stderr.isTTY ? process.stderr.columns || 80 : undefined;
 }

@@ -22,9 +22,10 @@ import { trapNothing } from '../interruption.js';
 import { withServer } from '../start/from.js';
 import { startFlags } from '../start/help.js';
 import { escapeText } from '../terminal/escape.js';
-import { ERASE_LINE, type Printer } from '../terminal/printer.js';
+import type { Printer } from '../terminal/printer.js';
+import { hideProgressForJsonLog } from '../terminal/progress.js';
 import { createPaint } from '../terminal/style.js';
-import { formatFailure, formatRow, formatSummary, formatVerdict, type TrialResult, toJson } from './report.js';
+import { formatFailure, formatSummary, formatVerdict, type TrialResult, toJson } from './report.js';
 import { type Drill, runTrial } from './trial.js';
 
 const ownFlags = {
@@ -74,7 +75,9 @@ export async function drillCommand(
   const values = toValues({ ...ownFlags, ...helpFlags }, texts);
   if (printHelp(values, help, print)) return 0;
   if (!program) throw invalidOption('no command to run; add it after --: kvorum drill -- COMMAND');
-  const options = await withServer(readClusterOptions(texts, values.tls));
+  const given = readClusterOptions(texts, values.tls);
+  hideProgressForJsonLog(given);
+  const options = await withServer(given);
   const signal = trapSignals({ alwaysCleansUp: true });
   const drill: Drill = {
     options,
@@ -85,7 +88,6 @@ export async function drillCommand(
     wantsLab: readLabFlags(texts) ?? false,
     ignoredKeys: new Set(),
     signal,
-    showProgress: (name, text) => drawProgress(print, formatRow(name, text)),
   };
   const paint = createPaint(print.isTerminal === true);
   const printLines = (lines: readonly string[]): void => print.out(`${lines.join('\n')}\n`);
@@ -93,7 +95,7 @@ export async function drillCommand(
   terminateDescendantsOnExit();
   try {
     for (const name of values.incident.length > 0 ? values.incident : INCIDENT_NAMES) {
-      const result = await runTrial(name, drill).finally(() => drawProgress(print, ''));
+      const result = await runTrial(name, drill);
       signal.throwIfAborted();
       results.push(result);
       if (!values.json) printLines(formatVerdict(result, paint));
@@ -124,10 +126,6 @@ function readClusterOptions(texts: FlagTexts, hasTls: boolean) {
   // The members' warnings would only repeat the incidents.
   if (!texts.has('log-level')) texts.set('log-level', 'error');
   return clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
-}
-
-function drawProgress(print: Printer, line: string): void {
-  if (process.stderr.isTTY) print.error(ERASE_LINE + line.slice(0, (process.stderr.columns || 80) - 1));
 }
 
 function formatRepeatCommand(name: IncidentName, args: readonly string[], separator: number): string {

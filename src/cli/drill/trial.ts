@@ -25,10 +25,11 @@ import { poll } from '../../runtime/retry.js';
 import { spawnUserCommand } from '../../runtime/user-command.js';
 import { EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from '../exec/command.js';
 import { environmentFor } from '../exec/environment.js';
+import { showProgress } from '../terminal/progress.js';
 import { Activity } from './activity.js';
 import { type Baseline, explainNotApplicable, findBaseline, STEADY_MS } from './baseline.js';
 import { type Evidence, type Finding, listFindings } from './findings.js';
-import { formatSection, type Outcome, type TrialResult } from './report.js';
+import { formatRow, formatSection, type Outcome, type TrialResult } from './report.js';
 import { ageBackup, sampleStore } from './store.js';
 
 /** What all trials of a drill share. */
@@ -43,7 +44,6 @@ export interface Drill {
   readonly ignoredKeys: Set<string>;
   /** Aborted when the user interrupts the drill. */
   readonly signal: AbortSignal;
-  showProgress(name: IncidentName, text: string): void;
 }
 
 const SAMPLE_INTERVAL_MS = 100;
@@ -58,7 +58,7 @@ const ENDPOINTS_ADVICE =
 
 /** Rejects with StartError if the setup fails or the program does not become steady, or with the signal's reason. */
 export async function runTrial(name: IncidentName, drill: Drill): Promise<TrialResult> {
-  drill.showProgress(name, 'starting the cluster');
+  showProgress(formatRow(name, 'starting the cluster'));
   await using workspace = new Workspace('drill');
   await using cluster = await Cluster.start(drill.options);
   const lab = drill.wantsLab ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster) : undefined;
@@ -314,7 +314,7 @@ class Trial {
   }
 
   #showProgress(text: string): void {
-    this.#drill.showProgress(this.#name, text);
+    showProgress(formatRow(this.#name, text));
   }
 }
 

@@ -10,6 +10,7 @@ import type { FlagTexts } from '../args/parse.js';
 import { readVariable } from '../args/parse.js';
 import { isTrue } from '../args/values.js';
 import { trapNothing } from '../interruption.js';
+import { hideProgressForJsonLog } from '../terminal/progress.js';
 import { readArguments, UsageError } from './command-line.js';
 import { resolveSettings, type Settings } from './settings.js';
 import { resolveWithVariables } from './variables.js';
@@ -44,6 +45,7 @@ export async function etcdCommand(args: readonly string[], trapSignals = trapNot
     if (!(error instanceof StartError)) throw error;
     return (await import('./serve.js')).logFatal('failed to verify flags', error);
   }
+  hideProgressForJsonLog(settings.options);
   if (settings.restored !== undefined) {
     const { importBeforeStart } = await import('./import.js');
     if (!(await importBeforeStart(settings, settings.restored))) return;

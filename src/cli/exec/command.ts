@@ -25,6 +25,7 @@ import { withServer } from '../start/from.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
+import { hideProgressForJsonLog } from '../terminal/progress.js';
 import { reportWait } from '../terminal/waiting.js';
 import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
 import { environmentFor } from './environment.js';
@@ -89,6 +90,7 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   const wantsLab = readLabFlags(texts) ?? controlPlane !== undefined;
   await using workspace = new Workspace('exec');
   const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
+  hideProgressForJsonLog(options);
   const settings = { ...(await withServer(options)), tuneV8: true };
   await using cluster = await reportWait(describeStart(options), Cluster.start(settings));
   await using _closedFirst = controlPlane;

@@ -9,8 +9,8 @@ import { findTarget, targetFlags } from '../connect/running-cluster.js';
 import { accessFlags, connectTo } from '../connect/server.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import type { Printer } from '../terminal/printer.js';
+import { trackKeys } from '../terminal/progress.js';
 import { explainError } from './errors.js';
-import { withProgress } from './progress.js';
 import { countKeys } from './report.js';
 
 const flags = {
@@ -47,9 +47,12 @@ export async function exportCommand(args: readonly string[], print: Printer): Pr
   if (words.length > 1) throw invalidOption('export takes one prefix; to write a file, add > FILE');
   const [prefix = ''] = words;
   using client = connectTo(await prepareServer(await findTarget(values, process.env)));
-  const { contents, exported, leased } = await withProgress(print, 'reading', onProgress =>
-    exportKeys(client, { prefix, format: values['write-out'], onProgress }),
-  ).catch(error => {
+  const onProgress = trackKeys('reading');
+  const { contents, exported, leased } = await exportKeys(client, {
+    prefix,
+    format: values['write-out'],
+    onProgress,
+  }).catch(error => {
     throw explainError(error, 'cannot export', 'name a prefix that the user may read: kvorum export PREFIX');
   });
   exitWhenOutputCloses();

@@ -22,8 +22,8 @@ import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { escapeLine } from '../terminal/escape.js';
 import { readInput, readInputLine } from '../terminal/input.js';
 import type { Printer } from '../terminal/printer.js';
+import { clearProgress, showProgress, trackKeys } from '../terminal/progress.js';
 import { explainError } from './errors.js';
-import { withProgress } from './progress.js';
 import { countKeys, formatPlan, formatResult, listKeys } from './report.js';
 
 const STDIN = '-';
@@ -65,7 +65,7 @@ export async function importCommand(args: readonly string[], print: Printer): Pr
   if (values.prefix === '') throw invalidOption('--prefix is empty; remove it to replace all keys');
   // A password precedes the file on standard input. Otherwise an invalid file is reported without a cluster.
   const earlyTarget = path === STDIN ? await findTarget(values, process.env) : undefined;
-  const file = await readFile(path, print);
+  const file = await readFile(path);
   const target = earlyTarget ?? (await findTarget(values, process.env));
   using client = connectTo(await prepareServer(target));
   const replacePrefix = values.replace ? (values.prefix ?? '') : undefined;
@@ -80,10 +80,12 @@ export async function importCommand(args: readonly string[], print: Printer): Pr
   return 0;
 }
 
-async function readFile(path: string, print: Printer): Promise<KeyFile> {
+async function readFile(path: string): Promise<KeyFile> {
   const input = path === STDIN ? await readInput(KEY_FILE_BYTES_MAX) : undefined;
-  const read = () => (input === undefined ? readKeyFile(path) : parseKeyFile(input, 'stdin'));
-  return await withProgress(print, 'reading the file', read).catch(error => {
+  showProgress('reading the file');
+  const reading = input === undefined ? readKeyFile(path) : parseKeyFile(input, 'stdin');
+  // A password prompt may follow.
+  return await reading.finally(clearProgress).catch(error => {
     throw explainError(error, 'cannot read the file');
   });
 }
@@ -94,9 +96,7 @@ async function compare(
   replacePrefix: string | undefined,
   print: Printer,
 ): Promise<ImportPlan> {
-  const plan = await withProgress(print, 'comparing', onProgress =>
-    planImport(client, file, { replacePrefix, onProgress }),
-  ).catch(error => {
+  const plan = await planImport(client, file, { replacePrefix, onProgress: trackKeys('comparing') }).catch(error => {
     const remedy = replacePrefix === undefined ? '' : ', and those that --replace covers, which --prefix limits';
     throw explainError(error, 'cannot import', `the user must be allowed to read every key of the file${remedy}`);
   });
@@ -128,13 +128,12 @@ async function confirmDeletions(
 
 async function write(client: EtcdClient, plan: ImportPlan, print: Printer): Promise<void> {
   let written = 0;
-  const result = await withProgress(print, 'writing', report => {
-    const onProgress = (done: number, total: number): void => {
-      written = done;
-      report?.(done, total);
-    };
-    return applyImport(client, plan, { onProgress });
-  }).catch(error => {
+  const report = trackKeys('writing');
+  const onProgress = (done: number, total: number): void => {
+    written = done;
+    report(done, total);
+  };
+  const result = await applyImport(client, plan, { onProgress }).catch(error => {
     const failure = `the import stopped after ${written} of ${plan.changes.length} changes`;
     throw explainError(error, failure, 'the user must be allowed to write every key that changes');
   });

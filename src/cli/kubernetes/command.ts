@@ -10,8 +10,8 @@ import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import { type InterruptSignal, trapNothing } from '../interruption.js';
 import type { Printer } from '../terminal/printer.js';
+import { trackBytes } from '../terminal/progress.js';
 import { beginWait } from '../terminal/waiting.js';
-import { DownloadProgress } from './progress.js';
 
 const ENVTEST_INDEX = 'https://raw.githubusercontent.com/kubernetes-sigs/controller-tools/HEAD/envtest-releases.yaml';
 const INDEX_VARIABLE = 'KVORUM_KUBERNETES_INDEX';
@@ -71,7 +71,7 @@ async function install(
   print: Printer,
   signal: InterruptSignal,
 ): Promise<number> {
-  const progress = new DownloadProgress(print, process.stderr.isTTY ? process.stderr.columns || 80 : undefined);
+  const report = trackBytes('downloading', print);
   let endWait = beginWait(`the list of releases from ${indexUrl.host}`);
   const waitFor = (subject: string): void => {
     endWait();
@@ -88,10 +88,10 @@ async function install(
         waitFor('the download');
       },
       onProgress: (doneBytes, totalBytes) => {
-        progress.report(doneBytes, totalBytes);
+        report(doneBytes, totalBytes);
         waitFor(doneBytes === totalBytes ? 'the archive to be verified and unpacked' : 'the download');
       },
-    }).finally(() => progress.end());
+    });
     print.error(isNew ? 'verified and installed in:\n' : 'already installed in:\n');
     print.out(`${directory}\n`);
     return 0;

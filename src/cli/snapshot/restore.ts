@@ -13,7 +13,8 @@ import { MEMBERS_MAX, memberName, peerUrl } from '../../host/resolve-options.js'
 import { ETCDCTL_GLOBAL_FLAGS } from '../args/etcdctl-flags.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { parseArguments } from '../args/parse.js';
-import { type Printer, ProgressLine } from '../terminal/printer.js';
+import type { Printer } from '../terminal/printer.js';
+import { trackBytes } from '../terminal/progress.js';
 import { requireOneFile } from './file-argument.js';
 
 const DEFAULT_TOKEN = 'etcd-cluster';
@@ -50,7 +51,7 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
   const members = parseMembers(values);
   const token = values['initial-cluster-token'];
   const dataDir = values['data-dir'];
-  const progress = new ProgressLine(print, `restoring ${file}`);
+  const report = trackBytes('restoring the snapshot', print);
   const { records, revision } = await restoreSnapshot({
     file,
     dataDir,
@@ -58,7 +59,7 @@ export async function restoreCommand(args: readonly string[], print: Printer): P
     token,
     skipHashCheck: values['skip-hash-check'],
     bumpRevision: checkBumpRevision(values['bump-revision'] ?? 0, values['mark-compacted']),
-    onProgress: ({ doneBytes, totalBytes }) => progress.report(doneBytes, totalBytes),
+    onProgress: ({ doneBytes, totalBytes }) => report(doneBytes, totalBytes),
   });
   const start = [`kvorum --data-dir ${shellQuote(dataDir)} --members ${members.length}`];
   if (token !== DEFAULT_TOKEN) start.push(`--initial-cluster-token ${shellQuote(token)}`);

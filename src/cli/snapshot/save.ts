@@ -19,7 +19,8 @@ import { ETCDCTL_DEFAULTS, etcdctlConnectionFlags, findEtcdctlServer } from '../
 import { ReportingChannel } from '../connect/reporting-channel.js';
 import { findRunningCluster, hasEndpoints, targetFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
-import { megabytes, type Printer, ProgressLine } from '../terminal/printer.js';
+import { megabytes, type Printer } from '../terminal/printer.js';
+import { trackBytes } from '../terminal/progress.js';
 import { reportWait } from '../terminal/waiting.js';
 import { requireOneFile } from './file-argument.js';
 
@@ -144,12 +145,12 @@ async function download(
   try {
     let version = '';
     let position = 0;
-    const progress = new ProgressLine(print, `saving ${path}`);
+    const report = trackBytes('saving the snapshot', print);
     for await (const chunk of client.snapshot(timeoutMs === undefined ? {} : { timeoutMs })) {
       file.write(chunk.bytes, position);
       position += chunk.bytes.length;
       version = chunk.version;
-      progress.report(position, position + chunk.remainingBytes);
+      report(position, position + chunk.remainingBytes);
     }
 
     verifyDownload(file.partPath);

@@ -1,5 +1,5 @@
 /**
- * Says on a terminal what a command waits for. Other outputs get nothing.
+ * Says on a terminal what a command waits for. Other outputs, and a terminal with a JSON log, get nothing.
  *
  *     kvorum: waiting for 127.0.0.1:2379 to respond to Put
  *
@@ -7,7 +7,7 @@
  */
 import { realClock } from '../../runtime/real-clock.js';
 import { escapeLine } from './escape.js';
-import { ERASE_LINE } from './printer.js';
+import { clearProgress, showsProgress } from './progress.js';
 
 /** Below the two seconds after which many steps give up, so that a series of such steps is not silent. */
 const REPORT_DELAY_MS = 1_500;
@@ -18,7 +18,7 @@ const reportedAtMs = new Map<string, number>();
 
 /** Starts a wait, and returns the function that ends it. `subject` completes "waiting for". */
 export function beginWait(subject: string, delayMs = REPORT_DELAY_MS): () => void {
-  if (!process.stderr.isTTY) return () => {};
+  if (!showsProgress()) return () => {};
   const timer = realClock.setTimeout(() => report(subject), delayMs).unref();
   return () => timer.close();
 }
@@ -32,6 +32,6 @@ function report(subject: string): void {
   const nowMs = realClock.nowMs();
   if (nowMs - (reportedAtMs.get(subject) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
   reportedAtMs.set(subject, nowMs);
-  // The cursor may be at the end of a progress line.
-  process.stderr.write(`${ERASE_LINE}kvorum: waiting for ${escapeLine(subject)}\n`);
+  clearProgress();
+  process.stderr.write(`kvorum: waiting for ${escapeLine(subject)}\n`);
 }

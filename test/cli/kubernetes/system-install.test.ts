@@ -6,7 +6,6 @@ import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { kubernetesCommand } from '../../../src/cli/kubernetes/command.js';
-import { DownloadProgress } from '../../../src/cli/kubernetes/progress.js';
 import { findBinary } from '../../../src/kubernetes/binaries/find.js';
 import { findStore, releaseDirectory } from '../../../src/kubernetes/binaries/store.js';
 import { platform } from '../../../src/runtime/platform.js';
@@ -191,17 +190,4 @@ test('the command rejects invalid arguments before it connects', async t => {
     );
   }
   assert.deepEqual(server.requests, []);
-});
-
-test('the progress bar fits the terminal, and is erased at the end', () => {
-  const draw = (columns: number, doneBytes: number, totalBytes?: number): string[] => {
-    const written: string[] = [];
-    const progress = new DownloadProgress({ out: assert.fail, error: line => void written.push(line) }, columns);
-    progress.report(doneBytes, totalBytes);
-    progress.end();
-    return written.map(line => line.replace('\r\x1b[K', ''));
-  };
-  assert.deepEqual(draw(39, 20e6, 50e6), ['[####------]  40 %  20.0 MB of 50.0 MB', '']);
-  assert.deepEqual(draw(15, 20e6, 50e6), [' 40 %  20.0 MB', '']);
-  assert.deepEqual(draw(80, 20e6), ['20.0 MB', '']);
 });
