@@ -68,7 +68,9 @@ function isManagerOf(parent: ProcessInfo, child: ProcessInfo): boolean {
     child.variables.some(each => pattern.test(each) && !parent.variables.includes(each));
   const script = child.variables.find(each => each.startsWith('npm_lifecycle_script=')) ?? '';
   const isNamed = parent.args.some(argument => argument.search(KVORUM_COMMAND) >= 0);
-  return isForeground(script) && (hasSet(SCRIPT_VARIABLES) || (hasSet(MANAGER_VARIABLES) && isNamed));
+  // In one of its own scripts, a package manager may have inherited the values that it sets.
+  const isUserAgent = child.variables.some(each => each.startsWith(`npm_config_user_agent=${parent.name}/`));
+  return isForeground(script) && (hasSet(SCRIPT_VARIABLES) || (isNamed && (hasSet(MANAGER_VARIABLES) || isUserAgent)));
 }
 
 /** Without /proc, only the innermost script is known. A detached process has a process group of its own. */

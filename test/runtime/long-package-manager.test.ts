@@ -31,7 +31,7 @@ const FILES = {
     writeFileSync('pid', String(process.pid));`,
   // Bun sets these variables for a file that it runs, and so does `pnpm exec` for a program.
   'up.cjs': `
-    const env = { ...process.env, npm_config_user_agent: 'other', npm_command: 'other' };
+    const env = { ...process.env, npm_config_user_agent: 'up/1', npm_command: 'other' };
     const [program, ...args] = (process.env.RUN ?? 'kvorum start').split(' ');
     require('node:child_process').spawn(program, args, { env, detached: !!process.env.DETACH, stdio: 'ignore' });`,
   'up.sh': 'kvorum start & wait',
@@ -45,6 +45,7 @@ const CASES: readonly (readonly [script: string, result: 'stops' | 'keeps runnin
   ['exec npm run etcd', 'stops'],
   ['npm run nested', 'stops'],
   ['node up.cjs kvorum', 'stops'],
+  ['npm_config_user_agent=up/1 npm_command=other node up.cjs kvorum', 'stops'],
   ['kvorum start & wait', 'keeps running'],
   ['npm run etcd & wait', 'keeps running'],
   ['nohup kvorum start', 'keeps running'],
