@@ -34,6 +34,8 @@ export interface InterruptSignal extends AbortSignal {
 interface TrapOptions {
   /** For a cleanup of child processes or files that has its own timeout: SIGHUP also starts it, and no signal ends it. */
   readonly alwaysCleansUp?: boolean;
+  /** The process ends by the second signal itself, instead of running its exit handlers and exiting with a code. */
+  readonly raisesSecondSignal?: boolean;
 }
 
 /** Makes the command responsible for its own end after a signal. A command calls it at most once. */
@@ -44,13 +46,13 @@ export const trapNothing: TrapSignals = () => new AbortController().signal;
 
 export class Interruption {
   readonly #controller = new AbortController();
-  #alwaysCleansUp = false;
+  #options: TrapOptions = {};
   #firstAtMs: number | undefined;
 
-  readonly trap: TrapSignals = ({ alwaysCleansUp = false } = {}) => {
-    this.#alwaysCleansUp = alwaysCleansUp;
+  readonly trap: TrapSignals = (options = {}) => {
+    this.#options = options;
     process.on('SIGINT', this.#onSignal).on('SIGTERM', this.#onSignal);
-    if (alwaysCleansUp) process.on('SIGHUP', this.#onSignal);
+    if (options.alwaysCleansUp) process.on('SIGHUP', this.#onSignal);
     return this.#controller.signal;
   };
 
@@ -75,6 +77,8 @@ export class Interruption {
     }
     const isDuplicate =
       performance.now() - this.#firstAtMs < (name === 'SIGINT' ? DUPLICATE_CTRL_C_MS : DUPLICATE_SIGNAL_MS);
-    if (!isDuplicate && !this.#alwaysCleansUp) process.exit(reason.exitCode);
+    if (isDuplicate || this.#options.alwaysCleansUp) return;
+    if (this.#options.raisesSecondSignal) process.off(name, this.#onSignal).kill(process.pid, name);
+    else process.exit(reason.exitCode);
   };
 }

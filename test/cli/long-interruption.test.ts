@@ -4,7 +4,7 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { startTestCluster } from '../support/cluster.js';
-import { KVORUM, type RunningCommand, startCommand } from '../support/command.js';
+import { KVORUM, type RunningCommand, startCommand, startKvorum } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsLinux, temporaryDirectoryVariables } from '../support/platform.js';
 import { READY_MESSAGE, startKvorumServer } from '../support/server.js';
@@ -45,7 +45,7 @@ async function startCluster({ t }: Context, token = 'source') {
   return { client, listKeys, untilKeys, url: cluster.endpoints[0] };
 }
 
-/** The line of `exec` or `drill` with a program that runs until it gets a signal. */
+/** Starts `exec` or `drill` with a program that runs until it gets a signal. */
 const runProgram =
   (command: string): Begin =>
   async ({ cwd, start }) => {
@@ -199,3 +199,16 @@ for (const [name, afterCtrlC, begin] of COMMANDS) {
     await interrupt(t, begin, ['-e', PACKAGE_MANAGER], 'SIGKILL');
   });
 }
+
+test(
+  'a second Ctrl-C ends lock by that signal, although its command still runs',
+  needsLinux('sends signals'),
+  async t => {
+    const cluster = await startTestCluster(t, { members: 1 });
+    const script = 'echo $$; exec sleep 600';
+    const command = startKvorum(t, ['lock', 'name', '--endpoints', cluster.endpoints.join(), '--', 'sh', '-c', script]);
+    const pid = Number(await command.waitForLine(/^\d+$/, 'stdout'));
+    await eventually(() => !command.child.kill('SIGINT')).finally(() => process.kill(pid));
+    assert.equal((await command.waitForExit()).signal, 'SIGINT');
+  },
+);

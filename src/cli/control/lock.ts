@@ -35,7 +35,7 @@ export const lockSubcommand: Subcommand<typeof flags> = {
       );
     }
     const client = await connect();
-    const signal = trapSignals();
+    const signal = trapSignals({ raisesSecondSignal: true });
     const ttlSeconds = Math.max(values.ttl, 0) || DEFAULT_TTL_SECONDS;
     const lock = await reportWait(`the lock ${name}`, client.lock(name, { ttlSeconds, signal })).catch(error => {
       throw signal.aborted ? new ControlError(ExitCode.Error, 'context canceled') : error;

@@ -107,13 +107,8 @@ async function runUp(values: Values, print: Printer, trapSignals: TrapSignals): 
     const cluster = await discover();
     await checkTls(cluster);
     if (values.out !== undefined) await writeFiles(values.out, cluster, values, print);
-    return await runServers(
-      runtime,
-      readFilesToRun(values.out),
-      discover,
-      print,
-      trapSignals({ alwaysCleansUp: true }),
-    );
+    const stop = trapSignals({ alwaysCleansUp: true });
+    return await runServers(runtime, readFilesToRun(values.out), discover, print, stop);
   } finally {
     finished.abort();
   }

@@ -103,15 +103,10 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   const lab = wantsLab
     ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster, kubernetes)
     : undefined;
-  const runCommand = (endpoints: readonly string[]): Promise<number> =>
-    run(
-      command,
-      rest,
-      { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment },
-      workspace,
-      print,
-      trapSignals,
-    );
+  const runCommand = (endpoints: readonly string[]): Promise<number> => {
+    const env = { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment };
+    return run(command, rest, env, workspace, print, trapSignals);
+  };
   if (seed === undefined) return await runCommand(cluster.endpoints);
   return await (await import('./chaos/chaos.js')).runWithChaos(cluster, seed, print, runCommand);
 }

@@ -47,12 +47,8 @@ export async function exportCommand(args: readonly string[], print: Printer): Pr
   if (words.length > 1) throw invalidOption('export takes one prefix; to write a file, add > FILE');
   const [prefix = ''] = words;
   using client = connectTo(await prepareServer(await findTarget(values, process.env)));
-  const onProgress = trackKeys('reading');
-  const { contents, exported, leased } = await exportKeys(client, {
-    prefix,
-    format: values['write-out'],
-    onProgress,
-  }).catch(error => {
+  const options = { prefix, format: values['write-out'], onProgress: trackKeys('reading') };
+  const { contents, exported, leased } = await exportKeys(client, options).catch(error => {
     throw explainError(error, 'cannot export', 'name a prefix that the user may read: kvorum export PREFIX');
   });
   exitWhenOutputCloses();

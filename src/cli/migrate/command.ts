@@ -170,7 +170,7 @@ async function runLive(values: Values, print: Printer, trapSignals: TrapSignals)
   await keepUpToDate(
     await prepareServer(from),
     to,
-    { mayOverwrite: values.overwrite === true, snapshotRevision, stop: trapSignals() },
+    { mayOverwrite: values.overwrite === true, snapshotRevision, stop: trapSignals({ raisesSecondSignal: true }) },
     print,
   );
   return 0;
