@@ -171,7 +171,8 @@ test('each listed checkpoint restores exactly its own state, and no other checkp
   ]);
   for (const seed of seeds(3, 12)) {
     await t.test(`seed ${seed}`, async t => {
-      const { cluster } = await startTestLab(t, { ...ONE_THREAD, members: seed % 4 === 0 ? 3 : 1 });
+      // Three members need an election after each restore-backup, which takes most of the time.
+      const { cluster } = await startTestLab(t, { ...ONE_THREAD, members: seed % 12 === 0 ? 3 : 1 });
       await new Program(cluster, new Prng(seed), events).run();
       assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
     });
