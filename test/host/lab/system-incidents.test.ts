@@ -8,6 +8,8 @@ import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, connect, type EtcdClient, GrpcCode, type IncidentName } from 'kvorum';
 import { INCIDENT_NAMES } from '../../../src/base/incidents.js';
+import { Checkpoints } from '../../../src/host/cluster/checkpoints.js';
+import { startTestLab } from '../../lab/lab-fixture.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { KVORUM, runKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
@@ -192,6 +194,14 @@ test('restore-backup stops no member if a member of its checkpoint was removed',
   await cluster.removeMember(learner.name);
   for (const member of cluster.members) t.mock.method(member, 'kill', () => assert.fail(`${member.name} was killed`));
   await assert.rejects(cluster.incident('restore-backup', BRIEF), { code: 'KVORUM_MEMBERSHIP_CHANGED' });
+});
+
+test('restore-backup discards nothing if the cluster is healed while the incident looks for its checkpoint', async t => {
+  const { cluster } = await startTestLab(t, { members: 1 });
+  await cluster.client().put('k', 'kept');
+  t.mock.method(Checkpoints.prototype, 'findBackup', async () => void cluster.heal());
+  await assert.rejects(cluster.incident('restore-backup', BRIEF), IMPOSSIBLE);
+  assert.equal((await cluster.client().get('k'))?.value, 'kept');
 });
 
 test('healAll ends an outage and fails the queued incidents, and so does close', async t => {

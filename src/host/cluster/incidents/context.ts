@@ -7,7 +7,7 @@ import type { OpenStream } from '../../intercept/registry.js';
 import type { Checkpoints } from '../checkpoints.js';
 import type { ClusterControls } from '../controls.js';
 import type { MemberSupervisor } from '../supervisor.js';
-import type { IncidentOptions, IncidentResult } from './types.js';
+import type { IncidentName, IncidentOptions, IncidentResult } from './types.js';
 
 export interface IncidentTarget {
   readonly controls: ClusterControls<MemberSupervisor>;
@@ -38,4 +38,9 @@ export function countWatches(streams: readonly OpenStream[]): number {
 
 export function impossible(message: string): StartError {
   return new StartError('KVORUM_INCIDENT_IMPOSSIBLE', message);
+}
+
+/** Throws StartError after a heal. Call it after each wait that precedes the first fault of an incident. */
+export function checkNotHealed(name: IncidentName, healed: AbortSignal): void {
+  if (healed.aborted) throw impossible(`the cluster was healed before ${name} began; await the incident first`);
 }

@@ -12,7 +12,7 @@ import { Scalar } from '../../../transport/metric-cells.js';
 import { checkOptionsArgument, invalidArgument, MEMBER, nullableRules } from '../../arguments.js';
 import { readRevision } from '../revision.js';
 import { SerialQueue } from '../serial-queue.js';
-import { type Effects, type IncidentContext, type IncidentTarget, impossible } from './context.js';
+import { checkNotHealed, type Effects, type IncidentContext, type IncidentTarget } from './context.js';
 import { compactWatches, loseLeases, restoreBackup } from './losses.js';
 import { isolateMember, loseQuorum, restart, silenceConnections } from './outages.js';
 import { expireTokens } from './tokens.js';
@@ -58,7 +58,7 @@ export class Incidents {
     allowManyListeners(healed);
     return await this.#queue.run(async () => {
       const leader = await this.#target.controls.waitForLeader();
-      if (healed.aborted) throw impossible(`the cluster was healed before ${name} began; await the incident first`);
+      checkNotHealed(name, healed);
       this.#record(`the incident ${name} began`);
       const effects = await STEPS[name]({
         ...this.#target,

@@ -5,7 +5,7 @@ import { StartError } from '../../../base/start-error.js';
 import { type EtcdClient, type EtcdError, GrpcCode } from '../../../client/client.js';
 import { EtcdErrorCode, etcdError } from '../../../wire/errors.js';
 import { readRevision } from '../revision.js';
-import { countWatches, type Effects, type IncidentContext, impossible } from './context.js';
+import { checkNotHealed, countWatches, type Effects, type IncidentContext, impossible } from './context.js';
 import { formatWatches, restart } from './outages.js';
 
 /** The TTL of the leases that incidents grant. */
@@ -45,6 +45,7 @@ export function compactWatches({ client, controls, interceptor }: IncidentContex
 export async function restoreBackup(context: IncidentContext): Promise<Effects> {
   const { client, checkpoints, isTemporary } = context;
   const checkpoint = await checkpoints.findBackup(context.checkpoint);
+  checkNotHealed('restore-backup', context.healed);
   if (checkpoint === undefined && !isTemporary) {
     const remedy = 'create one first, with cluster.checkpoint() or kvorum lab checkpoint';
     throw impossible(`restore-backup discards data, so a cluster with a data directory needs a checkpoint; ${remedy}`);
