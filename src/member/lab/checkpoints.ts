@@ -135,7 +135,8 @@ export class Checkpoints {
 
   /** Whether there are checkpoints of host processes other than `session`. */
   hasOthersThan(session: bigint): boolean {
-    return this.list(session).length < this.#checkpoints.size;
+    for (const checkpoint of this.#checkpoints.values()) if (checkpoint.session !== session) return true;
+    return false;
   }
 
   /** Applies a request. `now` has the current revisions of the key space. */
