@@ -82,6 +82,11 @@ export class ClusterInternals {
     return this.#context.interception.interceptor;
   }
 
+  /** Number of open HTTP/2 connections to the members. */
+  get connections(): number {
+    return this.#context.members.reduce((sum, { silencer }) => sum + (silencer?.connections() ?? 0), 0);
+  }
+
   /** The programs that are attached to the cluster. */
   get dependents(): Dependent[] {
     return [...this.#dependents];

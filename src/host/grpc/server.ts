@@ -46,8 +46,8 @@ export interface GrpcListenerOptions {
   readonly onDrop?: (() => void) | undefined;
 }
 
-/** The part of a listener that the incident `silent-connections` uses. */
-export type Silencer = Pick<GrpcListener, 'silence' | 'closeSilent' | 'silentConnections'>;
+/** The part of a listener that drills and the incident `silent-connections` use. */
+export type Silencer = Pick<GrpcListener, 'silence' | 'closeSilent' | 'silentConnections' | 'connections'>;
 
 export interface GrpcListener {
   /**

@@ -65,8 +65,8 @@ export class Interceptor {
     this.#registry.skippedRevision = revision;
   }
 
-  /** Sets the only observer. */
-  setObserver(observer: Observer): void {
+  /** Sets or removes the only observer. */
+  setObserver(observer: Observer | undefined): void {
     this.#registry.setObserver(observer);
   }
 

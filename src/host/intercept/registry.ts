@@ -48,6 +48,7 @@ export interface OpenStream {
 export interface WatcherState {
   readonly range: RequestKey;
   readonly member: string;
+  readonly proxy: string | undefined;
   /** Whether the request has no start revision. */
   readonly isFromNow: boolean;
   /** The first revision that the watcher delivers. */
@@ -113,7 +114,7 @@ export class Registry {
     return trace;
   }
 
-  setObserver(observer: Observer): void {
+  setObserver(observer: Observer | undefined): void {
     this.observer = observer;
     this.#set(this.rules, this.traces);
   }

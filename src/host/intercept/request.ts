@@ -220,6 +220,8 @@ export interface ResponseSummary {
   readonly lease?: bigint | undefined;
   /** Whether a renewal has found no lease. */
   readonly isLeaseGone?: boolean;
+  /** Whether a range has no key. */
+  readonly isEmpty?: boolean;
 }
 
 const HEADER_TAG = 0x0a;
@@ -230,11 +232,21 @@ const SECOND_VARINT_TAG = 0x10;
 export function summarizeResponse(method: RequestMethod, bytes: Uint8Array): ResponseSummary {
   const reader = new ProtoReader(bytes);
   const revision = (reader.more() && reader.tag() === HEADER_TAG && readRevision(reader)) || undefined;
+  if (method === 'Range') return { revision, isEmpty: !reader.more() };
   if (method !== 'Txn' && method !== 'LeaseGrant' && method !== 'LeaseKeepAlive') return { revision };
   const value = reader.more() && reader.tag() === SECOND_VARINT_TAG ? reader.bigint64() : 0n;
   // Only the TTL can follow, and is omitted if it is 0.
   if (method === 'LeaseKeepAlive') return { revision, lease: value, isLeaseGone: !reader.more() };
   return method === 'Txn' ? { revision, succeeded: value !== 0n } : { revision, lease: value };
+}
+
+/** Summarizes a RangeStream by its first message, which wraps a range's response and need not have a header. */
+export function summarizeFirstChunk(bytes: Uint8Array): ResponseSummary {
+  const reader = new ProtoReader(bytes);
+  reader.tag();
+  reader.enter();
+  if (reader.more() && reader.tag() === HEADER_TAG) reader.skip(HEADER_TAG); // a summary needs only the keys
+  return { revision: undefined, isEmpty: !reader.more() };
 }
 
 /** Reads a ResponseHeader, whose tag has been read, and returns its revision. */

@@ -15,7 +15,7 @@ import { OneRequest } from '../grpc/one-request.js';
 import { injectedStatus } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
 import type { Origin, Passage, Registry } from './registry.js';
-import { summarizeRequest, summarizeResponse } from './request.js';
+import { summarizeFirstChunk, summarizeRequest, summarizeResponse } from './request.js';
 import type { InjectedRule } from './rule.js';
 import type { RequestMethod } from './types.js';
 
@@ -94,6 +94,7 @@ export class InterceptedRequest extends OneRequest implements Responder {
   }
 
   sendMessage(message: Uint8Array, given?: boolean, head?: Uint8Array): boolean {
+    if (this.#method === 'RangeStream' && this.#passage) this.#passage.response ??= summarizeFirstChunk(message);
     return this.call.sendMessage(message, given, head);
   }
 

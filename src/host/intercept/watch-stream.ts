@@ -134,6 +134,7 @@ export class InterceptedWatches extends InterceptedStream {
     watcher.observed = {
       range,
       member: this.origin.member,
+      proxy: this.origin.proxy,
       isFromNow: startRevision === 0,
       firstRevision,
       deliveredRevision: 0,
