@@ -415,6 +415,7 @@ test('loops that sleep between attempts use src/runtime/retry.ts', () => {
   const exempt = [
     // These loops do periodic work, and wait for no condition.
     /^src\/(cli\/(bench\/(monitor|compare\/pace)|control\/lease)|host\/(api\/trace-feed|cluster\/backups))\.ts$/,
+    /^src\/cli\/drill\/probe-loop\.ts$/,
     // A policy or a member decides whether and how long these loops sleep.
     /^src\/(client\/(kv\/range-stream|recipes\/stm)|host\/cluster\/(advance|supervisor))\.ts$/,
     // The console runs in a browser, and the simulator imitates Node's timers.

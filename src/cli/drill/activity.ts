@@ -1,8 +1,20 @@
 /** What the cluster has seen of the program under a drill. This module is pure: the caller supplies the time. */
-import { bytesToHex } from '../../base/bytes.js';
-import type { RequestKey, RequestMethod } from '../../base/trace-record.js';
+import { bytesToHex, equalBytes } from '../../base/bytes.js';
+import { escapeBytes } from '../../base/escape.js';
+import { formatRange, type PendingRequest, type RequestKey, type RequestMethod } from '../../base/trace-record.js';
 import type { Observer, Passage, WatcherState } from '../../host/intercept/registry.js';
+import type { RequestSummary } from '../../host/intercept/request.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { parentOf, toPattern, topFolderOf } from './names.js';
+import { NEVER, Recurrence } from './recurrence.js';
+
+/** A watched range, a leased key or a series of requests. */
+export interface Named {
+  /** The key or range, escaped. */
+  readonly name: string;
+  /** When the program began to use it. */
+  readonly sinceMs: number;
+}
 
 export interface Watcher extends WatcherState {
   readonly createdMs: number;
@@ -10,135 +22,178 @@ export interface Watcher extends WatcherState {
   isInFuture?: boolean;
 }
 
-export interface WatchedRange {
+export interface WatchedRange extends Named {
   readonly range: RequestKey;
-  readonly sinceMs: number;
   /** Oldest first. */
   readonly watchers: Watcher[];
 }
 
-/** An event that recurs. */
-export interface Recurrence {
-  readonly lastMs: number;
-  /** The time between the last two occurrences; undefined after the first. */
-  readonly intervalMs: number | undefined;
-}
-
-interface StoredKey {
-  /** The key, escaped. */
-  readonly name: string;
-  readonly lease: bigint;
-  readonly ttlMs: number;
-}
-
-export interface LeasedKey extends StoredKey {
+export interface Lease {
+  readonly id: bigint;
   readonly sinceMs: number;
-  readonly isRenewed: boolean;
+  /** By their arrival: the client of a renewal that has waited through an outage may have given up since. */
+  readonly renewals: Recurrence;
+  /** The member that granted or renewed it last. */
+  member: string;
+  /** The granted TTL; undefined if the last sample did not have the lease. */
+  ttlMs?: number | undefined;
+  isRevoked?: true;
+  /** The top folder of its last key. */
+  folder?: string;
+  /** The arrival of its first put, which orders the candidates in a queue. */
+  attachedMs?: number;
+  /** The lock or election for which the program has used it. */
+  lock?: string;
+}
+
+export interface LeasedKey extends Named {
+  lease: Lease;
   /** The changes of its lease. Some programs grant a new lease in place of each renewal. */
-  readonly regrants: Recurrence | undefined;
+  readonly regrants: Recurrence;
+}
+
+/** Requests of one kind, by their arrival. */
+export interface Series extends Named {
+  /** Undefined in the series of all requests. */
+  readonly method: RequestMethod | undefined;
+  readonly successes: Recurrence;
+  readonly failures: Recurrence;
+  lastError: string;
 }
 
 /** The state of the store, as read from `atMs` on. */
 export interface StoreSample {
   readonly atMs: number;
   readonly revision: number;
-  readonly keys: readonly StoredKey[];
+  readonly leases: readonly { readonly id: bigint; readonly ttlMs: number; readonly keys: readonly string[] }[];
 }
 
 /** The requests of one second. */
-export interface Second {
+interface Second {
   succeeded: number;
   failed: number;
   lastError: string;
 }
 
-export const NEVER = Number.NEGATIVE_INFINITY;
+type Request = Pick<PendingRequest, 'method' | 'keys'>;
+
+/** The proxy through which the probe reaches the cluster. Its requests are not the program's. */
+export const PROBE_PROXY = 'drill-probe';
+
 const INVALID_TOKEN = etcdError(EtcdErrorCode.InvalidAuthToken).message;
 const LEASE_NOT_FOUND = etcdError(EtcdErrorCode.LeaseNotFound);
+/** These calls stay open by design, so their duration and their cancellation say nothing. */
+const LONG_CALLS = new Set<RequestMethod>(['Watch', 'LeaseKeepAlive', 'Lock', 'Campaign', 'Observe', 'Snapshot']);
+/** Watches, leases and logins have their own records. */
+const NOT_IN_SERIES = new Set<RequestMethod>(['Watch', 'LeaseKeepAlive', 'Authenticate']);
+/** A request without a response after this time counts as timing out. */
+const STALLED_MS = 1_000;
+/** Maximum number of series, and of written keys, that are remembered. */
+const NAMES_MAX = 10_000;
 
 export class Activity implements Observer {
   readonly ranges = new Map<string, WatchedRange>();
   readonly reads = new Map<string, { readonly range: RequestKey; readonly firstMs: number; readonly lastMs: number }>();
-  /** The leases that the program has used, with their renewals. */
-  readonly leases = new Map<bigint, Recurrence | undefined>();
+  /** The leases that the program has granted or renewed. */
+  readonly leases = new Map<bigint, Lease>();
   /** The keys of those leases in the last sample, by name. */
   keys = new Map<string, LeasedKey>();
-  /** The keys that were renewed, and have been deleted since. */
-  readonly releasedKeys: LeasedKey[] = [];
+  /** The keys of earlier samples that have been deleted since. */
+  readonly deletedKeys: LeasedKey[] = [];
+  /** The folders with keys that end with their own lease, as those of the candidates for a lock or election do. */
+  readonly queues = new Set<string>();
+  /** By method and the pattern of the first key. */
+  readonly series = new Map<string, Series>();
+  readonly allRequests = createSeries(undefined, '', NEVER);
   /** The arrival of the last successful request of each method. */
   readonly succeededMs = new Map<RequestMethod, number>();
   /** The arrival of the last request of each method that had an invalid token. */
   readonly tokenRejectedMs = new Map<RequestMethod, number>();
   /** By the number of the second on the clock. */
   readonly seconds = new Map<number, Second>();
+  /** The latest arrival of a call that has failed or stalled, and when such a call was last seen. */
+  lastFailure = { arrivedMs: NEVER, seenMs: NEVER, text: '' };
   firstSuccessMs: number | undefined;
-  /** When the program last began to use a range or a leased key. */
+  /** Whether a read may have returned a key. */
+  hasReadData = false;
+  /** When the program last began to watch a range or to write a key. */
   changedMs = NEVER;
-  /** The members that served the last new watcher and the last use of a lease. */
-  watchMember: string | undefined;
-  leaseMember: string | undefined;
   /** The member whose responses are stale. */
   isolatedMember: string | undefined;
   readonly #nowMs: () => number;
+  readonly #writtenKeys = new Set<string>();
   #unsampled: Watcher[] = [];
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
   }
 
-  get lastSuccessMs(): number {
-    return Math.max(...this.succeededMs.values());
-  }
-
   onWatcher(state: WatcherState): void {
-    const { range, member } = state;
+    const { range, proxy } = state;
+    if (proxy === PROBE_PROXY) return;
     const createdMs = this.#nowMs();
     // Not a copy, because the stream updates the object.
     const watcher = Object.assign(state, { createdMs });
     const id = idOf(range);
-    const watched = this.ranges.get(id) ?? { range, sinceMs: createdMs, watchers: [] };
+    const watched = this.ranges.get(id) ?? { name: formatRange(range), range, sinceMs: createdMs, watchers: [] };
     if (watched.watchers.length === 0) this.changedMs = createdMs;
     // A retry loop can create thousands of these in a second.
     if (watched.watchers.slice(-2).filter(({ state }) => state === 'canceled').length === 2) watched.watchers.pop();
     watched.watchers.push(watcher);
     this.ranges.set(id, watched);
     this.#unsampled.push(watcher);
-    this.watchMember = member;
   }
 
   onFinished(passage: Passage, status: ErrorStatus | undefined): void {
-    const {
-      request: { kind, method },
-      response,
-      origin,
-      arrivedMs,
-    } = passage;
-    if (kind === 'event' || status?.grpcCode === GrpcCode.Canceled) return;
+    const { request, response, origin, arrivedMs } = passage;
+    const { kind, method, isInternal } = request;
+    if (kind === 'event' || origin.proxy === PROBE_PROXY) return;
+    if (status?.grpcCode === GrpcCode.Canceled && LONG_CALLS.has(method)) return;
     const failure = response?.isLeaseGone === true ? LEASE_NOT_FOUND : status;
-    this.#count(method, failure);
+    if (status?.grpcCode !== GrpcCode.Canceled) this.#count(method, failure);
     if (failure?.message === INVALID_TOKEN) this.tokenRejectedMs.set(method, arrivedMs);
-    if (failure === undefined && origin.member !== this.isolatedMember) this.#recordSuccess(passage);
+    if (failure === undefined && origin.member !== this.isolatedMember) return this.#recordSuccess(passage);
+    // A health check of each member reads no key.
+    const isStale = request.keys.some(({ operation }) => operation === 'get');
+    const error = failure?.message ?? (isStale ? 'a stale read from the isolated member' : undefined);
+    if (error !== undefined && !isInternal)
+      this.#recordFailure(request, arrivedMs, `${method} at ${origin.member}: ${error}`);
   }
 
-  onSample({ atMs, revision, keys }: StoreSample): void {
+  /** Receives the program's requests that have no response yet. */
+  onPending(requests: readonly Pick<PendingRequest, 'method' | 'keys' | 'member' | 'durationMs'>[]): void {
+    for (const request of requests) {
+      const { method, member, durationMs } = request;
+      if (durationMs < STALLED_MS || LONG_CALLS.has(method)) continue;
+      this.#recordFailure(request, this.#nowMs() - durationMs, `${method} at ${member}: no response`);
+    }
+  }
+
+  onSample({ atMs, revision, leases }: StoreSample): void {
     for (const watcher of this.#unsampled) {
       if (watcher.createdMs <= atMs) watcher.isInFuture = watcher.firstRevision > revision + 1;
     }
     this.#unsampled = this.#unsampled.filter(({ isInFuture }) => isInFuture === undefined);
     const previous = this.keys;
     this.keys = new Map();
-    for (const key of keys) {
-      const { sinceMs = atMs, lease = key.lease, regrants } = previous.get(key.name) ?? {};
-      this.changedMs = Math.max(this.changedMs, sinceMs);
-      const isRenewed = this.leases.get(key.lease) !== undefined;
-      this.keys.set(key.name, {
-        ...key,
-        sinceMs,
-        isRenewed,
-        regrants: lease === key.lease ? regrants : recur(regrants, atMs),
-      });
+    for (const lease of this.leases.values()) lease.ttlMs = undefined;
+    for (const { id, ttlMs, keys } of leases) {
+      const lease = this.leases.get(id) as Lease;
+      lease.ttlMs = ttlMs;
+      for (const name of keys) {
+        const key = previous.get(name) ?? this.#createKey(name, lease, atMs);
+        if (key.lease !== lease) key.regrants.add(atMs);
+        key.lease = lease;
+        this.keys.set(name, key);
+      }
     }
-    for (const key of previous.values()) if (key.isRenewed && !this.keys.has(key.name)) this.releasedKeys.push(key);
+    for (const key of previous.values()) if (!this.keys.has(key.name)) this.deletedKeys.push(key);
+  }
+
+  #createKey(name: string, lease: Lease, sinceMs: number): LeasedKey {
+    this.changedMs = Math.max(this.changedMs, sinceMs);
+    if ([16, 10].some(radix => name.endsWith(`/${lease.id.toString(radix)}`))) this.queues.add(parentOf(name));
+    return { name, sinceMs, lease, regrants: new Recurrence() };
   }
 
   #count(method: RequestMethod, failure: ErrorStatus | undefined): void {
@@ -152,21 +207,63 @@ export class Activity implements Observer {
     }
   }
 
-  #recordSuccess({ request, response, origin, arrivedMs }: Passage): void {
-    const { method, keys, isProbe } = request;
+  #recordFailure(request: Request, arrivedMs: number, text: string): void {
+    this.lastFailure = { arrivedMs: Math.max(arrivedMs, this.lastFailure.arrivedMs), seenMs: this.#nowMs(), text };
+    for (const series of this.#listSeries(request)) {
+      series.failures.add(arrivedMs);
+      series.lastError = text;
+    }
+  }
+
+  #recordSuccess(passage: Passage): void {
+    const { request, response, origin, arrivedMs } = passage;
+    const { method, keys, isProbe, isInternal } = request;
     const nowMs = this.#nowMs();
     this.firstSuccessMs ??= nowMs;
     this.succeededMs.set(method, Math.max(arrivedMs, this.succeededMs.get(method) ?? NEVER));
-    for (const range of isProbe ? [] : keys.filter(({ operation }) => operation === 'get')) {
+    for (const series of isInternal ? [] : this.#listSeries(request)) series.successes.add(arrivedMs, origin.member);
+    for (const range of isProbe ? [] : keys) {
       const id = idOf(range);
-      this.reads.set(id, { range, firstMs: this.reads.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
+      if (range.operation === 'get') {
+        this.reads.set(id, { range, firstMs: this.reads.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
+        this.hasReadData ||= response?.isEmpty !== true;
+      } else if (range.operation === 'put' && !this.#writtenKeys.has(id)) {
+        if (this.#writtenKeys.size < NAMES_MAX) this.#writtenKeys.add(id);
+        this.changedMs = nowMs;
+      }
     }
-    const lease = response?.lease ?? request.lease;
-    if (method === 'LeaseRevoke') this.leases.delete(lease);
-    if (method !== 'LeaseGrant' && method !== 'LeaseKeepAlive') return;
-    // By its arrival: the client of a renewal that has waited through an outage may have given up since.
-    this.leases.set(lease, method === 'LeaseGrant' ? undefined : recur(this.leases.get(lease), arrivedMs));
-    this.leaseMember = origin.member;
+    this.#recordLease(passage);
+  }
+
+  #recordLease({ request, response, origin: { member }, arrivedMs }: Passage): void {
+    const { method } = request;
+    const id = response?.lease ?? request.lease;
+    if (method === 'LeaseGrant' || (method === 'LeaseKeepAlive' && !this.leases.has(id))) {
+      this.leases.set(id, { id, sinceMs: this.#nowMs(), renewals: new Recurrence(), member });
+    }
+    const lease = this.leases.get(id);
+    if (lease === undefined) return;
+    if (method === 'LeaseRevoke') lease.isRevoked = true;
+    if (method === 'LeaseKeepAlive') {
+      lease.renewals.add(arrivedMs);
+      lease.member = member;
+    }
+    const put = request.keys.find(({ operation }) => operation === 'put');
+    if (put === undefined) return;
+    lease.folder = topFolderOf(escapeBytes(put.key));
+    const lock = findLockName(request, put);
+    if (lock !== undefined) lease.lock = toPattern(escapeBytes(lock));
+    lease.attachedMs ??= arrivedMs;
+  }
+
+  #listSeries({ method, keys: [first] }: Request): Series[] {
+    if (NOT_IN_SERIES.has(method)) return [];
+    if (first === undefined) return [this.allRequests];
+    const name = toPattern(formatRange(first));
+    const id = `${method} ${name}`;
+    const series = this.series.get(id) ?? createSeries(method, formatRange(first), this.#nowMs());
+    if (this.series.size < NAMES_MAX) this.series.set(id, series);
+    return [this.allRequests, series];
   }
 }
 
@@ -174,8 +271,13 @@ export function secondOf(timeMs: number): number {
   return Math.floor(timeMs / 1_000);
 }
 
-function recur(previous: Recurrence | undefined, lastMs: number): Recurrence {
-  return { lastMs, intervalMs: previous && lastMs - previous.lastMs };
+function createSeries(method: RequestMethod | undefined, name: string, sinceMs: number): Series {
+  return { method, name, sinceMs, successes: new Recurrence(), failures: new Recurrence(), lastError: '' };
+}
+
+/** Besides etcd's queue of candidates, a conditional put of one leased key can be a lock. */
+function findLockName({ name, keys }: RequestSummary, put: RequestKey): Uint8Array | undefined {
+  return name ?? keys.find(({ operation, key }) => operation === 'compare' && equalBytes(key, put.key))?.key;
 }
 
 function idOf({ key, rangeEnd }: RequestKey): string {

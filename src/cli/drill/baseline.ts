@@ -1,95 +1,88 @@
-/** Decides when a program is steady, and which of its watches and keys must work after an incident. Pure. */
-import type { IncidentName } from '../../base/incidents.js';
-import type { Activity, LeasedKey, WatchedRange, Watcher } from './activity.js';
+/** Decides when a program is steady, and which of its activity must work again after an incident. Pure. */
+import type { Activity, Lease, Named } from './activity.js';
+import { type Expectation, type Observation, START_MS_MAX, STEADY_MS } from './expectations/expectation.js';
+import { awaitsRenewal, exists, expectLeases, type LeaseBaseline } from './expectations/leases.js';
+import { expectLogin } from './expectations/login.js';
+import { expectAnyRequest, expectRegularRequests, listRequests } from './expectations/requests.js';
+import { expectWatches, listEndedRanges } from './expectations/watches.js';
+import { notApplicable, type Outcome } from './outcome.js';
+import type { ActivityKind, Plan } from './plans.js';
 
-export interface ExpectedWatch {
-  readonly watched: WatchedRange;
-  /** Number of watchers on the range. */
-  readonly count: number;
-  /** Whether the program closes and opens watchers on the range in turn. */
-  readonly isShort: boolean;
+export interface Baseline extends Omit<LeaseBaseline, 'expectations'> {
+  readonly atMs: number;
+  readonly expectations: readonly Expectation[];
+  /** The names of the requests that recur too rarely for a verdict. */
+  readonly rareRequests: readonly string[];
+  /** The watches and keys that the program had already ended. */
+  readonly ended: readonly Named[];
+  /** The leases of the candidates for locks and elections. */
+  readonly lockLeases: readonly Lease[];
 }
 
-export interface Baseline {
-  readonly watches: readonly ExpectedWatch[];
-  /** The leased keys that the program keeps alive. */
-  readonly keys: readonly LeasedKey[];
-  /** The names of the leased keys that it renews too rarely for a verdict, or never. */
-  readonly ignoredKeys: readonly string[];
-  /** Whether the program keeps sending requests. */
-  readonly isPolling: boolean;
-  readonly hasLoggedIn: boolean;
+export interface BaselineOptions {
+  /** Whether a probe has told the drill that the program has started. */
+  readonly hasProbe: boolean;
+  /** The leased keys whose renewal an earlier trial has waited for in vain. */
+  readonly ignoredKeys: ReadonlySet<string>;
 }
 
-/** A program is steady after this time without a new watch or leased key. */
-export const STEADY_MS = 2_000;
-/** A program may replace a watcher or a key once, as after its start. From this number on, they form a series. */
-export const SERIES_LENGTH_MIN = 2;
-/** The wait for a program that has no watch or leased key yet, or that keeps using new ones. */
-const START_MS_MAX = 8_000;
-/** Clients renew a lease after a third of its TTL. */
-const RENEWALS_PER_TTL = 3;
-
-/** Returns undefined until the program is steady. It does not wait for renewals of the `ignored` keys of earlier runs. */
+/** Returns undefined until the program is steady. */
 export function findBaseline(
-  activity: Activity,
-  nowMs: number,
-  timeoutMs: number,
-  ignored: ReadonlySet<string>,
+  observation: Observation,
+  { hasProbe, ignoredKeys }: BaselineOptions,
 ): Baseline | undefined {
-  const { firstSuccessMs = nowMs, changedMs, lastSuccessMs } = activity;
-  const elapsedMs = nowMs - firstSuccessMs;
-  const isLasting = ({ sinceMs }: { readonly sinceMs: number }): boolean => nowMs - sinceMs >= STEADY_MS;
-  const watches = [...activity.ranges.values()].filter(isLasting).flatMap(toExpectedWatch);
-  const leased = [...activity.keys.values()].filter(isLasting);
-  const isPolling = lastSuccessMs - firstSuccessMs >= STEADY_MS;
-  const isQuiet = nowMs - changedMs >= STEADY_MS && (watches.length + leased.length > 0 || isPolling);
-  if (!isQuiet && elapsedMs < START_MS_MAX) return undefined;
-
-  const intervalOf = (key: LeasedKey) => estimateRenewalIntervalMs(activity, key, nowMs);
+  const { activity, startMs, nowMs, timeoutMs } = observation;
+  const elapsedMs = nowMs - startMs;
+  const mayBeStarting = elapsedMs < START_MS_MAX;
+  if (mayBeStarting && nowMs - Math.max(startMs, activity.changedMs) < STEADY_MS) return undefined;
   // The program needs one interval to notice a loss, and one more to renew the new lease.
-  const intervalMsMax = Math.max(timeoutMs / 2, START_MS_MAX);
-  const mayBeRenewed = (key: LeasedKey): boolean =>
-    intervalOf(key) === undefined && key.ttlMs / RENEWALS_PER_TTL <= intervalMsMax && !ignored.has(key.name);
-  if (elapsedMs < intervalMsMax && leased.some(mayBeRenewed)) return undefined;
-  const isJudged = (key: LeasedKey): boolean => (intervalOf(key) ?? timeoutMs) < timeoutMs;
+  const waitMs = Math.max(timeoutMs / 2, START_MS_MAX);
+  const undecided = listRequests('undecided', observation);
+  if (elapsedMs < waitMs && (undecided.length > 0 || awaitsRenewal(observation, waitMs, ignoredKeys))) return undefined;
+
+  const leases = expectLeases(observation);
+  const work = [...leases.expectations, ...expectWatches(observation), ...expectRegularRequests(observation)];
+  if (work.length === 0 && !hasProbe) {
+    if (mayBeStarting) return undefined;
+    work.push(...expectAnyRequest(observation));
+  }
   return {
-    watches,
-    keys: leased.filter(isJudged),
-    ignoredKeys: leased.filter(key => !isJudged(key)).map(({ name }) => name),
-    isPolling,
-    hasLoggedIn: activity.succeededMs.has('Authenticate'),
+    ...leases,
+    atMs: nowMs,
+    expectations: [...expectLogin(observation), ...work],
+    rareRequests: [...listRequests('rare', observation), ...undecided],
+    ended: [...listEndedRanges(activity), ...activity.deletedKeys],
+    lockLeases: listLockLeases(activity).filter(exists),
   };
 }
 
-/** Returns why an incident would show nothing about the program; undefined if it applies. */
-export function explainNotApplicable(name: IncidentName, baseline: Baseline, hasCheck: boolean): string | undefined {
-  const { watches, keys, isPolling, hasLoggedIn } = baseline;
-  if (name === 'lose-leases' && keys.length === 0) return 'the program keeps no leased key alive';
-  if (name === 'compact-watches' && watches.length === 0) return 'the program has no lasting watch';
-  if (name === 'expire-tokens' && !hasLoggedIn) return 'the program does not log in';
-  if (watches.length + keys.length > 0) return undefined;
-  if (name === 'isolate-member') return 'the program has no lasting watch or leased key';
-  return isPolling || hasCheck ? undefined : 'the program is idle after its start; test it with --check';
+/** A conditional put with a lease that the program then ignores is data with an expiry, and not a lock. */
+export function listLockLeases({ leases }: Activity): Lease[] {
+  return [...leases.values()].filter(
+    ({ lock, renewals, isRevoked }) => lock !== undefined && (renewals.hasOccurred || isRevoked),
+  );
 }
 
-/** Returns whether the program closes its watchers in turn. */
-export function areShortLived(watchers: readonly Watcher[]): boolean {
-  return watchers.filter(({ state }) => state === 'closed').length >= SERIES_LENGTH_MIN;
+export function listExpectations({ expectations }: Baseline, ...kinds: readonly ActivityKind[]): Expectation[] {
+  return expectations.filter(({ kind }) => kinds.includes(kind));
 }
 
-function toExpectedWatch(watched: WatchedRange): ExpectedWatch[] {
-  const watchers = watched.watchers.filter(({ isInFuture }) => isInFuture !== true);
-  const isShort = areShortLived(watchers);
-  const count = isShort ? 1 : watchers.filter(({ state }) => state === 'open').length;
-  return count === 0 ? [] : [{ watched, count, isShort }];
+/** Returns the outcome of an incident that would show nothing about the program; undefined if it applies. */
+export function findSkip({ target }: Plan, baseline: Baseline, asksService: boolean): Outcome | undefined {
+  if (target !== undefined && listExpectations(baseline, ...target.kinds).length === 0) {
+    if (!target.kinds.includes('lease') || !baseline.hasSlowLease) return notApplicable(target.missing);
+    return { ...notApplicable('the program renews its leases too rarely; raise --timeout'), isInconclusive: true };
+  }
+  if (asksService || baseline.expectations.some(({ kind }) => kind !== 'login')) return undefined;
+  return { ...notApplicable('the program is idle after its start; test it with --probe'), isInconclusive: true };
 }
 
-/** Returns undefined for a key that the program has not renewed. */
-function estimateRenewalIntervalMs(activity: Activity, key: LeasedKey, nowMs: number): number | undefined {
-  const renewals = activity.leases.get(key.lease) ?? key.regrants;
-  if (renewals === undefined) return undefined;
-  const { lastMs, intervalMs = 0 } = renewals;
-  // Two renewals right after the grant say nothing about the later ones.
-  return nowMs - lastMs < 2 * intervalMs ? intervalMs : key.ttlMs / RENEWALS_PER_TTL;
+/** Returns the member that serves most of the tested watches, or else of the leases, or else of the requests. */
+export function chooseMember(baseline: Baseline, { allRequests }: Activity): string | undefined {
+  for (const kinds of [['watch'], ['key', 'lease'], ['requests']] as const) {
+    const members = listExpectations(baseline, ...kinds).flatMap(each => each.members);
+    const count = (member: string): number => members.filter(each => each === member).length;
+    if (members.length > 0) return [...new Set(members)].sort((a, b) => count(b) - count(a))[0];
+  }
+  return allRequests.successes.members.at(-1);
 }

@@ -1,115 +1,126 @@
 /** The results of a drill, as text and as JSON. */
-import { stripVTControlCharacters } from 'node:util';
-import { escapeLine } from '../../base/escape.js';
-import { INCIDENT_NAMES, INCIDENTS, type IncidentName } from '../../base/incidents.js';
-import type { IncidentResult } from '../../host/cluster/incidents/types.js';
+import { escapeJson, escapeLine } from '../../base/escape.js';
+import { INCIDENTS, type IncidentName } from '../../base/incidents.js';
+import { formatList } from '../../base/prose.js';
+import { escapeText } from '../terminal/escape.js';
 import type { Paint } from '../terminal/style.js';
+import { formatNames, formatRow, formatSection, shorten } from './lines.js';
+import {
+  countsAsFailure,
+  hasFailedOrExited,
+  hasPassed,
+  hasTested,
+  listFailures,
+  listUnneededAllowances,
+  type Policy,
+  type TrialResult,
+  VERDICTS,
+} from './outcome.js';
 
-const VERDICTS = ['recovered', 'failed', 'exited', 'not-applicable'] as const;
-
-export interface Outcome {
-  readonly verdict: (typeof VERDICTS)[number];
-  /** With `recovered`: the time from the end of the incident. */
-  readonly recoveryMs?: number;
-  /** The reasons for any other verdict. */
-  readonly reasons: readonly string[];
-  readonly warnings: readonly string[];
-  /** The last lines of a check that has failed. */
-  readonly checkOutput?: readonly string[];
+export interface ReportOptions extends Policy {
+  readonly paint: Paint;
+  /** Returns the command that repeats an incident. */
+  formatCommand(name: IncidentName): string;
 }
 
-export interface TrialResult extends Outcome {
-  readonly name: IncidentName;
-  /** Undefined if the incident was skipped, or the program exited during it. */
-  readonly affected: IncidentResult | undefined;
-  /** The watched ranges and the leased keys on which the verdict rests. */
-  readonly watches: readonly string[];
-  readonly keys: readonly string[];
-  readonly ignoredKeys: readonly string[];
-  /** The program's last requests and lines of output. */
-  readonly requests: readonly string[];
-  readonly output: readonly string[];
+export interface DrillResult {
+  /** The finished trials, in the order of their start. */
+  readonly results: readonly TrialResult[];
+  /** The first error, which has kept the remaining trials from starting. */
+  readonly stopped: { readonly name: IncidentName; readonly error: Error } | undefined;
 }
 
-const NAME_WIDTH = Math.max(...INCIDENT_NAMES.map(({ length }) => length)) + 2;
-const ITEMS_SHOWN = 5;
-const LINE_LENGTH_MAX = 300;
-
-export function formatRow(name: string, text: string): string {
-  return name.padEnd(NAME_WIDTH) + text;
+/** Returns the verdict of a trial and, after a failure or an exit, what a user needs to fix it. */
+export function formatTrial(result: TrialResult, options: ReportOptions): string[] {
+  return [...formatVerdict(result, options), ...(hasFailedOrExited(result) ? formatDetails(result, options) : [])];
 }
 
-/** Returns the line of a verdict, and a line for each further reason and warning. */
-export function formatVerdict(
-  { name, verdict, recoveryMs = 0, reasons, warnings }: TrialResult,
-  paint: Paint,
-): string[] {
+/** Returns what the verdicts rest on, what they do not cover, and their counts. */
+export function formatSummary({ results, stopped }: DrillResult, policy: Policy): string[] {
+  const counts = VERDICTS.flatMap(wanted => {
+    const all = results.filter(({ verdict }) => verdict === wanted);
+    const notes = Object.entries({
+      inconclusive: all.filter(({ isInconclusive }) => isInconclusive).length,
+      allowed: all.filter(each => isAllowed(each, policy)).length,
+    }).flatMap(([note, count]) => (count > 0 ? [`${count} ${note}`] : []));
+    const suffix = notes.length > 0 ? ` (${notes.join(', ')})` : '';
+    return all.length === 0 ? [] : [`${all.length} ${wanted.replace('-', ' ')}${suffix}`];
+  });
+  const strict = listFailures(results, policy).flatMap(({ name, verdict }) => (verdict === 'failed' ? [] : [name]));
+  return [
+    '',
+    formatTested(results[0] as TrialResult),
+    ...new Set(results.flatMap(({ untested }) => untested.map(text => `Not tested: ${escapeLine(text)}.`))),
+    ...listUnneededAllowances(results, policy).map(name => `--allow-failure ${name} is no longer needed; remove it.`),
+    `${hasTested(results) ? '' : 'Nothing was tested: '}${counts.join(', ')}`,
+    ...(strict.length > 0 ? [`--strict fails the drill because of ${formatList(strict)}.`] : []),
+    ...(stopped ? [`The drill is incomplete, because of an error in ${stopped.name}.`] : []),
+  ];
+}
+
+export function formatJson({ results, stopped }: DrillResult, options: ReportOptions): string {
+  const incidents = results.map(result => ({
+    ...result,
+    isAllowed: isAllowed(result, options),
+    ...(hasFailedOrExited(result) && { remedy: remedyOf(result), command: options.formatCommand(result.name) }),
+  }));
+  return escapeJson(
+    JSON.stringify({
+      incidents,
+      hasPassed: stopped === undefined && hasPassed(results, options),
+      hasTested: hasTested(results),
+      unneededAllowances: listUnneededAllowances(results, options),
+      error: stopped && { incident: stopped.name, message: stopped.error.message },
+    }),
+  );
+}
+
+function formatVerdict(result: TrialResult, options: ReportOptions): string[] {
+  const { name, verdict, isInconclusive, recoveryMs = 0, reasons, warnings, substitutions } = result;
+  const { paint } = options;
   const [first, ...others] = shorten(reasons).map(escapeLine);
   const text = {
-    recovered: `${paint('green', 'recovered')} in ${(recoveryMs / 1_000).toFixed(1)} s`,
+    recovered: `${paint(isInconclusive ? 'yellow' : 'green', 'recovered')} in ${(recoveryMs / 1_000).toFixed(1)} s`,
     failed: `${paint('red', 'FAILED')}  ${first}`,
     exited: `${paint('yellow', 'exited')}  ${first}`,
     'not-applicable': `${paint('dim', 'not applicable:')} ${first}`,
   }[verdict];
+  const marks = `${isInconclusive ? ' (inconclusive)' : ''}${isAllowed(result, options) ? ' (allowed)' : ''}`;
   const notes = [
     ...others.map(reason => `        ${reason}`),
-    ...shorten(warnings).map(each => paint('yellow', `warning: ${each}`)),
+    ...shorten(warnings).map(each => paint('yellow', `warning: ${escapeLine(each)}`)),
+    ...substitutions.map(each => paint('dim', escapeLine(each))),
   ];
-  return [formatRow(name, text), ...notes.map(note => formatRow('', note))];
+  return [formatRow(name, text + marks), ...notes.map(note => formatRow('', note))];
 }
 
-/** Returns what a user needs to fix a failure. `command` repeats the incident. */
-export function formatFailure(
-  { name, affected, requests, output, checkOutput = [] }: TrialResult,
-  command: string,
-  paint: Paint,
-): string[] {
-  const { effect, remedy } = INCIDENTS[name];
+function formatDetails(result: TrialResult, { formatCommand }: ReportOptions): string[] {
+  const { name, affected, requests, output, probeOutput = [], checkOutput = [] } = result;
   return [
-    '',
-    `${paint('bold', name)}: ${effect}`,
-    ...formatSection('The incident', affected === undefined ? [] : [affected.summary]),
+    ...formatSection('The incident', [INCIDENTS[name].effect, ...(affected ? [`The drill ${affected.summary}.`] : [])]),
     ...formatSection('Last requests', requests),
     ...formatSection('Last output', output),
+    ...formatSection('Output of --probe', probeOutput),
     ...formatSection('Output of --check', checkOutput),
-    ...formatSection('Usual remedy', [remedy]),
+    ...formatSection('Usual remedy', [remedyOf(result)]),
     '  To repeat it:',
-    `    ${command}`,
-  ];
-}
-
-/** Returns the counts of the verdicts, and what they rest on. */
-export function formatSummary(results: readonly TrialResult[]): string[] {
-  const counts = VERDICTS.flatMap(wanted => {
-    const { length } = results.filter(({ verdict }) => verdict === wanted);
-    return length === 0 ? [] : [`${length} ${wanted.replace('-', ' ')}`];
-  });
-  const { watches, keys, ignoredKeys } = results[0] as TrialResult;
-  const list = (items: readonly string[]): string => escapeLine(shorten(items).join(', ')) || 'none';
-  const ignored = `Not tested, because no renewal was due in time (raise --timeout): ${list(ignoredKeys)}`;
-  return [
+    `    ${escapeText(formatCommand(name))}`,
     '',
-    `Watches: ${list(watches)}. Leased keys: ${list(keys)}.`,
-    ...(ignoredKeys.length > 0 ? [ignored] : []),
-    counts.join(', '),
   ];
 }
 
-export function toJson(result: TrialResult, command: string): object {
-  return result.verdict === 'failed' ? { ...result, remedy: INCIDENTS[result.name].remedy, command } : result;
+function formatTested({ watches, keys, leases, recurringRequests }: TrialResult): string {
+  return [
+    `Watches: ${formatNames(watches)}. Leased keys: ${formatNames(keys)}.`,
+    ...(leases.length > 0 ? [`Other leases: ${formatNames(leases)}.`] : []),
+    ...(recurringRequests.length > 0 ? [`Recurring requests: ${formatNames(recurringRequests)}.`] : []),
+  ].join(' ');
 }
 
-/** Returns a title and its indented lines; nothing if there are no lines. */
-export function formatSection(title: string, lines: readonly string[]): string[] {
-  const format = (line: string): string => {
-    const text = stripVTControlCharacters(line).replaceAll('\t', ' ');
-    return `    ${escapeLine(text.slice(0, LINE_LENGTH_MAX))}${text.length > LINE_LENGTH_MAX ? '…' : ''}`;
-  };
-  return lines.length === 0 ? [] : [`  ${title}:`, ...lines.map(format)];
+function isAllowed(result: TrialResult, { isStrict, allowedFailures }: Policy): boolean {
+  return allowedFailures.includes(result.name) && countsAsFailure(result, isStrict);
 }
 
-function shorten(items: readonly string[]): readonly string[] {
-  return items.length > ITEMS_SHOWN
-    ? [...items.slice(0, ITEMS_SHOWN), `and ${items.length - ITEMS_SHOWN} more`]
-    : items;
+function remedyOf({ name, remedy }: TrialResult): string {
+  return remedy ?? INCIDENTS[name].remedy;
 }

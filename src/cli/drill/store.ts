@@ -10,17 +10,19 @@ import type { Activity } from './activity.js';
 const BACKUP_AGE_REVISIONS = 1_000;
 const FILLER_KEY = 'kvorum-incident/backup';
 
-/** Reads the revision and the program's leased keys into `activity`. Returns false if an election has prevented that. */
+/** Reads the revision and the program's leases into `activity`. Returns false if an election has prevented that. */
 export async function sampleStore(client: EtcdClient, activity: Activity): Promise<boolean> {
   const atMs = realClock.nowMs();
-  const readKeys = async (lease: bigint) => {
-    const { keyBytes = [], grantedTtlSeconds = 0 } = (await client.leaseTimeToLive(lease, { keys: true })) ?? {};
-    return keyBytes.map(key => ({ name: escapeBytes(key), lease, ttlMs: 1_000 * grantedTtlSeconds }));
+  const readLease = async (id: bigint) => {
+    const lease = await client.leaseTimeToLive(id, { keys: true });
+    return lease
+      ? [{ id, ttlMs: 1_000 * lease.grantedTtlSeconds, keys: lease.keyBytes.map(key => escapeBytes(key)) }]
+      : [];
   };
   try {
     const revision = await readRevision(client);
     const leases = (await client.leases()).filter(id => activity.leases.has(id));
-    activity.onSample({ atMs, revision, keys: (await Promise.all(leases.map(readKeys))).flat() });
+    activity.onSample({ atMs, revision, leases: (await Promise.all(leases.map(readLease))).flat() });
     return true;
   } catch (error) {
     if (error instanceof EtcdError) return false;

@@ -1,18 +1,18 @@
 /**
  * The trial of one incident, with its own cluster and its own process of the program.
  *
- *     setup -> start the program -> wait until it is steady -> incident -> wait until it has recovered -> check
+ *     setup -> start the program -> probe -> baseline -> incident -> recovery, with the probe -> check
  *
- * Every request between the setup and the check counts as the program's, so the program may use any endpoint.
+ * Every request between the setup and the check counts as the program's, so the program may use any endpoint. The
+ * probe has a proxy's endpoints, which tell its requests from the program's.
  */
-import { spawn } from 'node:child_process';
 import type { IncidentName } from '../../base/incidents.js';
 import { StartError } from '../../base/start-error.js';
-import { formatRange, formatTraceRecord } from '../../base/trace-record.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
 import { orAborted } from '../../client/scope.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import { countWatches } from '../../host/cluster/incidents/context.js';
+import { formatWatches } from '../../host/cluster/incidents/outages.js';
 import type { IncidentResult } from '../../host/cluster/incidents/types.js';
 import { readRevision } from '../../host/cluster/revision.js';
 import type { ClusterOptions } from '../../host/config/options.js';
@@ -23,22 +23,30 @@ import type { LabServer } from '../../lab/server.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import { spawnUserCommand } from '../../runtime/user-command.js';
-import { EXIT_NOT_EXECUTABLE, EXIT_NOT_FOUND } from '../exec/command.js';
 import { environmentFor } from '../exec/environment.js';
-import { showProgress } from '../terminal/progress.js';
-import { Activity } from './activity.js';
-import { type Baseline, explainNotApplicable, findBaseline, STEADY_MS } from './baseline.js';
-import { type Evidence, type Finding, listFindings } from './findings.js';
-import { formatRow, formatSection, type Outcome, type TrialResult } from './report.js';
+import { Activity, PROBE_PROXY } from './activity.js';
+import { type Baseline, chooseMember, findBaseline, findSkip, listExpectations } from './baseline.js';
+import { type CausedIncident, STEADY_MS } from './expectations/expectation.js';
+import { describeProbeFailure, type ProbeState } from './expectations/probe.js';
+import { createOutcome, hasFailedOrExited, notApplicable, type Outcome, type TrialResult } from './outcome.js';
+import { type ActivityKind, DEFAULT_TIMEOUT_MS, PLANS, type Plan } from './plans.js';
+import { ProbeLoop } from './probe-loop.js';
+import { Recovery } from './recovery.js';
+import { RequestLog } from './request-log.js';
+import { runShell } from './shell.js';
+import { commandFailed, explainFailedStart, PATH_ADVICE } from './start-errors.js';
 import { ageBackup, sampleStore } from './store.js';
+import { listUntested } from './untested.js';
 
 /** What all trials of a drill share. */
 export interface Drill {
   readonly options: ClusterOptions;
   readonly command: Command;
   readonly setup: string | undefined;
+  readonly probe: string | undefined;
   readonly check: string | undefined;
-  readonly timeoutMs: number;
+  /** Undefined for the default of each incident. */
+  readonly timeoutMs: number | undefined;
   readonly wantsLab: boolean;
   /** The leased keys that an earlier trial has ignored. Later trials do not wait for their renewal. */
   readonly ignoredKeys: Set<string>;
@@ -50,20 +58,24 @@ const SAMPLE_INTERVAL_MS = 100;
 /** A short --timeout must not fail a program or a check that is compiled first. */
 const CONNECT_TIMEOUT_MS_MIN = 15_000;
 const CHECK_TIMEOUT_MS_MIN = 60_000;
-const REQUESTS_SHOWN = 10;
-const PATH_ADVICE = 'check its path and its permissions';
-const ENDPOINTS_ADVICE =
-  "make it read KVORUM_ENDPOINTS or ETCDCTL_ENDPOINTS, pass them with sh -c 'PROGRAM --endpoints $KVORUM_ENDPOINTS', " +
-  'or serve its fixed port with --port 2379';
+/** An incident is repeated if it falls between two short leases or watches. */
+const REPEAT_AFTER_MISS = { delayMs: 20, timeoutMs: 10_000 };
+const PROBE_TIMEOUT_MS_MIN = 5_000;
+/** A probe that hangs must leave time for further runs. */
+const PROBE_RUNS_PER_TIMEOUT = 4;
 
 /** Rejects with StartError if the setup fails or the program does not become steady, or with the signal's reason. */
-export async function runTrial(name: IncidentName, drill: Drill): Promise<TrialResult> {
-  showProgress(formatRow(name, 'starting the cluster'));
+export async function runTrial(
+  name: IncidentName,
+  drill: Drill,
+  showProgress: (text: string) => void,
+): Promise<TrialResult> {
+  showProgress('starting the cluster');
   await using workspace = new Workspace('drill');
   await using cluster = await Cluster.start(drill.options);
   const lab = drill.wantsLab ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster) : undefined;
   try {
-    return await new Trial(name, drill, { workspace, cluster, lab }).run();
+    return await new Trial(name, drill, { workspace, cluster, lab, showProgress }).run();
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
     const message = `the cluster failed during ${name}: ${cause.message}; run with --log-level info to see why`;
@@ -80,20 +92,27 @@ interface Resources {
   readonly workspace: Workspace;
   readonly cluster: Cluster;
   readonly lab: LabServer | undefined;
+  showProgress(text: string): void;
 }
 
 class Trial {
   readonly #name: IncidentName;
+  readonly #plan: Plan;
   readonly #drill: Drill;
+  readonly #timeoutMs: number;
   readonly #resources: Resources;
   readonly #client: EtcdClient;
   readonly #activity = new Activity(() => realClock.nowMs());
+  /** Present from the program's start. */
+  #log: RequestLog | undefined;
   #exit: Exit | undefined;
   #affected: IncidentResult | undefined;
 
   constructor(name: IncidentName, drill: Drill, resources: Resources) {
     this.#name = name;
+    this.#plan = PLANS[name];
     this.#drill = drill;
+    this.#timeoutMs = drill.timeoutMs ?? this.#plan.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#resources = resources;
     this.#client = resources.cluster.internals.client();
   }
@@ -101,43 +120,48 @@ class Trial {
   async run(): Promise<TrialResult> {
     const { cluster } = this.#resources;
     await this.#setUp();
-    const backupRevision = this.#name === 'restore-backup' ? await this.#takeBackup() : undefined;
-    const trace = cluster.trace({ limit: REQUESTS_SHOWN });
+    const backupRevision = this.#plan.restoresBackup ? await this.#takeBackup() : undefined;
+    this.#log = new RequestLog(cluster.trace({ keepAlives: true }));
     cluster.internals.interceptor.setObserver(this.#activity);
     const program = this.#startProgram();
     void program.exited.then(exit => {
       this.#exit = exit;
     });
     const baseline = await this.#waitUntilSteady(program);
-    const observed = await this.#testIncident(baseline, backupRevision, program);
-    const requests = [...trace.read(), ...trace.pending()].slice(-REQUESTS_SHOWN);
-    const outcome = await this.#check(observed);
+    const outcome =
+      findSkip(this.#plan, baseline, this.#asksService) ??
+      (await this.#testIncident(baseline, backupRevision, program));
+    const listNames = (kind: ActivityKind): string[] => listExpectations(baseline, kind).map(({ name }) => name);
     return {
       name: this.#name,
       ...outcome,
+      untested: [...outcome.untested, ...listUntested(baseline, this.#activity, this.#drill.probe !== undefined)],
       affected: this.#affected,
-      watches: baseline.watches.map(({ watched }) => formatRange(watched.range)),
-      keys: baseline.keys.map(({ name }) => name),
+      watches: listNames('watch'),
+      keys: listNames('key'),
+      leases: listNames('lease'),
+      recurringRequests: listNames('requests'),
       ignoredKeys: baseline.ignoredKeys,
-      requests: requests.map(record => formatTraceRecord(record)),
+      requests: this.#log.finish(),
       output: program.lastLines,
     };
   }
 
   async #setUp(): Promise<void> {
     const { setup, signal } = this.#drill;
+    const { workspace, cluster, showProgress } = this.#resources;
     if (setup === undefined) return;
-    const shell = this.#startShell('--setup', setup);
-    const { code, description, lastLines } = await orAborted(shell.exited, signal);
-    if (code !== 0) throw commandFailed(`--setup ${description}; it must succeed on a new cluster`, lastLines);
-    // The requests of a process that the setup has left would count as the program's.
-    await shell.stop();
+    showProgress('running --setup');
+    const env = this.#createEnvironment(cluster.endpoints);
+    const { failure, lastLines } = await runShell(workspace, setup, { env, signal });
+    if (failure !== undefined) throw commandFailed(`--setup ${failure}; it must succeed on a new cluster`, lastLines);
   }
 
   #startProgram(): Subprocess {
     const { command } = this.#drill;
+    const { workspace, cluster } = this.#resources;
     try {
-      return this.#resources.workspace.run(command, { env: this.#environment, spawn: spawnUserCommand });
+      return workspace.run(command, { env: this.#createEnvironment(cluster.endpoints), spawn: spawnUserCommand });
     } catch (error) {
       throw commandFailed(`cannot run ${command[0]}: ${(error as Error).message}; ${PATH_ADVICE}`, []);
     }
@@ -151,138 +175,149 @@ class Trial {
   }
 
   async #waitUntilSteady(program: Subprocess): Promise<Baseline> {
-    const { timeoutMs, ignoredKeys } = this.#drill;
-    const limitMs = Math.max(timeoutMs, CONNECT_TIMEOUT_MS_MIN);
+    const { command, check, ignoredKeys } = this.#drill;
+    const { cluster, showProgress } = this.#resources;
+    const activity = this.#activity;
+    const limitMs = Math.max(this.#timeoutMs, CONNECT_TIMEOUT_MS_MIN);
     const deadlineMs = realClock.nowMs() + limitMs;
+    // The probe then pauses, so that the baseline has only the program's own work.
+    await using probe = this.#startProbe(({ successes }) => successes === 0);
     let previousMs = realClock.nowMs();
+    let startMs: number | undefined;
     const baseline = await this.#sampleUntil(nowMs => {
       // A program that has waited for a stalled cluster is not steady.
-      if (nowMs - previousMs > STEADY_MS / 2) this.#activity.changedMs = nowMs;
+      if (nowMs - previousMs > STEADY_MS / 2) activity.changedMs = nowMs;
       previousMs = nowMs;
-      const isConnected = this.#activity.firstSuccessMs !== undefined;
-      if (this.#exit !== undefined || (!isConnected && nowMs >= deadlineMs)) {
-        throw commandFailed(this.#explainFailedStart(program, limitMs), program.lastLines);
+      const isConnected = cluster.internals.connections > 0;
+      const isLate = nowMs >= deadlineMs;
+      // The check may be the first traffic of an idle server.
+      const idleMs = isLate && isConnected && check !== undefined && activity.seconds.size === 0 ? 0 : undefined;
+      const firstMs = activity.firstSuccessMs ?? idleMs;
+      if (firstMs !== undefined && probe?.successes !== 0) startMs ??= Math.max(firstMs, probe?.idleSinceMs ?? 0);
+      if (this.#exit !== undefined || (startMs === undefined && isLate)) {
+        const start = {
+          program: command[0],
+          pid: program.pid,
+          exit: this.#exit,
+          activity,
+          probe,
+          isConnected,
+          limitMs,
+        };
+        throw commandFailed(
+          explainFailedStart(start),
+          program.lastLines,
+          probe?.successes === 0 ? probe.lastLines : [],
+        );
       }
-      this.#showProgress(`waiting for the program to ${isConnected ? 'become steady' : 'connect'}`);
-      return findBaseline(this.#activity, nowMs, timeoutMs, ignoredKeys);
+      const step = startMs === undefined ? 'connect' : 'become steady';
+      showProgress(`waiting for ${probe?.successes === 0 ? '--probe to succeed' : `the program to ${step}`}`);
+      if (startMs === undefined) return undefined;
+      const observation = { activity, startMs, nowMs, timeoutMs: this.#timeoutMs };
+      return findBaseline(observation, { hasProbe: probe !== undefined, ignoredKeys });
     });
     for (const key of baseline.ignoredKeys) ignoredKeys.add(key);
     return baseline;
   }
 
-  #explainFailedStart({ pid }: Subprocess, limitMs: number): string {
-    const [program] = this.#drill.command;
-    const ending = this.#exit?.description;
-    if (this.#activity.firstSuccessMs !== undefined) {
-      return `${program} ${ending} before the incident; a drill needs a program that keeps running`;
-    }
-    const error = [...this.#activity.seconds.values()].at(-1)?.lastError;
-    if (error !== undefined)
-      return `every request of ${program} failed (${error}); create its users and data with --setup`;
-    const code = this.#exit?.code;
-    if (pid === undefined || code === EXIT_NOT_FOUND || code === EXIT_NOT_EXECUTABLE) {
-      return `cannot run ${program}: it ${ending}; ${PATH_ADVICE}`;
-    }
-    const when = ending === undefined ? `within ${limitMs / 1_000} s` : `and ${ending}`;
-    return `${program} did not connect ${when}; ${ENDPOINTS_ADVICE}`;
-  }
-
   async #testIncident(baseline: Baseline, backupRevision: number | undefined, program: Subprocess): Promise<Outcome> {
-    const name = this.#name;
-    const { check, timeoutMs, signal } = this.#drill;
-    const reason = explainNotApplicable(name, baseline, check !== undefined);
-    if (reason !== undefined) return notApplicable(reason);
-    this.#showProgress('causing the incident');
+    const plan = this.#plan;
+    this.#resources.showProgress('causing the incident');
     const revision = backupRevision ?? (await readRevision(this.#client));
     const beganMs = realClock.nowMs();
     try {
-      await orAborted(Promise.race([this.#causeIncident(), program.exited]), signal);
+      // In production, a service has traffic during an outage too. These runs may fail.
+      await using _traffic = this.#startProbe(() => true);
+      await orAborted(Promise.race([this.#causeIncident(baseline), program.exited]), this.#drill.signal);
     } catch (error) {
       if (error instanceof StartError && error.code === 'KVORUM_INCIDENT_IMPOSSIBLE')
         return notApplicable(error.message);
       throw error;
     }
-    if (name === 'silent-connections' && this.#affected?.connections === 0)
-      return notApplicable('the program had no open connection');
     const endedMs = realClock.nowMs();
-    const outcome = await this.#waitForRecovery({
-      name,
-      baseline,
-      activity: this.#activity,
-      beganMs,
-      endedMs,
-      revision,
-      timeoutMs,
-    });
-    // The next of its short watches can fail all the same.
-    const isUnaffected = name === 'compact-watches' && this.#affected?.watches === 0;
-    return isUnaffected && outcome.verdict === 'recovered' ? notApplicable('the program had no open watch') : outcome;
+    const incident = { plan, activity: this.#activity, beganMs, endedMs, revision, timeoutMs: this.#timeoutMs };
+    const recovery = new Recovery(incident, baseline);
+    const outcome = await this.#check(await this.#waitForRecovery(recovery, incident), endedMs);
+    const hasSimpleTokens = this.#drill.options.authToken?.startsWith('jwt') !== true;
+    if (hasFailedOrExited(outcome)) return recovery.explain(outcome, realClock.nowMs(), hasSimpleTokens);
+    // Decided last, because the next of a program's short watches or leases can fail all the same.
+    if (plan.hit === undefined || !this.#hasMissed) return outcome;
+    if (plan.target !== undefined) return { ...notApplicable(plan.hit.missing), isInconclusive: true };
+    return this.#asksService || outcome.isInconclusive ? outcome : notApplicable(plan.hit.missing);
   }
 
-  async #causeIncident(): Promise<void> {
+  async #causeIncident(baseline: Baseline): Promise<void> {
     const { cluster } = this.#resources;
-    const { interceptor } = cluster.internals;
-    const { watchMember, leaseMember } = this.#activity;
-    const isIsolation = this.#name === 'isolate-member';
-    // Without an open watch, the cluster does not know which member the program uses.
-    const needsMember = isIsolation && countWatches(interceptor.streams) === 0;
-    this.#affected = await cluster.incident(this.#name, needsMember ? { member: watchMember ?? leaseMember } : {});
-    if (isIsolation) this.#activity.isolatedMember = this.#affected.members[0];
-    if (this.#name !== 'expire-tokens') return;
-    // A member checks the token of a stream only when it creates a watcher, which in production may be days later.
+    const { target, isolatesMember, expiresTokens } = this.#plan;
+    this.#log?.mark(`the incident ${this.#name} began`);
+    const member = isolatesMember && chooseMember(baseline, this.#activity);
+    const cause = async (): Promise<boolean> => {
+      const affected = await cluster.incident(this.#name, { member });
+      if (isolatesMember) this.#activity.isolatedMember = affected.members[0];
+      this.#affected = expiresTokens ? await this.#cancelWatchers(affected) : affected;
+      return target === undefined || !this.#hasMissed;
+    };
+    await poll(realClock, cause, { ...REPEAT_AFTER_MISS, signal: this.#drill.signal });
+    this.#log?.mark('the time for the recovery began');
+  }
+
+  async #cancelWatchers(affected: IncidentResult): Promise<IncidentResult> {
     const revision = await readRevision(this.#client);
-    for (const stream of interceptor.streams) stream.cancelWatchers?.(revision);
+    const { streams } = this.#resources.cluster.internals.interceptor;
+    const count = countWatches(streams);
+    for (const stream of streams) stream.cancelWatchers?.(revision);
+    if (count === 0) return affected;
+    return { ...affected, summary: `${affected.summary}, and canceled ${formatWatches(count)} as compacted` };
   }
 
-  /** A recovery must begin within the timeout, and last for `STEADY_MS`. */
-  #waitForRecovery(evidence: Omit<Evidence, 'nowMs'>): Promise<Outcome> {
-    const { endedMs, timeoutMs } = evidence;
-    let recoveredMs: number | undefined;
-    return this.#sampleUntil((nowMs): Outcome | undefined => {
-      if (this.#exit !== undefined)
-        return { verdict: 'exited', reasons: [`the program ${this.#exit.description}`], warnings: [] };
-      const findings = listFindings({ ...evidence, nowMs });
-      const textsOf = (wanted: Finding['level']) =>
-        findings.flatMap(({ level, text }) => (level === wanted ? [text] : []));
-      const warnings = textsOf('warning');
-      this.#showProgress(
-        `waiting for the recovery (${Math.floor((nowMs - endedMs) / 1_000)} of ${timeoutMs / 1_000} s)`,
-      );
-      if (findings.length === warnings.length) {
-        recoveredMs ??= nowMs;
-        const recoveryMs = Math.round(recoveredMs - endedMs);
-        return nowMs - recoveredMs < STEADY_MS
-          ? undefined
-          : { verdict: 'recovered', recoveryMs, reasons: [], warnings };
-      }
-      recoveredMs = undefined;
-      if (nowMs - endedMs < timeoutMs) return undefined;
-      const reasons = textsOf('problem');
-      return reasons.length > 0
-        ? { verdict: 'failed', reasons, warnings }
-        : { verdict: 'not-applicable', reasons: textsOf('unknown'), warnings };
+  async #waitForRecovery(recovery: Recovery, { endedMs, timeoutMs }: CausedIncident): Promise<Outcome> {
+    await using probe = this.#startProbe(() => recovery.needsProbe);
+    const outcome = await this.#sampleUntil(nowMs => {
+      const seconds = `${Math.floor((nowMs - endedMs) / 1_000)} of ${timeoutMs / 1_000} s`;
+      this.#resources.showProgress(`waiting for the recovery (${seconds})`);
+      return this.#exited ?? recovery.decide(nowMs, probe);
     });
+    // Another failure ends the wait even during a new run of the probe.
+    const reason = probe && outcome.verdict === 'failed' && describeProbeFailure(probe);
+    return reason
+      ? { ...outcome, reasons: [...new Set([reason, ...outcome.reasons])], probeOutput: probe.lastLines }
+      : outcome;
   }
 
-  /** Runs the user's check, if the incident has happened and the drill has found no failure. */
-  async #check(outcome: Outcome): Promise<Outcome> {
-    const { check, timeoutMs, signal } = this.#drill;
-    const { verdict, warnings } = outcome;
-    if (check === undefined || this.#affected === undefined || verdict === 'failed' || verdict === 'exited')
-      return outcome;
-    const limitMs = Math.max(timeoutMs, CHECK_TIMEOUT_MS_MIN);
-    const deadlineMs = realClock.nowMs() + limitMs;
-    const shell = this.#startShell('--check', check, { timeoutMs: limitMs });
-    const { code, description, lastLines } = await orAborted(shell.exited, signal);
-    const isLate = realClock.nowMs() >= deadlineMs;
-    if (code === 0 && !isLate) return outcome;
-    const reason = `--check ${isLate ? `did not finish within ${limitMs / 1_000} s` : description}`;
-    return { verdict: 'failed', reasons: [reason], warnings, checkOutput: lastLines };
+  /** Runs the user's check, unless the drill has found a failure. */
+  async #check(outcome: Outcome, endedMs: number): Promise<Outcome> {
+    const { check, signal } = this.#drill;
+    if (check === undefined || hasFailedOrExited(outcome)) return outcome;
+    const { workspace, cluster, showProgress } = this.#resources;
+    showProgress('running --check');
+    this.#log?.mark('--check began');
+    // The check has the members' own endpoints, so its requests look like the program's.
+    cluster.internals.interceptor.setObserver(undefined);
+    const env = this.#createEnvironment(cluster.endpoints);
+    const timeoutMs = Math.max(this.#timeoutMs, CHECK_TIMEOUT_MS_MIN);
+    const { failure, lastLines } = await runShell(workspace, check, { env, signal, timeoutMs });
+    const { recoveryMs = Math.round(realClock.nowMs() - endedMs), ...observed } = outcome;
+    if (failure !== undefined) {
+      return {
+        ...observed,
+        verdict: 'failed',
+        isInconclusive: false,
+        reasons: [`--check ${failure}`],
+        checkOutput: lastLines,
+      };
+    }
+    // A check need not make the program use its token.
+    if (outcome.verdict === 'recovered' || this.#plan.expiresTokens) return this.#exited ?? outcome;
+    // The check has supplied the evidence that the program's requests did not.
+    const isInconclusive = outcome.untested.length > 0;
+    return this.#exited ?? { ...observed, verdict: 'recovered', isInconclusive, recoveryMs, reasons: [] };
   }
 
   /** Calls `decide` after each sample of the store, and at once after the program's exit, until it has a result. */
   #sampleUntil<Result>(decide: (nowMs: number) => Result | undefined): Promise<Result> {
     const step = async () => {
+      this.#log?.update();
+      this.#activity.onPending(this.#log?.pending ?? []);
       if (this.#exit !== undefined || (await sampleStore(this.#client, this.#activity)))
         return decide(realClock.nowMs());
       // Rejects if the cluster does not return.
@@ -292,36 +327,34 @@ class Trial {
     return poll(realClock, step, { delayMs: SAMPLE_INTERVAL_MS, signal: this.#drill.signal });
   }
 
-  #startShell(flag: string, line: string, limit: { readonly timeoutMs?: number } = {}): Subprocess {
-    this.#showProgress(`running ${flag}`);
-    return this.#resources.workspace.run([line], {
-      env: this.#environment,
-      ...limit,
-      // Node rejects an empty command.
-      spawn: (_program, _args, given) => spawn(line || 'exit', { ...given, shell: true }),
-    });
+  #startProbe(isNeeded: (state: ProbeState) => boolean): ProbeLoop | undefined {
+    const { probe } = this.#drill;
+    const { workspace, cluster } = this.#resources;
+    if (probe === undefined) return undefined;
+    const timeoutMs = Math.max(this.#timeoutMs / PROBE_RUNS_PER_TIMEOUT, PROBE_TIMEOUT_MS_MIN);
+    return new ProbeLoop(async signal => {
+      const env = this.#createEnvironment((await cluster.proxy(PROBE_PROXY)).endpoints);
+      return await runShell(workspace, probe, { env, signal, timeoutMs });
+    }, isNeeded);
   }
 
-  /** A heal before the check could rescue the program, so the check gets only the members that have a quorum. */
-  get #environment(): NodeJS.ProcessEnv {
+  /** A heal could rescue the program, so the probe and the check get only the members that have a quorum. */
+  #createEnvironment(endpoints: readonly string[]): NodeJS.ProcessEnv {
     const { cluster, lab } = this.#resources;
-    const serving = cluster.members.filter(({ name }) => name !== this.#activity.isolatedMember);
-    return environmentFor(
-      cluster,
-      serving.map(({ endpoint }) => endpoint),
-      lab,
-    );
+    const serving = endpoints.filter((_, at) => cluster.members[at]?.name !== this.#activity.isolatedMember);
+    return environmentFor(cluster, serving, lab);
   }
 
-  #showProgress(text: string): void {
-    showProgress(formatRow(this.#name, text));
+  get #hasMissed(): boolean {
+    const { hit } = this.#plan;
+    return hit !== undefined && this.#affected?.[hit.count] === 0;
   }
-}
 
-function notApplicable(reason: string): Outcome {
-  return { verdict: 'not-applicable', reasons: [reason], warnings: [] };
-}
+  get #asksService(): boolean {
+    return this.#drill.probe !== undefined || this.#drill.check !== undefined;
+  }
 
-function commandFailed(message: string, output: readonly string[]): StartError {
-  return new StartError('KVORUM_COMMAND_FAILED', [message, ...formatSection('Its last output', output)].join('\n'));
+  get #exited(): Outcome | undefined {
+    return this.#exit && createOutcome('exited', [`the program ${this.#exit.description}`]);
+  }
 }

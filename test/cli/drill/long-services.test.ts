@@ -4,18 +4,14 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { INCIDENT_NAMES, type IncidentName } from '../../../src/base/incidents.js';
-import type { TrialResult } from '../../../src/cli/drill/report.js';
-import { shellQuote } from '../../../src/host/data/files.js';
-import { readOutput, runKvorum } from '../../support/command.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { readOutput } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
 import { createGoModule, requirePeer } from '../../support/peers.js';
+import { needsPosix } from '../../support/platform.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
-
-const script = (name: string): string[] => [process.execPath, join(import.meta.dirname, name)];
-const WITH_USERS = ['--bcrypt-cost=4', '--setup', script('enable-auth.js').map(shellQuote).join(' ')];
-/** A drill mostly waits. */
-const CONCURRENT = { concurrency: 5 };
+import { CONCURRENT, runDrill, script, toLine, WITH_PROGRESS, WITH_USERS } from './run-drill.js';
 
 type Reasons = Readonly<Record<IncidentName, RegExp>>;
 
@@ -37,15 +33,7 @@ const GO_REASONS: Reasons = {
 
 /** Expects a failure with `reason`, or else a recovery. */
 async function expectDrill(name: IncidentName, args: readonly string[], reason?: RegExp): Promise<void> {
-  const flags = ['--json', '--incident', name, ...(reason ? ['--timeout=12s'] : [])];
-  const env = { LOGS_IN: args.includes('--setup') ? '1' : undefined };
-  const { code, stdout, stderr } = await runKvorum(['drill', ...flags, ...args], {
-    env,
-    timeoutMs: SLOW_STEP_TIMEOUT_MS,
-  });
-  assert.notEqual(stdout, '', stderr);
-  const [{ verdict, reasons, watches, keys }] = JSON.parse(stdout).incidents as [TrialResult];
-  assert.deepEqual([code, verdict], reason ? [1, 'failed'] : [0, 'recovered'], stdout);
+  const { reasons, watches, keys } = await runDrill(name, args, reason !== undefined);
   if (reason) assert.match(reasons.join('\n'), reason);
   else assert.deepEqual([watches, keys.length], [['config/*'], 1]);
 }
@@ -63,7 +51,7 @@ async function testService(t: TestContext, args: readonly string[], reasons?: Re
 }
 
 test('drills of a service on the JSON gateway', CONCURRENT, t =>
-  testService(t, ['--watch-progress-notify-interval=1s', '--', ...script('gateway-service.js')], GATEWAY_REASONS),
+  testService(t, [WITH_PROGRESS, '--', ...script('gateway-service.js')], GATEWAY_REASONS),
 );
 
 test("drills of a service on Go's client", CONCURRENT, async t => {
@@ -76,7 +64,31 @@ test("drills of a service on Go's client", CONCURRENT, async t => {
   await testService(t, ['--', join(cwd, 'service')], GO_REASONS);
 });
 
-test("drills of the example on kvorum's client, with TLS and users", CONCURRENT, t => {
-  const service = join(packageRoot, 'examples', 'registry', 'service.js');
-  return testService(t, ['--tls', ...WITH_USERS, '--', process.execPath, service, 'root', 'secret']);
+test("drills of the examples on kvorum's client", { concurrency: true }, async t => {
+  const example = (...path: string[]): string[] => [process.execPath, join(packageRoot, 'examples', ...path)];
+  const elections = ['correct', 'buggy'].map(variant =>
+    t.test(`the probe counts the leaders of two ${variant} replicas`, needsPosix('uses sh'), async () => {
+      const ports = (await freePorts(2)).map(String);
+      const replicas = ports.map(port => toLine([...example('election', 'replica.js'), port, variant]));
+      const args = [
+        '--probe',
+        toLine([...example('election', 'probe.js'), ...ports]),
+        '--',
+        'sh',
+        '-c',
+        replicas.join(' & '),
+      ];
+      const { probeOutput } = await runDrill('lose-leases', args, variant === 'buggy');
+      assert.deepEqual(probeOutput, variant === 'buggy' ? ['leaders: 2'] : undefined);
+    }),
+  );
+  const registry = testService(t, [
+    '--tls',
+    ...WITH_USERS,
+    '--',
+    ...example('registry', 'service.js'),
+    'root',
+    'secret',
+  ]);
+  await Promise.all([...elections, registry]);
 });

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { drillCommand } from '../../../src/cli/drill/command.js';
-import type { TrialResult } from '../../../src/cli/drill/report.js';
+import type { TrialResult } from '../../../src/cli/drill/outcome.js';
 import { shellQuote } from '../../../src/host/data/files.js';
 import { KVORUM, runKvorum, startKvorum } from '../../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
@@ -20,14 +20,60 @@ async function drill(...args: string[]): Promise<TrialResult & { readonly code: 
   return { code, ...JSON.parse(stdout).incidents[0] };
 }
 
-describe('kvorum drill', { concurrency: 3 }, () => {
+describe('kvorum drill', { concurrency: 5 }, () => {
   test('reports a failure with its requests, output, remedy and command', async () => {
     const flags = ['--incident=expire-tokens', '--incident', 'restart', '--timeout=3s'];
     const { code, stdout } = await runKvorum(['drill', ...flags, ...SERVICE, 'restart']);
     assert.equal(code, 1);
     assert.match(stdout, /^expire-tokens {7}not applicable: the program does not log in\nrestart {13}FAILED {2}\w/);
     assert.match(stdout, /Last requests:\n.* Watch config\/\*.*Last output:\n.*Usual remedy:\n/s);
+    assert.match(stdout, / Watch config\/\*.*--- the incident restart began ---/s);
+    assert.match(stdout, /^Not tested: .*empty ranges/m);
     assert.match(stdout, /^ +kvorum drill --incident restart \S*--timeout=3s\S* -- .* restart$/m);
+  });
+
+  test(
+    "fails a probe that hangs, and does not take the probe's requests for the program's",
+    needsPosix('uses sh'),
+    async t => {
+      const mark = shellQuote(join(temporaryDirectory(t), 'mark'));
+      const request = JSON.stringify({ method: 'POST', body: JSON.stringify({ key: btoa('probed') }) });
+      const put = `fetch(process.env.KVORUM_ENDPOINTS.split(',')[0] + '/v3/kv/put', ${request})`;
+      const probe = `if [ -e ${mark} ]; then echo hangs; sleep 600; fi; ${node('-e', put)} && touch ${mark}`;
+      const { code, reasons, probeOutput, requests } = await drill(
+        '--incident=lose-leases',
+        '--timeout=6s',
+        '--probe',
+        probe,
+        ...SERVICE,
+      );
+      assert.deepEqual([code, probeOutput], [1, ['hangs']]);
+      assert.match(reasons.join(), /^--probe .* within 5 s/);
+      assert.doesNotMatch(requests.join(), /probed/);
+    },
+  );
+
+  test('runs allowed failures in parallel, folds their requests, and names the unneeded allowance', async () => {
+    const flags = [
+      '--parallel=2',
+      '--timeout=4s',
+      '--incident=lose-leases',
+      '--allow-failure=lose-leases',
+      '--allow-failure=expire-tokens',
+    ];
+    const { code, stdout } = await runKvorum(['drill', '--strict', ...flags, ...SERVICE, 'lose-leases']);
+    assert.equal(code, 0);
+    assert.match(stdout, /^lose-leases +FAILED .*\(allowed\)$/m);
+    assert.match(stdout, /LeaseKeepAlive .*\(\d+ times\)$/m);
+    assert.deepEqual(stdout.match(/--allow-failure.\S+/g), ['--allow-failure expire-tokens']);
+  });
+
+  test('keeps the earlier results after an error in a trial', async t => {
+    const setup = node('-e', 'fs.mkdirSync(process.argv[1])', join(temporaryDirectory(t), 'once'));
+    const flags = ['--json', '--members=1', '--incident=expire-tokens', '--incident=restart', '--setup', setup];
+    const { code, stdout } = await runKvorum(['drill', ...flags, ...SERVICE]);
+    const { incidents, hasPassed, error } = JSON.parse(stdout);
+    assert.deepEqual([code, incidents.length, hasPassed, error.incident], [1, 1, false, 'restart']);
   });
 
   test('runs --check after the recovery, with the members that have a quorum', async () => {
@@ -98,8 +144,16 @@ describe('kvorum drill', { concurrency: 3 }, () => {
 
   test('rejects invalid flags, and the flags of exec that would falsify it', async () => {
     const print = { out: assert.fail, error: assert.fail };
-    for (const flag of ['--incident=x', '--timeout=0', '--data-dir=d', '--chaos', '--kubernetes']) {
-      await assert.rejects(drillCommand([flag, ...SERVICE], print), { code: 'KVORUM_INVALID_OPTION' });
+    const own = [
+      '--incident=x',
+      '--timeout=0',
+      '--probe=',
+      '--allow-failure=x',
+      '--parallel=0',
+      '--parallel=2 --port=2379',
+    ];
+    for (const flags of [...own, '--data-dir=d', '--chaos', '--kubernetes']) {
+      await assert.rejects(drillCommand([...flags.split(' '), ...SERVICE], print), { code: 'KVORUM_INVALID_OPTION' });
     }
     await assert.rejects(drillCommand([], print), { code: 'KVORUM_INVALID_OPTION' });
   });

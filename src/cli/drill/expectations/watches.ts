@@ -1,123 +1,166 @@
-/** Compares a program's activity after an incident with its baseline. Pure. */
-import { escapeBytes } from '../../base/escape.js';
-import type { IncidentName } from '../../base/incidents.js';
-import { formatRange } from '../../base/trace-record.js';
-import { covers, overlaps } from '../../host/intercept/matcher.js';
-import { type Activity, type LeasedKey, NEVER, secondOf, type WatchedRange, type Watcher } from './activity.js';
-import { areShortLived, type Baseline, type ExpectedWatch, SERIES_LENGTH_MIN } from './baseline.js';
+/** A watch works again when a sound watcher continues it without a gap. */
+import { covers, overlaps } from '../../../host/intercept/matcher.js';
+import type { Activity, LeasedKey, WatchedRange, Watcher } from '../activity.js';
+import { parentOf } from '../names.js';
+import {
+  type Evidence,
+  type Expectation,
+  type Finding,
+  followsSiblings,
+  isLasting,
+  matchReplacement,
+  type Observation,
+  pendingOrProblem,
+  problem,
+  substitution,
+  TURNS_MIN,
+  warning,
+} from './expectation.js';
 
-export interface Evidence {
-  readonly name: IncidentName;
-  readonly baseline: Baseline;
-  readonly activity: Activity;
-  /** The start and the end of the incident. */
-  readonly beganMs: number;
-  readonly endedMs: number;
-  /** The store's revision before the incident, or that of the restored backup. */
-  readonly revision: number;
-  readonly nowMs: number;
-  readonly timeoutMs: number;
-}
-
-export interface Finding {
-  /**
-   * If it remains until the timeout, a `problem` makes the verdict `failed`, and an `unknown` makes it `not-applicable`.
-   * A `warning` is only reported.
-   */
-  readonly level: 'problem' | 'unknown' | 'warning';
-  readonly text: string;
+interface ExpectedWatch {
+  readonly watched: WatchedRange;
+  /** Number of watchers on the range. */
+  readonly count: number;
+  /** Whether the program closes and opens watchers on the range in turn. */
+  readonly isShort: boolean;
+  /** Whether the range is one of several that the program watches in turn. */
+  readonly isJob: boolean;
+  /** In the queue of a lock or election: the key of the candidate that waits with this watch. */
+  readonly waiter: LeasedKey | undefined;
 }
 
 /** A member creates a watcher at a compacted revision, and cancels it shortly afterwards. */
 const WATCHER_AGE_MS_MIN = 300;
-const STORM_FAILURES_PER_SECOND = 50;
+/** The time in which a new watcher has that age, and has been compared with the store's revision. */
+const WATCHER_CONFIRMATION_MS = 2_000;
 /** The time in which a program must replace a watcher that the drill has canceled to make it use its token. */
 const REWATCH_MS = 10_000;
-/** The key of a participant in a lock or election ends with its lease. */
-const QUEUE_KEY = /\/[0-9a-f]{12,16}$/;
 
-const problem = (text: string): Finding[] => [{ level: 'problem', text }];
-const unknown = (text: string): Finding[] => [{ level: 'unknown', text }];
-const warning = (text: string): Finding[] => [{ level: 'warning', text }];
-
-/** Returns what keeps the program from counting as recovered at this moment, and the warnings. */
-export function listFindings(evidence: Evidence): Finding[] {
-  return [checkTokens, checkKeys, checkWatches, checkPolling, checkStorm].flatMap(check => check(evidence));
+export function expectWatches(observation: Observation): Expectation[] {
+  const { activity, startMs } = observation;
+  const ranges = [...activity.ranges.values()];
+  const ended = listEndedRanges(activity);
+  return ranges
+    .filter(watched => isLasting(watched, observation))
+    .flatMap((watched): Expectation[] => {
+      const watchers = watched.watchers.filter(({ isInFuture }) => isInFuture !== true);
+      const isShort = areShortLived(watchers.filter(({ createdMs }) => createdMs >= startMs));
+      const current = isShort ? watchers.slice(-1) : watchers.filter(isOpen);
+      if (current.length === 0) return [];
+      const isJob = followsSiblings(watched, ended);
+      const expected = { watched, count: current.length, isShort, isJob, waiter: findWaiter(watched, activity) };
+      const members = current.map(({ member }) => member);
+      return [{ kind: 'watch', name: watched.name, members, prove: evidence => proveWatch(expected, evidence) }];
+    });
 }
 
-function checkTokens({ name, activity: { succeededMs, tokenRejectedMs }, beganMs }: Evidence): Finding[] {
-  const loginMs = succeededMs.get('Authenticate') ?? NEVER;
-  const rejected = [...tokenRejectedMs].filter(([, atMs]) => atMs >= beganMs);
-  const stuck = rejected.find(([method, atMs]) => atMs > Math.max(loginMs, succeededMs.get(method) ?? NEVER));
-  if (stuck !== undefined) return problem(`${stuck[0]} failed with an invalid token, and no login followed`);
-  const isUnused = name === 'expire-tokens' && rejected.length === 0 && loginMs < beganMs;
-  return isUnused ? unknown('the program did not use its token again') : [];
+/** Returns the ranges whose watchers the program has closed. */
+export function listEndedRanges({ ranges }: Activity): WatchedRange[] {
+  return [...ranges.values()].filter(({ watchers }) => watchers.every(({ state }) => state === 'closed'));
 }
 
-function checkKeys({ baseline, activity, beganMs, endedMs, timeoutMs }: Evidence): Finding[] {
-  const added = new Set([...activity.keys.values()].filter(({ sinceMs }) => sinceMs >= beganMs));
-  for (const { name } of baseline.keys) added.delete(activity.keys.get(name) as LeasedKey);
-  return baseline.keys.flatMap(({ name, regrants }) => {
-    const isAlive = (key: LeasedKey): boolean => {
-      const renewals = activity.leases.get(key.lease) ?? (regrants && key.regrants);
-      return renewals !== undefined && renewals.lastMs >= endedMs;
-    };
-    const same = activity.keys.get(name);
-    if (same !== undefined && isAlive(same)) return [];
-    if (takeFirst(added, key => isAlive(key) && isRenamed(name, key.name))) return [];
-    // A lock that the program takes and releases in turn need not be held at this moment.
-    const released = activity.releasedKeys.filter(key => key.sinceMs >= endedMs && isSameSeries(name, key.name));
-    if (released.length >= SERIES_LENGTH_MIN) return [];
-    const failure = same === undefined ? `${name} was not registered again` : `the lease of ${name} was not renewed`;
-    return problem(`${failure} within ${timeoutMs / 1_000} s`);
-  });
+/** Returns whether a range is the key of a candidate for a lock or election. */
+export function isInQueue({ name }: WatchedRange, { queues }: Activity): boolean {
+  return queues.has(parentOf(name)) && /\/[\da-f]+$/.test(name);
 }
 
-function checkWatches(evidence: Evidence): Finding[] {
-  const { name, baseline, activity, beganMs, endedMs, nowMs, timeoutMs } = evidence;
-  const added = new Set([...activity.ranges.values()].filter(({ sinceMs }) => sinceMs >= beganMs));
-  return baseline.watches.flatMap(expected => {
-    const { range } = expected.watched;
-    const key = escapeBytes(range.key);
-    // A lock watches the keys of its queue only for as long as they exist.
-    const isQueueKey = range.rangeEnd.length === 0 && QUEUE_KEY.test(key);
-    if (isQueueKey && baseline.keys.some(own => isRenamed(key, own.name) && !activity.keys.has(own.name))) return [];
-    const works = (watched: WatchedRange): boolean =>
-      countWorking({ ...expected, watched }, evidence) >= expected.count;
-    if (works(expected.watched)) return name === 'expire-tokens' ? [] : checkContinuity(expected, evidence);
-    if (takeFirst(added, other => isRenamed(key, escapeBytes(other.range.key)) && works(other))) return [];
-    const series = [...added].filter(other => isSameSeries(key, escapeBytes(other.range.key)));
-    const successors = series.flatMap(({ watchers }) => watchers);
-    if (continuesInTurn(successors, evidence)) return [];
-    const text = `${describeWatch(expected)} ${explainLoss(expected, evidence)}`;
-    // `compact-watches` reports a program that ignores a cancellation.
-    const isOtherBug = name === 'expire-tokens' && !activity.tokenRejectedMs.has('Watch');
-    return isOtherBug && nowMs - endedMs >= Math.min(REWATCH_MS, timeoutMs) ? warning(text) : problem(text);
-  });
+/** A candidate watches the key before its own. With some clients, it watches its own key too. */
+function findWaiter(watched: WatchedRange, activity: Activity): LeasedKey | undefined {
+  if (!isInQueue(watched, activity)) return undefined;
+  const queue = [...activity.keys.values()]
+    .filter(({ name }) => parentOf(name) === parentOf(watched.name))
+    .sort((a, b) => a.sinceMs - b.sinceMs || (a.lease.attachedMs ?? 0) - (b.lease.attachedMs ?? 0));
+  return queue[queue.findIndex(({ name }) => name === watched.name) + 1] ?? queue.at(-1);
+}
+
+function proveWatch(expected: ExpectedWatch, evidence: Evidence): Finding[] {
+  const { plan, activity, endedMs, nowMs, timeoutMs } = evidence;
+  const { watched } = expected;
+  if (works(expected, evidence)) return plan.expiresTokens ? [] : checkContinuity(expected, evidence);
+  const replacement = (isInQueue(watched, activity) ? explainEndOfWait : claimReplacement)(expected, evidence);
+  if (replacement !== undefined) return substitution(`${describeWatch(watched)} ${replacement}`);
+  const text = `${describeWatch(watched)} ${explainLoss(expected, evidence)}`;
+  // `compact-watches` reports a program that ignores a cancellation.
+  const isOtherBug = plan.expiresTokens && !activity.tokenRejectedMs.has('Watch');
+  if (isOtherBug && nowMs - endedMs >= Math.min(REWATCH_MS, timeoutMs)) return [{ level: 'canceled', text }];
+  const last = watched.watchers.at(-1) as Watcher;
+  const mayWork = isOpen(last) && !isStuck(last, evidence);
+  return mayWork ? pendingOrProblem(text, last.createdMs, WATCHER_CONFIRMATION_MS, evidence) : problem(text);
+}
+
+/** A candidate needs no watch after it has left the queue, or has learned that the key before its own is gone. */
+function explainEndOfWait({ watched, waiter }: ExpectedWatch, evidence: Evidence): string | undefined {
+  const { keys, ranges } = evidence.activity;
+  const queue = [...ranges.values()].filter(({ name }) => keys.has(name) && parentOf(name) === parentOf(watched.name));
+  // The candidate may wait for another key now.
+  if (queue.some(({ watchers }) => watchers.slice(-1).some(each => isOpen(each) && isStuck(each, evidence))))
+    return undefined;
+  if (waiter === undefined || keys.get(waiter.name) !== waiter) return 'ended, because its candidate left the queue';
+  const last = watched.watchers.at(-1) as Watcher;
+  if (keys.has(watched.name) || isOpen(last)) return undefined;
+  const hasLearned = hasCompleted(last, evidence) || hasReadAgain(watched, evidence);
+  return hasLearned ? 'ended, because its candidate moved up in the queue' : undefined;
+}
+
+function claimReplacement(expected: ExpectedWatch, evidence: Evidence): string | undefined {
+  const { watched, isJob } = expected;
+  const last = watched.watchers.at(-1) as Watcher;
+  // The program has not given up a watcher that is still open.
+  if (isOpen(last)) return undefined;
+  const matches = matchReplacement(watched, isJob || hasCompleted(last, evidence), evidence);
+  const ranges = [...evidence.activity.ranges.values()];
+  const lasting = ranges.find(other => matches(other) && works({ ...expected, watched: other }, evidence));
+  const replacements = lasting
+    ? [lasting]
+    : ranges.filter(other => matches(other) && listTurns(other.watchers, evidence).length > 0).slice(0, TURNS_MIN);
+  if (!lasting && replacements.length < TURNS_MIN) return undefined;
+  for (const each of replacements) evidence.claimed.add(each);
+  return `was replaced by ${describeWatch(replacements[0] as WatchedRange)}`;
+}
+
+function isOpen({ state }: Watcher): boolean {
+  return state === 'open';
+}
+
+function isStuck({ member, isInFuture }: Watcher, { activity }: Evidence): boolean {
+  return isInFuture === true || member === activity.isolatedMember;
 }
 
 /** Returns whether a watcher is on a member with a quorum, at a revision that exists, and was not interrupted. */
-function isSound({ state, member, isInFuture }: Watcher, { activity }: Evidence): boolean {
-  return (state === 'open' || state === 'closed') && isInFuture === false && member !== activity.isolatedMember;
+function isSound(watcher: Watcher, evidence: Evidence): boolean {
+  const { state, isInFuture } = watcher;
+  return (state === 'open' || state === 'closed') && isInFuture !== undefined && !isStuck(watcher, evidence);
 }
 
-function continuesInTurn(watchers: readonly Watcher[], evidence: Evidence): boolean {
-  return areShortLived(watchers.filter(each => each.createdMs >= evidence.endedMs && isSound(each, evidence)));
+/** Returns whether the program has closed a watcher after a delivery since the incident. */
+function hasCompleted(watcher: Watcher, evidence: Evidence): boolean {
+  return watcher.state === 'closed' && isSound(watcher, evidence) && watcher.deliveredRevision > evidence.revision;
+}
+
+/** Returns whether the program closes its watchers in turn. */
+function areShortLived(watchers: readonly Watcher[]): boolean {
+  return watchers.filter(({ state }) => state === 'closed').length >= TURNS_MIN;
+}
+
+/** Returns the sound watchers that the program has opened and closed after the incident. */
+function listTurns(watchers: readonly Watcher[], evidence: Evidence): Watcher[] {
+  return watchers.filter(each => each.createdMs >= evidence.endedMs && !isOpen(each) && isSound(each, evidence));
 }
 
 function isShortNow({ watched, isShort }: ExpectedWatch, evidence: Evidence): boolean {
-  return isShort || continuesInTurn(watched.watchers, evidence);
+  return isShort || listTurns(watched.watchers, evidence).length >= TURNS_MIN;
 }
 
-function countWorking(expected: ExpectedWatch, evidence: Evidence): number {
-  const isShort = isShortNow(expected, evidence);
-  const works = ({ state, createdMs }: Watcher): boolean =>
-    state === 'open' ? evidence.nowMs - createdMs >= WATCHER_AGE_MS_MIN : isShort && createdMs >= evidence.endedMs;
-  return expected.watched.watchers.filter(watcher => isSound(watcher, evidence) && works(watcher)).length;
+function works(expected: ExpectedWatch, evidence: Evidence): boolean {
+  const { watchers } = expected.watched;
+  const isOldEnough = ({ createdMs }: Watcher): boolean => evidence.nowMs - createdMs >= WATCHER_AGE_MS_MIN;
+  const open = watchers.filter(each => isOpen(each) && isOldEnough(each) && isSound(each, evidence));
+  const closed = isShortNow(expected, evidence) ? listTurns(watchers, evidence) : [];
+  return open.length + closed.length >= expected.count;
 }
 
-function explainLoss({ watched: { watchers } }: ExpectedWatch, { name, activity, beganMs }: Evidence): string {
-  const open = watchers.filter(({ state }) => state === 'open');
+function explainLoss({ watched: { watchers } }: ExpectedWatch, { plan, activity, beganMs }: Evidence): string {
+  const open = watchers.filter(isOpen);
   const [last, beforeLast] = watchers.slice(-2).reverse() as [Watcher, Watcher?];
   const future = [...open, last].find(({ isInFuture }) => isInFuture === true);
   if (future !== undefined) return `resumed at revision ${future.firstRevision}, which the store had not reached`;
@@ -128,13 +171,12 @@ function explainLoss({ watched: { watchers } }: ExpectedWatch, { name, activity,
   if (beforeLast?.state === 'canceled' && beforeLast.createdMs >= beganMs)
     return 'was canceled again when it was retried';
   if (last.state === 'canceled') return 'was canceled, and not created again';
-  const isSilent = name === 'silent-connections' && last.createdMs < beganMs;
-  return isSilent ? 'did not move to a new connection' : 'ended, and was not created again';
+  return (last.createdMs < beganMs && plan.lostWatch) || 'ended, and was not created again';
 }
 
 /** A new watcher must start where the old ones have stopped, unless the program reads the range again. */
 function checkContinuity(expected: ExpectedWatch, evidence: Evidence): Finding[] {
-  const { name, beganMs, revision } = evidence;
+  const { plan, beganMs, revision } = evidence;
   const { watchers } = expected.watched;
   const sound = watchers.filter(watcher => isSound(watcher, evidence));
   const survivors = sound.filter(({ state, createdMs }) => state === 'open' && createdMs < beganMs).length;
@@ -142,7 +184,7 @@ function checkContinuity(expected: ExpectedWatch, evidence: Evidence): Finding[]
     .filter(({ createdMs }) => createdMs >= beganMs)
     .slice(0, Math.max(0, expected.count - survivors));
   const skips = (successor: Watcher): boolean => {
-    if (name === 'restore-backup') return successor.isFromNow || successor.firstRevision > revision + 1;
+    if (plan.restoresBackup) return successor.isFromNow || successor.firstRevision > revision + 1;
     const earlier = watchers.slice(0, watchers.indexOf(successor));
     const seen = earlier.reduce((max, { deliveredRevision }) => Math.max(max, deliveredRevision), revision);
     return successor.firstRevision > seen + 1;
@@ -152,10 +194,10 @@ function checkContinuity(expected: ExpectedWatch, evidence: Evidence): Finding[]
   if (!isSuspect || hasReadAgain(expected.watched, evidence)) return [];
   const alwaysSkips = isShortNow(expected, evidence) && watchers.every(({ isFromNow }) => isFromNow);
   if (skipping === undefined || alwaysSkips) {
-    return warning(`${describeWatch(expected)} restarts without a revision or a read, so it can miss events`);
+    return warning(`${describeWatch(expected.watched)} restarts without a revision or a read, so it can miss events`);
   }
   return problem(
-    `${describeWatch(expected)} skipped to revision ${skipping.firstRevision} without reading the range again`,
+    `${describeWatch(expected.watched)} skipped to revision ${skipping.firstRevision} without reading the range again`,
   );
 }
 
@@ -166,50 +208,6 @@ function hasReadAgain({ range }: WatchedRange, { activity, beganMs }: Evidence):
   return (whole.some(({ firstMs }) => firstMs < beganMs) ? whole : partial).some(({ lastMs }) => lastMs >= beganMs);
 }
 
-/** The drill does not know when a poll is due, so it blames a program only for requests that keep failing. */
-function checkPolling({ baseline, activity, endedMs }: Evidence): Finding[] {
-  const { watches, keys, isPolling } = baseline;
-  if (watches.length + keys.length > 0 || !isPolling || activity.lastSuccessMs >= endedMs) return [];
-  const failing = [...activity.seconds].filter(([number, { failed }]) => number > secondOf(endedMs) && failed > 0);
-  if (failing.length >= 2) return problem(`every request failed (${failing.at(-1)?.[1].lastError})`);
-  return unknown('no request of the program arrived afterwards; it may hang, so test it with --check');
-}
-
-/** A storm lasts more than a second, which tells it from the burst of errors when many calls end at once. */
-function checkStorm({ activity: { seconds }, beganMs, nowMs }: Evidence): Finding[] {
-  const isStormy = (number: number): boolean => {
-    const { failed = 0, succeeded = 0 } = seconds.get(number) ?? {};
-    // A retry may include steps that succeed, such as the creation of a watcher that is then canceled.
-    return failed >= STORM_FAILURES_PER_SECOND && 1.5 * failed >= succeeded;
-  };
-  const storm = [...seconds].filter(([number]) => isStormy(number) && isStormy(number - 1) && isStormy(number + 1));
-  const [, worst] = storm.sort(([, a], [, b]) => b.failed - a.failed)[0] ?? [];
-  const lastFull = secondOf(nowMs) - 1;
-  const isOngoing = isStormy(lastFull) && !isStormy(secondOf(beganMs) - 1);
-  const shown = isOngoing ? seconds.get(lastFull) : worst;
-  if (shown === undefined) return [];
-  const text = `a retry storm: ${shown.failed} requests failed in one second (${shown.lastError})`;
-  return isOngoing ? problem(text) : warning(text);
-}
-
-function describeWatch({ watched }: ExpectedWatch): string {
-  return `the watch on ${formatRange(watched.range).replace(/\/\*$/, '/')}`;
-}
-
-/** Returns whether two keys differ only in their last segment, or in segments that look like ids. */
-function isRenamed(before: string, after: string): boolean {
-  const [old, now] = [before, after].map(key => key.split('/')) as [string[], string[]];
-  const isSame = (segment: string, at: number): boolean => segment === now[at] || /\d/.test(segment + now[at]);
-  return old.length === now.length && old.slice(0, -1).every(isSame);
-}
-
-/** Like {@link isRenamed}, but a last segment that differs must look like an id too. */
-function isSameSeries(before: string, after: string): boolean {
-  return before === after || (/\d[^/]*\/?$/.test(before) && isRenamed(before, after));
-}
-
-/** Removes the first item that matches, and returns whether there was one. */
-function takeFirst<Item>(items: Set<Item>, matches: (item: Item) => boolean): boolean {
-  for (const item of items) if (matches(item)) return items.delete(item);
-  return false;
+function describeWatch({ name }: WatchedRange): string {
+  return `the watch on ${name.replace(/\/\*$/, '/')}`;
 }

@@ -48,14 +48,23 @@ export const COMMAND_STEPS = {
     await server.stop();
   },
 
-  /** The setup runs in the system's shell, and the service behind a script. */
+  /** The setup and the probe run in the system's shell, and the service behind a script. */
   async drill() {
     writeFileSync(
       'service.mjs',
       `import { connect } from 'kvorum/client';
       await connect({ endpoints: process.env.KVORUM_ENDPOINTS.split(',') }).mirror({ prefix: 'config/' });`,
     );
-    const flags = ['--members', '1', '--incident', 'compact-watches', '--setup', 'echo done> setup.txt'];
+    const flags = [
+      '--members',
+      '1',
+      '--incident',
+      'compact-watches',
+      '--setup',
+      'echo done> setup.txt',
+      '--probe',
+      'exit 0',
+    ];
     assert.match(await kvorum(['drill', ...flags, '--', ...wrapScript('service.mjs')]), /^compact-watches +recovered/m);
     assert.match(readFileSync('setup.txt', 'utf8'), /done/);
   },

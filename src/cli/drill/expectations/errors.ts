@@ -1,0 +1,35 @@
+/** The failed requests after an incident, whichever activity they belong to. */
+import { secondOf } from '../activity.js';
+import { type Evidence, type Finding, problem, warning } from './expectation.js';
+
+/** Requests have stopped failing after this time without a failure. */
+export const ERROR_FREE_MS = 4_000;
+const STORM_FAILURES_PER_SECOND = 50;
+
+/** Reports requests that have kept failing since `sinceMs`. If others succeed, the program may be retrying them. */
+export function checkFailingRequests({ activity, beganMs, nowMs }: Evidence, sinceMs: number): Finding[] {
+  const { lastFailure, allRequests, seconds } = activity;
+  if (lastFailure.arrivedMs <= sinceMs || nowMs - lastFailure.seenMs >= ERROR_FREE_MS) return [];
+  const { successes, failures, lastError } = allRequests;
+  const hasFailedBefore = [...seconds].some(([number, { failed }]) => failed > 0 && number < secondOf(beganMs));
+  const doAllFail = successes.lastMs < sinceMs && failures.listIntervalsMs(sinceMs).length > 0;
+  if (doAllFail && !hasFailedBefore) return problem(`every request failed (${lastError})`);
+  return warning(`some requests keep failing or timing out (${lastFailure.text})`);
+}
+
+/** A storm lasts more than a second, which tells it from the burst of errors when many calls end at once. */
+export function checkStorm({ activity: { seconds }, beganMs, nowMs }: Evidence): Finding[] {
+  const isStormy = (number: number): boolean => {
+    const { failed = 0, succeeded = 0 } = seconds.get(number) ?? {};
+    // A retry may include steps that succeed, such as the creation of a watcher that is then canceled.
+    return failed >= STORM_FAILURES_PER_SECOND && 1.5 * failed >= succeeded;
+  };
+  const storm = [...seconds].filter(([number]) => isStormy(number) && isStormy(number - 1) && isStormy(number + 1));
+  const [, worst] = storm.sort(([, a], [, b]) => b.failed - a.failed)[0] ?? [];
+  const lastFull = secondOf(nowMs) - 1;
+  const isOngoing = isStormy(lastFull) && !isStormy(secondOf(beganMs) - 1);
+  const shown = isOngoing ? seconds.get(lastFull) : worst;
+  if (shown === undefined) return [];
+  const text = `a retry storm: ${shown.failed} requests failed in one second (${shown.lastError})`;
+  return isOngoing ? problem(text) : warning(text);
+}

@@ -1,0 +1,58 @@
+/** Repeats the user's probe in the background during one step of a trial. */
+import { sleep } from '../../runtime/clock.js';
+import { realClock } from '../../runtime/real-clock.js';
+import type { ProbeState } from './expectations/probe.js';
+import type { ShellResult } from './shell.js';
+
+type RunProbe = (signal: AbortSignal) => Promise<ShellResult>;
+
+const PAUSE_MS = 100;
+/** Fewer attempts give a service that fails at random fewer chances of a lucky series. */
+const PAUSE_AFTER_FAILURE_MS = 500;
+
+export class ProbeLoop implements ProbeState {
+  successes = 0;
+  streakStartMs: number | undefined;
+  idleSinceMs: number | undefined = realClock.nowMs();
+  failure: string | undefined;
+  /** The output of the last failure. */
+  lastLines: readonly string[] = [];
+  readonly #stopped = new AbortController();
+  readonly #finished: Promise<void>;
+
+  /** The loop starts a run only while `isNeeded` returns true. */
+  constructor(run: RunProbe, isNeeded: (state: ProbeState) => boolean) {
+    // Only the stop rejects.
+    this.#finished = this.#repeat(run, isNeeded).catch(() => {});
+  }
+
+  /** Stops the loop and its current run. */
+  [Symbol.asyncDispose](): Promise<void> {
+    this.#stopped.abort();
+    return this.#finished;
+  }
+
+  async #repeat(run: RunProbe, isNeeded: (state: ProbeState) => boolean): Promise<never> {
+    const { signal } = this.#stopped;
+    for (;;) {
+      const hasJustFailed = this.failure !== undefined && this.successes === 0;
+      await sleep(realClock, hasJustFailed ? PAUSE_AFTER_FAILURE_MS : PAUSE_MS, { signal });
+      if (!isNeeded(this)) continue;
+      this.idleSinceMs = undefined;
+      this.streakStartMs ??= realClock.nowMs();
+      this.#record(
+        await run(signal).catch((error: Error) => ({ failure: `could not be run: ${error.message}`, lastLines: [] })),
+      );
+    }
+  }
+
+  #record({ failure, lastLines }: ShellResult): void {
+    this.idleSinceMs = realClock.nowMs();
+    this.successes += 1;
+    if (failure === undefined) return;
+    this.successes = 0;
+    this.streakStartMs = undefined;
+    this.failure = failure;
+    this.lastLines = lastLines;
+  }
+}

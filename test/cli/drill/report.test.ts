@@ -1,0 +1,65 @@
+/** The exit code, the summary and the order of a drill's trials. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { INCIDENT_NAMES, type IncidentName } from '../../../src/base/incidents.js';
+import {
+  createOutcome,
+  hasPassed,
+  listUnneededAllowances,
+  type Outcome,
+  type TrialResult,
+} from '../../../src/cli/drill/outcome.js';
+import { formatSummary } from '../../../src/cli/drill/report.js';
+import { runTrials } from '../../../src/cli/drill/schedule.js';
+import { createDeferred } from '../../../src/runtime/deferred.js';
+
+const DEFAULT = { isStrict: false, allowedFailures: [] };
+const STRICT = { isStrict: true, allowedFailures: [] };
+const ALLOWING = { isStrict: true, allowedFailures: ['restart'] } as const;
+
+function createResult(name: IncidentName, verdict: Outcome['verdict'], isInconclusive = false): TrialResult {
+  const lists = { watches: [], keys: [], leases: [], recurringRequests: [], ignoredKeys: [], requests: [], output: [] };
+  return { name, ...createOutcome(verdict, []), isInconclusive, affected: undefined, ...lists };
+}
+
+for (const [verdict, isInconclusive, passes, passesStrict] of [
+  ['recovered', false, true, true],
+  ['recovered', true, true, false],
+  ['failed', false, false, false],
+  ['exited', false, true, false],
+  ['not-applicable', false, true, true],
+  ['not-applicable', true, true, false],
+] as const) {
+  const subject = `the ${isInconclusive ? 'inconclusive ' : ''}verdict ${verdict}`;
+  test(`${subject} passes by default: ${passes}, under --strict: ${passesStrict}`, () => {
+    const results = [createResult('restart', verdict, isInconclusive), createResult('lose-quorum', 'recovered')];
+    assert.deepEqual(
+      [DEFAULT, STRICT, ALLOWING].map(policy => hasPassed(results, policy)),
+      [passes, passesStrict, true],
+    );
+    assert.deepEqual(listUnneededAllowances(results, ALLOWING), passesStrict ? ['restart'] : []);
+  });
+}
+
+test('a drill that has tested nothing says so, and fails under --strict', () => {
+  const results = [createResult('restart', 'not-applicable')];
+  assert.deepEqual(
+    [DEFAULT, STRICT, ALLOWING].map(policy => hasPassed(results, policy)),
+    [true, false, false],
+  );
+  assert.match(formatSummary({ results, stopped: undefined }, DEFAULT).at(-1) ?? '', /^Nothing was tested/);
+});
+
+test('parallel trials keep their order, and after an error the running ones finish and no other starts', async () => {
+  const started: IncidentName[] = [];
+  const released = createDeferred();
+  const { results, stopped } = await runTrials(INCIDENT_NAMES, 2, async name => {
+    const number = started.push(name);
+    if (number === 1) await released.promise;
+    if (number < 3) return createResult(name, 'recovered');
+    setImmediate(released.resolve);
+    throw new Error('the program did not start');
+  });
+  assert.deepEqual(started, INCIDENT_NAMES.slice(0, 3));
+  assert.deepEqual([...results.map(({ name }) => name), stopped?.name], started);
+});
