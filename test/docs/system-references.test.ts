@@ -8,12 +8,14 @@ import { join, posix } from 'node:path';
 import { test } from 'node:test';
 import { KVORUM_VERSION } from '../../src/base/version.js';
 import { startTestCluster } from '../support/cluster.js';
-import { readOutput } from '../support/command.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
+import { readFlagsByCommand } from './cli-flags.js';
 import { isValidLink, pages } from './pages.js';
 
 const everything = pages.map(({ text }) => text).join('\n');
+const flagsByCommand = await readFlagsByCommand();
+const flags = new Set([...flagsByCommand.values()].flatMap(each => [...each]));
 
 test('every link in the documentation resolves', () => {
   const dead = pages.flatMap(page =>
@@ -115,8 +117,7 @@ const programFlags = new Set(
   ),
 );
 
-test('every flag in the documentation exists, and every flag is documented', async () => {
-  const flags = await readCliFlags();
+test('every flag in the documentation exists, and every flag is documented', () => {
   const named = new Set(
     [...everything.matchAll(/(?<![\w-])--([a-z][a-z0-9.-]*[a-z0-9])/g)].map(([, name]) => name as string),
   );
@@ -134,35 +135,40 @@ test('every flag in the documentation exists, and every flag is documented', asy
   );
 });
 
-/** Returns the flags in the help texts of kvorum and kvorum-etcd. */
-async function readCliFlags(): Promise<Set<string>> {
-  const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as {
-    bin: { kvorum: string; 'kvorum-etcd': string };
-  };
-  const helpOf = (program: string, words: string[]) =>
-    readOutput(process.execPath, [join(packageRoot, program), ...words]);
-  const help = (...subcommand: string[]) => helpOf(bin.kvorum, [...subcommand, '--help-all']);
-  const texts = await Promise.all([
-    help(),
-    help('status'),
-    help('exec'),
-    help('pool'),
-    ...['get', 'put', 'del', 'txn', 'watch', 'lease', 'lock'].map(subcommand => help(subcommand)),
-    ...['compact', 'defrag', 'reclaim', 'drill', 'stop'].map(subcommand => help(subcommand)),
-    help('member'),
-    help('snapshot'),
-    help('export'),
-    help('import'),
-    help('dashboards'),
-    help('migrate'),
-    help('bench'),
-    help('kubernetes'),
-    help('lab'),
-    help('trace'),
-    helpOf(bin['kvorum-etcd'], ['--help']),
-  ]);
-  return new Set([...texts.join('\n').matchAll(/(?<![\w-])--([a-z][a-z0-9-]*)/g)].map(([, name]) => name as string));
-}
+/** Text in the source that names the flag of another program, or a CSS variable. */
+const OTHER_FLAGS = /useradd --system|enable --now|--external:|unknown flag: --\S+|PROGRAM --endpoints|--[a-z]+: /g;
+
+test('every flag that a message advises exists, in the command that the message names or belongs to', () => {
+  const paths = readdirSync(join(packageRoot, 'src'), { recursive: true, encoding: 'utf8' });
+  const advised = paths
+    .filter(path => /\.tsx?$/.test(path))
+    .flatMap(path => {
+      const code = readFileSync(join(packageRoot, 'src', path), 'utf8')
+        .replace(/^\s*(\/\/|\/?\*).*/gm, '')
+        .replace(OTHER_FLAGS, '');
+      // A flag in a sentence has a space next to it, unlike an argument for another program.
+      return [...code.matchAll(/(?<= --)[a-z][a-z0-9-]*(?![\w.$-])|(?<=['"`(]--)[a-z][a-z0-9-]*(?= )/g)].map(
+        ({ 0: flag, index }) => {
+          const named = /kvorum ([a-z]+)(?: (?!and |or )[^\s,;]+)* --$/.exec(
+            code.slice(Math.max(0, index - 100), index),
+          )?.[1];
+          return { path, flag, named: flagsByCommand.get(named ?? '') };
+        },
+      );
+    });
+  assert.ok(advised.length > 300 && advised.filter(({ named }) => named).length > 50);
+  const missing = advised.filter(({ path, flag, named }) => {
+    // The banner of `start` suggests other commands.
+    const owner = /^cli[\\/](?!start)(\w+)/.exec(path)?.[1] ?? '';
+    if (named !== undefined || !flagsByCommand.has(owner)) return !(named ?? flags).has(flag);
+    // Any command may advise a flag of the server.
+    return ![owner, 'start', 'etcd'].some(command => flagsByCommand.get(command)?.has(flag));
+  });
+  assert.deepEqual(
+    missing.map(({ path, flag }) => `${path}: --${flag}`),
+    [],
+  );
+});
 
 /** Public interfaces whose members must all be documented. */
 const OPTION_TYPES = [

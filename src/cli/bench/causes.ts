@@ -50,7 +50,7 @@ function findQuota({ offered }: Miss): Cause | undefined {
   return {
     kind: 'quota',
     evidence: 'the store had no room for all writes',
-    nextStep: 'add --compact to discard the history, or raise --quota-backend-bytes',
+    nextStep: 'add --compact to discard the history, or measure a cluster that has a higher --quota-backend-bytes',
   };
 }
 

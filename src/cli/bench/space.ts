@@ -49,7 +49,8 @@ export class SpaceBudget {
     throw new StartError(
       'KVORUM_NO_SPACE',
       `the run could fill the cluster, which used ${megabytes(this.#sizeBytes)} of its quota of ` +
-        `${megabytes(this.#quotaBytes)}; add --compact to discard its history, write less, or raise --quota-backend-bytes`,
+        `${megabytes(this.#quotaBytes)}; add --compact to discard its history, write less, ` +
+        'or measure a cluster that has a higher --quota-backend-bytes',
     );
   }
 
