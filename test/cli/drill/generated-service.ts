@@ -29,6 +29,16 @@ let serve = async (): Promise<boolean> => last !== undefined;
 
 const read = (endpoint: string) => post(endpoint, 'kv/range', { key: btoa('orders') });
 
+/** A watch gets progress notifications only after the store has reached its start revision. */
+const watch: Loop = (endpoint, onWork) => {
+  let hasWritten = false;
+  return follow(endpoint, () => {
+    if (!hasWritten) post(endpoint, 'kv/put', { key: btoa('config/a') }).catch(() => {});
+    hasWritten = true;
+    onWork();
+  });
+};
+
 const poll: Loop = async (endpoint, onWork) => {
   for (; ; await delay(RETRY_MS)) await read(endpoint).then(onWork);
 };
@@ -44,12 +54,14 @@ const runJobs: Loop = async (endpoint, onWork) => {
   }
 };
 
+/** Sends one read at a time, as over a single connection. */
 const serveReads: Loop = async (endpoint, onWork) => {
+  let queue = Promise.resolve();
   const error = await new Promise(fail => {
-    serve = async () =>
-      (await read(endpoint)
-        .then(onWork)
-        .then(() => true, fail)) === true;
+    serve = async () => {
+      queue = queue.then(() => read(endpoint)).then(onWork);
+      return (await queue.then(() => true, fail)) === true;
+    };
   });
   serve = async () => false;
   throw error;
@@ -58,7 +70,7 @@ const serveReads: Loop = async (endpoint, onWork) => {
 const keepSession: Loop = (endpoint, onWork) => keepLease(endpoint, onWork, lease => (session = lease));
 
 const KINDS = {
-  watcher: () => repeat(follow, noteWork),
+  watcher: () => repeat(watch, noteWork),
   registration: () => repeat(register, noteWork),
   // The jobs continue for as long as the lease lasts after its last renewal.
   'lock per job': () => Promise.all([repeat(keepSession), repeat(runJobs, noteWork, false)]),
