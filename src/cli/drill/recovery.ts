@@ -100,7 +100,7 @@ export class Recovery {
       nowMs,
       sinceMs,
       claimed,
-      hasLostLock: !this.#baseline.lockLeases.every(exists),
+      mayHaveNewHolder: !this.#baseline.lockLeases.every(exists),
       isStillStarting: () => listLateActivity(this.#baseline, this.#incident.activity, claimed).length > 0,
     };
   }
@@ -113,9 +113,10 @@ export class Recovery {
     ];
   }
 
-  #conclude(findings: readonly Finding[], { activity, claimed, hasLostLock, endedMs, nowMs }: Evidence): Outcome {
+  #conclude(findings: readonly Finding[], { activity, claimed, endedMs, nowMs }: Evidence): Outcome {
     const late = listLateActivity(this.#baseline, activity, claimed);
     const hasProbe = this.#probe !== undefined;
+    const hasLostLock = this.#baseline.lockLeases.some(lease => !exists(lease) && !lease.isRevoked);
     const remarks = {
       warnings: [...listTexts(findings, 'warning', 'canceled'), ...(hasLostLock && !hasProbe ? [LOST_LOCK] : [])],
       substitutions: listTexts(findings, 'substitution'),

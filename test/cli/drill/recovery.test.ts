@@ -183,14 +183,14 @@ testProgram('the waiter for a lock', s => s.campaign(2n).watch(11, 'lock/1'), [
 
 const stepDown: Steps = s => s.revoke(1n).campaign(3n).watch(11, 'lock/2', 'm2').renew(2n);
 testProgram('an election', s => s.campaign(1n).campaign(2n).watch(11, 'lock/1'), [
-  ['changes its leader', 'lose-quorum', s => stepDown(s.deliver().end('closed')), 'recovered, warning, substitution'],
-  ['leaves the next leader on its member', 'isolate-member', stepDown, 'failed, warning, substitution'],
-  ['leaves the next leader without a watch', 'restart', stepDown, 'failed, warning, substitution'],
+  ['changes its leader', 'lose-quorum', s => stepDown(s.deliver().end('closed')), 'recovered, substitution'],
+  ['leaves the next leader on its member', 'isolate-member', stepDown, 'failed, substitution'],
+  ['leaves the next leader without a watch', 'restart', stepDown, 'failed, substitution'],
   [
     'queues a candidate on the isolated member',
     'isolate-member',
     s => stepDown(s.end('closed').read('lock/')).end('closed').watch(11, 'lock/2'),
-    'failed, warning, substitution',
+    'failed, substitution',
   ],
 ]);
 

@@ -42,8 +42,8 @@ export interface Evidence extends CausedIncident {
   readonly sinceMs: number;
   /** The ranges, keys, leases and series that already stand for an expectation. Each can stand for only one. */
   readonly claimed: Set<object>;
-  /** Whether a candidate for a lock or election has lost its lease, so that another one may do the work now. */
-  readonly hasLostLock: boolean;
+  /** Whether the lease of a candidate for a lock or election has ended, so another one may do the work now. */
+  readonly mayHaveNewHolder: boolean;
   /** Returns whether the program has new watches or keys that replace none, as it does during its start. */
   isStillStarting(): boolean;
 }
@@ -101,11 +101,11 @@ export function followsSiblings(item: Named, ended: readonly Named[]): boolean {
  * the work of another replica, may also have a sibling's name, unless that continues a numbered series of its own.
  */
 export function matchReplacement(lost: Named, isJob: boolean, evidence: Evidence): (other: Named) => boolean {
-  const { beganMs, claimed, hasLostLock } = evidence;
+  const { beganMs, claimed, mayHaveNewHolder } = evidence;
   const countIds = (name: string): number => name.split('/').filter(segment => /\d/.test(segment)).length;
   const isSibling = (name: string): boolean => areSiblings(lost.name, name) && countIds(lost.name) === countIds(name);
   return other =>
     other.sinceMs >= beganMs &&
     !claimed.has(other) &&
-    (differInIds(lost.name, other.name) || ((isJob || hasLostLock) && isSibling(other.name)));
+    (differInIds(lost.name, other.name) || ((isJob || mayHaveNewHolder) && isSibling(other.name)));
 }
