@@ -1,10 +1,10 @@
 /**
  * Measures the latency of 10,000 puts/s over a long time, with ever more keys and with auto-compaction.
  *
- *   node dist/bench/sustained.js [flags of kvorum bench, such as --seconds, --rate or --sequential-keys]
+ *   node dist/bench/sustained.js [--auto-compaction-retention 0] [flags of kvorum bench, such as --key-space-size]
  *
- * Nearly every put creates a key. A compaction runs every minute, and reads every record. After the warm-up of
- * `kvorum bench`, this prints the latencies, the seconds with slow writes, and each member's long turns and fsyncs.
+ * By default, nearly every put creates a key, and a compaction runs every minute. After the warm-up of `kvorum bench`,
+ * this prints the latencies, the seconds with slow writes, and each member's long turns, fsyncs and compactions.
  * Ten minutes take 9 GB of disk space.
  */
 import { parseArguments } from '../src/cli/args/parse.js';
@@ -19,12 +19,19 @@ import { type Target, withTargets } from '../src/cli/bench/target.js';
 const SLOW_MS = 100;
 const LONG_SECONDS = 0.03;
 const HISTOGRAMS = { turns: 'kvorum_turn_duration_seconds', fsyncs: 'etcd_disk_wal_fsync_duration_seconds' };
+const SLICES = 'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds';
+const COMPACTIONS = 'etcd_debugging_mvcc_db_compaction_total_duration_milliseconds';
 
-const { values } = parseArguments(process.argv.slice(2), benchOptions);
-const load = { seconds: values.seconds ?? 600, 'key-size': 24, 'key-space-size': 1e9 };
+const { values: given } = parseArguments(process.argv.slice(2), {
+  ...benchOptions,
+  'key-space-size': { ...benchOptions['key-space-size'], default: 1e9 },
+  'auto-compaction-retention': { kind: 'text', default: '1m' },
+});
+const { 'auto-compaction-retention': retention, ...values } = given;
+const load = { seconds: values.seconds ?? 600, 'key-size': 24 };
 const { warmUps = [], cells } = createProgram({ ...values, ...load }, []);
 
-await withTargets(['embedded'], ([target]) => run(target!), { flags: ['--auto-compaction-retention', '1m'] });
+await withTargets(['embedded'], ([target]) => run(target!), { flags: ['--auto-compaction-retention', retention] });
 
 async function run(target: Target): Promise<void> {
   for (const cell of warmUps) await measure(cell, target, () => {});
@@ -44,11 +51,15 @@ async function run(target: Target): Promise<void> {
   );
   console.log(`seconds with writes above ${SLOW_MS} ms: ${[...new Set(slow)].join(' ') || 'none'}`);
   for (const [at, metrics] of after.entries()) {
+    const added = subtractMetrics(metrics, before[at]!);
     for (const [label, histogram] of Object.entries(HISTOGRAMS)) {
-      const counts = countSamplesAbove(subtractMetrics(metrics, before[at]!), histogram)
+      const counts = countSamplesAbove(added, histogram)
         .filter(([bound, samples]) => bound >= LONG_SECONDS && samples > 0)
         .map(([bound, samples]) => `${count(samples)} above ${count(bound * 1_000)} ms`);
       console.log(`${target.endpoints[at]} ${label}: ${counts.join(', ') || 'no long ones'}`);
     }
+    const read = (name: string): string => count(added.get(name) ?? 0);
+    const slices = `${read(`${SLICES}_count`)} slices in ${read(`${SLICES}_sum`)} ms`;
+    console.log(`${target.endpoints[at]} compactions: ${read(`${COMPACTIONS}_count`)} finished, ${slices}`);
   }
 }
