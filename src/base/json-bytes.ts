@@ -3,13 +3,12 @@
  *
  *     {"key":"users/7"}    {"key64":"/wA="}
  */
+
+import { fromByteString, toByteString } from './byte-string.js';
 import { utf8Decode, utf8Encode } from './bytes.js';
 
 /** A byte string, as one of two fields. */
 export type BytesField<Name extends string> = { readonly [Key in Name | `${Name}64`]?: string };
-
-/** A single call with more arguments could exceed the stack. */
-const CHUNK_BYTES = 8_192;
 
 /** Encodes bytes as a JSON field: `{ key: 'users/7' }` or `{ key64: '/wA=' }`. */
 export function encodeField<Name extends string>(name: Name, bytes: Uint8Array): BytesField<Name> {
@@ -23,13 +22,9 @@ export function readField(text: string | undefined, base64 = ''): Uint8Array {
 }
 
 export function encodeBase64(bytes: Uint8Array | string): string {
-  const list = typeof bytes === 'string' ? utf8Encode(bytes) : bytes;
-  let text = '';
-  for (let at = 0; at < list.length; at += CHUNK_BYTES)
-    text += String.fromCharCode(...list.subarray(at, at + CHUNK_BYTES));
-  return btoa(text);
+  return btoa(toByteString(typeof bytes === 'string' ? utf8Encode(bytes) : bytes));
 }
 
 export function decodeBase64(base64: string): Uint8Array {
-  return Uint8Array.from(atob(base64), letter => letter.charCodeAt(0));
+  return fromByteString(atob(base64));
 }

@@ -1,7 +1,7 @@
 /**
  * The inner nodes of the key tree (key-tree.ts), and heads: keys shortened to a number that orders like them.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareByteString, fromByteString, toByteString, writeByteString } from '../../base/byte-string.js';
 import type { Part, PartReader } from './index-parts.js';
 
 const HEAD_BYTES = 6;
@@ -20,7 +20,8 @@ export class KeyBranch {
   skip = 0;
   /** The head of each separator. */
   readonly heads: number[] = [];
-  readonly separators: Uint8Array[] = [];
+  /** Byte strings. There is one for each leaf, and as typed arrays they would dominate every full garbage collection. */
+  readonly separators: string[] = [];
   /** Node numbers: one more than separators. */
   readonly children: number[] = [];
 }
@@ -34,7 +35,7 @@ export function childIndex(branch: KeyBranch, key: Uint8Array): number {
   while (low < high) {
     const middle = (low + high) >>> 1;
     const other = heads[middle]!;
-    if (other < head || (other === head && compareBytes(separators[middle]!, key) <= 0)) low = middle + 1;
+    if (other < head || (other === head && compareByteString(separators[middle]!, key) <= 0)) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -56,8 +57,12 @@ export function headOf(key: Uint8Array, skip: number): number {
   return head + 0.5;
 }
 
+export function headOfSeparator(separator: string, skip: number): number {
+  return headOf(fromByteString(separator.slice(skip, skip + HEAD_BYTES)), 0);
+}
+
 /** Returns the length of the common prefix. */
-export function commonPrefix(left: Uint8Array, right: Uint8Array): number {
+export function commonPrefix(left: string, right: string): number {
   let shared = 0;
   while (shared < left.length && left[shared] === right[shared]) shared += 1;
   return shared;
@@ -74,7 +79,7 @@ export function captureBranches(branches: readonly KeyBranch[]): Iterable<Part> 
   return partsOf(captured);
 }
 
-function* partsOf(captured: readonly { numbers: number[]; separators: readonly Uint8Array[] }[]): Generator<Part> {
+function* partsOf(captured: readonly { numbers: number[]; separators: readonly string[] }[]): Generator<Part> {
   for (const { numbers, separators } of captured) {
     let length = 0;
     for (const separator of separators) {
@@ -85,7 +90,7 @@ function* partsOf(captured: readonly { numbers: number[]; separators: readonly U
     const bytes = new Uint8Array(length);
     let at = 0;
     for (const separator of separators) {
-      bytes.set(separator, at);
+      writeByteString(bytes, at, separator);
       at += separator.length;
     }
     yield bytes;
@@ -107,7 +112,7 @@ export function restoreBranch(parts: PartReader): KeyBranch {
   let from = 0;
   for (let at = lengthsAt; at < numbers.length; at += 1) {
     const separator = bytes.subarray(from, from + numbers[at]!);
-    branch.separators.push(separator);
+    branch.separators.push(toByteString(separator));
     branch.heads.push(headOf(separator, branch.skip));
     from += separator.length;
   }

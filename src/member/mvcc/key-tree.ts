@@ -32,6 +32,7 @@
  * While an index snapshot is copied, leaf blocks are saved before they change. Branches are copied up front.
  */
 import { assert } from '../../base/assert.js';
+import { compareByteString, toByteString } from '../../base/byte-string.js';
 import { compareBytes } from '../../base/bytes.js';
 import type { Part, PartReader } from './index-parts.js';
 import {
@@ -39,6 +40,7 @@ import {
   childIndex,
   commonPrefix,
   headOf,
+  headOfSeparator,
   KeyBranch,
   NO_PARENT,
   restoreBranch,
@@ -259,7 +261,7 @@ export class KeyTree {
     if (this.#table.compareKey(this.#slot(leaf, at - 1), key) > 0) return false;
     if (at < this.#sizeOf(leaf)) return this.#table.compareKey(this.#slot(leaf, at), key) > 0;
     const upper = this.#separatorAfter(leaf);
-    return upper === undefined || compareBytes(key, upper) < 0;
+    return upper === undefined || compareByteString(upper, key) > 0;
   }
 
   /** Position of the first slot of the leaf whose key is >= key. */
@@ -287,9 +289,9 @@ export class KeyTree {
     const staysFull = (this.#isInOrder && at > NODE_MAX >>> 1) || (at === NODE_MAX && this.#isRightmost(leaf));
     const kept = staysFull ? at : NODE_MAX >>> 1;
     this.#moveSlots(leaf, kept, right);
-    const separator = (kept === NODE_MAX ? key : this.#table.key(this.#slot(right, 0))).slice();
+    const separator = toByteString(kept === NODE_MAX ? key : this.#table.key(this.#slot(right, 0)));
     this.#insertChild(leaf, separator, right);
-    return compareBytes(key, separator) < 0 ? leaf : right;
+    return compareByteString(separator, key) > 0 ? leaf : right;
   }
 
   /** Moves the slots of a leaf from `first` on to the end of another. The caller saves and then refreshes both. */
@@ -317,7 +319,7 @@ export class KeyTree {
   }
 
   /** Inserts `right`, which was split from `left`, after it. Splits ancestors as needed. */
-  #insertChild(left: number, separator: Uint8Array, right: number): void {
+  #insertChild(left: number, separator: string, right: number): void {
     let parent = this.#parent(left);
     if (parent === NO_PARENT) {
       parent = this.#newBranch();
@@ -332,7 +334,7 @@ export class KeyTree {
     const at = branch.children.indexOf(left);
     branch.children.splice(at + 1, 0, right);
     branch.separators.splice(at, 0, separator);
-    branch.heads.splice(at, 0, headOf(separator, branch.skip));
+    branch.heads.splice(at, 0, headOfSeparator(separator, branch.skip));
     this.#setParent(right, parent);
     this.#refresh(left);
     this.#refresh(right);
@@ -370,7 +372,7 @@ export class KeyTree {
     this.#freeLeaves.push(right);
   }
 
-  #absorbBranch(leftNode: number, separator: Uint8Array, rightNode: number): void {
+  #absorbBranch(leftNode: number, separator: string, rightNode: number): void {
     const left = this.#branch(leftNode);
     const right = this.#branch(rightNode);
     left.separators.push(separator, ...right.separators);
@@ -414,7 +416,7 @@ export class KeyTree {
   }
 
   /** The upper bound of a node's keys; undefined at the right edge of the tree. */
-  #separatorAfter(node: number): Uint8Array | undefined {
+  #separatorAfter(node: number): string | undefined {
     for (let child = node; ; ) {
       const parent = this.#parent(child);
       if (parent === NO_PARENT) return undefined;
@@ -441,7 +443,7 @@ export class KeyTree {
       branch.newestMain = Math.max(branch.newestMain, this.#newestMain(child));
     }
     branch.heads.length = 0;
-    for (const separator of branch.separators) branch.heads.push(headOf(separator, skip));
+    for (const separator of branch.separators) branch.heads.push(headOfSeparator(separator, skip));
   }
 
   #refreshLeaf(leaf: number, skip: number): void {
@@ -471,8 +473,8 @@ export class KeyTree {
 
   /** Length of the common prefix of the separators left and right of a node: 0 at the edges of the tree. */
   #sharedBytes(node: number): number {
-    let lower: Uint8Array | undefined;
-    let upper: Uint8Array | undefined;
+    let lower: string | undefined;
+    let upper: string | undefined;
     for (let child = node; ; ) {
       const parent = this.#parent(child);
       if (parent === NO_PARENT) return 0;
@@ -523,7 +525,7 @@ export class KeyTree {
   }
 
   /** Returns the number of keys below the node, all of which must lie in [lower, upper). */
-  #check(node: number, lower: Uint8Array | null, upper: Uint8Array | null): number {
+  #check(node: number, lower: string | null, upper: string | null): number {
     if (node < 0) return this.#checkBranch(node, lower, upper);
     const block = this.#block(node);
     const offset = this.#offset(node);
@@ -533,8 +535,8 @@ export class KeyTree {
       const slot = this.#slot(node, at);
       const key = this.#table.key(slot);
       assert(at === 0 || this.#table.compareKey(this.#slot(node, at - 1), key) < 0, 'keys ascend');
-      assert(lower === null || compareBytes(lower, key) <= 0, 'keys are at or above the separator');
-      assert(upper === null || compareBytes(key, upper) < 0, 'keys are below the separator');
+      assert(lower === null || compareByteString(lower, key) <= 0, 'keys are at or above the separator');
+      assert(upper === null || compareByteString(upper, key) > 0, 'keys are below the separator');
       assert(block[offset + HEADS + at] === headOf(key, block[offset + SKIP]!), 'heads match the keys');
       assert(this.#table.leaf(slot) === node, 'a slot points to its leaf');
       assert(
@@ -547,7 +549,7 @@ export class KeyTree {
     return count;
   }
 
-  #checkBranch(node: number, lower: Uint8Array | null, upper: Uint8Array | null): number {
+  #checkBranch(node: number, lower: string | null, upper: string | null): number {
     const branch = this.#branch(node);
     const last = branch.separators.length;
     assert(branch.children.length === last + 1 && last < NODE_MAX, 'a branch has a separator between children');

@@ -8,12 +8,10 @@
  * Invariant: a group is reachable here if and only if it has references.
  */
 import { assert } from '../../base/assert.js';
+import { toByteString } from '../../base/byte-string.js';
 import type { RangeEnd } from '../mvcc/key-index.js';
 import { IntervalTree } from './interval-tree.js';
 import { WatcherGroup } from './watcher.js';
-
-/** Maximum number of arguments for one call of String.fromCharCode; engines limit the argument count. */
-const CHARACTERS_MAX = 4096;
 
 export class WatcherGroups {
   readonly #exact = new Map<string, WatcherGroup>();
@@ -61,34 +59,24 @@ export class WatcherGroups {
   /** Appends all groups whose range contains `key` to `found`. Groups of the same range follow as siblings. */
   find(key: Uint8Array, found: WatcherGroup[]): void {
     if (this.#exact.size > 0) {
-      const exact = this.#exact.get(toMapKey(key));
+      const exact = this.#exact.get(toByteString(key));
       if (exact !== undefined) found.push(exact);
     }
     this.#ranges.stab(key, found);
   }
 
   #head(key: Uint8Array, to: RangeEnd): WatcherGroup | undefined {
-    return to === undefined ? this.#exact.get(toMapKey(key)) : this.#ranges.find(key, to)?.value;
+    return to === undefined ? this.#exact.get(toByteString(key)) : this.#ranges.find(key, to)?.value;
   }
 
   #addToIndex(group: WatcherGroup): void {
     const { key, to } = group;
-    if (to === undefined) this.#exact.set(toMapKey(key), group);
+    if (to === undefined) this.#exact.set(toByteString(key), group);
     else this.#ranges.add(key, to, group);
   }
 
   #removeFromIndex({ key, to }: WatcherGroup): void {
-    if (to === undefined) this.#exact.delete(toMapKey(key));
+    if (to === undefined) this.#exact.delete(toByteString(key));
     else this.#ranges.remove(key, to);
   }
-}
-
-/** Converts the key to a string with one character per byte. */
-function toMapKey(key: Uint8Array): string {
-  if (key.length <= CHARACTERS_MAX) return String.fromCharCode.apply(null, key as unknown as number[]);
-  let name = '';
-  for (let at = 0; at < key.length; at += CHARACTERS_MAX) {
-    name += String.fromCharCode.apply(null, key.subarray(at, at + CHARACTERS_MAX) as unknown as number[]);
-  }
-  return name;
 }
