@@ -10,6 +10,7 @@ import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
 import { createGoModule, requirePeer } from '../../support/peers.js';
 import { needsPosix } from '../../support/platform.js';
+import { hasCiSeeds } from '../../support/seeds.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
 import { CONCURRENT, runDrill, script, toLine, WITH_PROGRESS, WITH_USERS } from './run-drill.js';
 
@@ -50,9 +51,12 @@ async function testService(t: TestContext, args: readonly string[], reasons?: Re
   await Promise.all(tests);
 }
 
-test('drills of a service on the JSON gateway', CONCURRENT, t =>
-  testService(t, [WITH_PROGRESS, '--', ...script('gateway-service.js')], GATEWAY_REASONS),
-);
+// In CI, long-generated.test.ts drills the same loops.
+if (!hasCiSeeds) {
+  test('drills of a service on the JSON gateway', CONCURRENT, t =>
+    testService(t, [WITH_PROGRESS, '--', ...script('gateway-service.js')], GATEWAY_REASONS),
+  );
+}
 
 test("drills of a service on Go's client", CONCURRENT, async t => {
   if (requirePeer(t, 'go') === undefined) return;
