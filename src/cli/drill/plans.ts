@@ -38,7 +38,7 @@ export const PLANS: Readonly<Record<IncidentName, Plan>> = {
   'isolate-member': { isolatesMember: true },
   'silent-connections': {
     hit: { count: 'connections', missing: 'the program had no open connection' },
-    // The keepalive pings of kube-apiserver need 40 s to find one dead connection, and it has one to each member.
+    // Keepalive pings take long to find a dead connection: kube-apiserver needs about a minute to recover.
     timeoutMs: 90_000,
     lostWatch: 'did not move to a new connection',
   },

@@ -31,6 +31,11 @@ test('a program is not steady while it writes its initial data, which then is no
   assert.deepEqual(listKinds(script.wait(2_100)), ['watch']);
 });
 
+test('short watches that the program has stopped are not part of its baseline', () => {
+  const script = new Script().watch().end('closed').watch().end('closed');
+  assert.deepEqual(listKinds(script.wait(10_000)), []);
+});
+
 test('only outages apply to a poller, and to an idle program only with a probe or a check', () => {
   const applicable = (steps: Steps, asksService: boolean) => {
     const baseline = steps(new Script()).waitUntilSteady();

@@ -44,7 +44,12 @@ testProgram('a watch', watching, [
   ['resumes after the store has caught up', 'restore-backup', s => s.set({ revision: 20 }).watch(11), 'failed'],
   ['restarts from now', 'restore-backup', s => s.watch(), 'failed'],
   ['reads again', 'restore-backup', s => s.read().watch(6), 'recovered'],
-  ['works during a retry storm', 'lose-quorum', s => s.every(10, () => s.fail()), 'failed'],
+  [
+    'works during a retry storm',
+    'lose-quorum',
+    s => s.every(100, () => Array.from({ length: 10 }, () => s.fail())),
+    'failed',
+  ],
   ['works after a retry storm', 'lose-quorum', s => s.every(5, () => s.fail(), 800), 'recovered, warning'],
   ['works after slow retries', 'lose-quorum', s => s.every(200, () => s.fail(), 20), 'recovered'],
   ['works while all requests fail', 'lose-quorum', s => s.every(500, () => s.fail()), 'failed'],
@@ -82,7 +87,7 @@ testProgram('a pair of watches', twice, [
   ['loses one watch', 'restart', s => s.watch(11), 'failed'],
 ]);
 
-const inTurn: Steps = s => s.watch().end('closed').watch().end('closed');
+const inTurn: Steps = s => s.watch().wait(900).end('closed').watch().end('closed');
 testProgram('a series of short watches', inTurn, [
   ['continues', 'compact-watches', inTurn, 'recovered, warning'],
   ['stops', 'restart', s => s, 'failed'],
@@ -96,6 +101,11 @@ testProgram('a watch on one job after another', s => s.watch(0, 'jobs/1'), [
   ['continues', 'restart', jobs('jobs'), 'recovered, substitution'],
   ['stays on its member while others continue', 'isolate-member', s => s.watch(0, 'jobs/2', 'm2'), 'failed'],
   ['stops while others continue', 'restart', jobs('others'), 'failed'],
+]);
+
+testProgram('a brief watch on each job', s => s.every(500, turn => s.watch(0, `jobs/1${turn}`).end('closed'), 16), [
+  ['continues', 'compact-watches', jobs('jobs'), 'recovered, substitution'],
+  ['stops', 'compact-watches', s => s, 'failed'],
 ]);
 
 function holdBriefly(script: Script, lease: bigint): Script {

@@ -12,6 +12,7 @@ import {
   type Observation,
   pendingOrProblem,
   problem,
+  STEADY_MS,
   substitution,
   TURNS_MIN,
   warning,
@@ -37,14 +38,16 @@ const WATCHER_CONFIRMATION_MS = 2_000;
 const REWATCH_MS = 10_000;
 
 export function expectWatches(observation: Observation): Expectation[] {
-  const { activity, startMs } = observation;
+  const { activity } = observation;
   const ranges = [...activity.ranges.values()];
   const ended = listEndedRanges(activity);
+  // Of the ranges that the program watches briefly and in turn, the last stands for all.
+  const lastJob = ranges.findLast(watched => !isLasting(watched, observation) && followsSiblings(watched, ended));
   return ranges
-    .filter(watched => isLasting(watched, observation))
+    .filter(watched => isLasting(watched, observation) || watched === lastJob)
     .flatMap((watched): Expectation[] => {
       const watchers = watched.watchers.filter(({ isInFuture }) => isInFuture !== true);
-      const isShort = areShortLived(watchers.filter(({ createdMs }) => createdMs >= startMs));
+      const isShort = watched === lastJob || continuesInTurn(watchers, observation);
       const current = isShort ? watchers.slice(-1) : watchers.filter(isOpen);
       if (current.length === 0) return [];
       const isJob = followsSiblings(watched, ended);
@@ -137,9 +140,14 @@ function hasCompleted(watcher: Watcher, evidence: Evidence): boolean {
   return watcher.state === 'closed' && isSound(watcher, evidence) && watcher.deliveredRevision > evidence.revision;
 }
 
-/** Returns whether the program closes its watchers in turn. */
-function areShortLived(watchers: readonly Watcher[]): boolean {
-  return watchers.filter(({ state }) => state === 'closed').length >= TURNS_MIN;
+/** Returns whether the program closes and opens watchers in turn, and has not stopped that. */
+function continuesInTurn(all: readonly Watcher[], { startMs, nowMs }: Observation): boolean {
+  const watchers = all.filter(({ createdMs }) => createdMs >= startMs);
+  if (watchers.filter(({ state }) => state === 'closed').length < TURNS_MIN) return false;
+  const [previous, last] = watchers.slice(-2) as [Watcher, Watcher];
+  return (
+    watchers.some(isOpen) || nowMs - last.createdMs < Math.max(STEADY_MS, 2 * (last.createdMs - previous.createdMs))
+  );
 }
 
 /** Returns the sound watchers that the program has opened and closed after the incident. */
