@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../../support/directory.js';
 import { requireEvents } from '../../support/required-events.js';
 import { seeds } from '../../support/seeds.js';
 import type { Kind, ServiceState } from './generated-service.js';
-import { CONCURRENT, runDrill, script, toLine, WITH_PROGRESS, WITH_USERS } from './run-drill.js';
+import { CONCURRENT, GATEWAY_REASONS, runDrill, script, toLine, WITH_PROGRESS, WITH_USERS } from './run-drill.js';
 
 /** Longer than a drill without a probe waits. */
 const SLOW_START_MS = 9_000;
@@ -64,7 +64,7 @@ test('strict drills of generated services', CONCURRENT, async all => {
         ...(isSlow && isBroken ? ['--timeout=25s'] : []),
       ];
       const choices = [isBroken ? name : 'none', kind, `${isSlow ? SLOW_START_MS : 0}`, file];
-      const { affected, verdict } = await runDrill(
+      const { affected, verdict, reasons } = await runDrill(
         name,
         [...flags, '--', ...script('generated-service.js'), ...choices],
         isBroken,
@@ -72,6 +72,8 @@ test('strict drills of generated services', CONCURRENT, async all => {
       const { member } = JSON.parse(readFileSync(file, 'utf8')) as ServiceState;
       const isolated = name === 'isolate-member' ? affected?.members[0] : undefined;
       assert.equal(member !== undefined && member !== isolated, !isBroken, 'whether the service works');
+      const hasKnownReason = kind === (name === 'lose-leases' ? 'registration' : 'watcher');
+      if (isBroken && hasKnownReason) assert.match(reasons.join('\n'), GATEWAY_REASONS[name]);
       events.count(kind);
       events.count(verdict);
     });

@@ -10,22 +10,9 @@ import { temporaryDirectory } from '../../support/directory.js';
 import { packageRoot } from '../../support/package-root.js';
 import { createGoModule, requirePeer } from '../../support/peers.js';
 import { needsPosix } from '../../support/platform.js';
-import { hasCiSeeds } from '../../support/seeds.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
-import { CONCURRENT, runDrill, script, toLine, WITH_PROGRESS, WITH_USERS } from './run-drill.js';
+import { CONCURRENT, GATEWAY_REASONS, type Reasons, runDrill, toLine, WITH_USERS } from './run-drill.js';
 
-type Reasons = Readonly<Record<IncidentName, RegExp>>;
-
-const GATEWAY_REASONS: Reasons = {
-  restart: /config\/ ended, and was not created again/,
-  'lose-leases': /services\/api\/\w+ was not registered again/,
-  'compact-watches': /config\/ skipped to revision/,
-  'expire-tokens': /failed with an invalid token/,
-  'lose-quorum': /config\/ ended, and was not created again/,
-  'isolate-member': /config\/ did not move from the isolated member/,
-  'silent-connections': /config\/ did not move to a new connection/,
-  'restore-backup': /config\/ resumed at revision/,
-};
 const GO_REASONS: Reasons = {
   ...GATEWAY_REASONS,
   restart: /services\/api\/\w+ was not re/,
@@ -49,13 +36,6 @@ async function testService(t: TestContext, args: readonly string[], reasons?: Re
     ];
   });
   await Promise.all(tests);
-}
-
-// In CI, long-generated.test.ts drills the same loops.
-if (!hasCiSeeds) {
-  test('drills of a service on the JSON gateway', CONCURRENT, t =>
-    testService(t, [WITH_PROGRESS, '--', ...script('gateway-service.js')], GATEWAY_REASONS),
-  );
 }
 
 test("drills of a service on Go's client", CONCURRENT, async t => {

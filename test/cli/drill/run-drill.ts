@@ -15,6 +15,20 @@ export const WITH_PROGRESS = '--watch-progress-notify-interval=1s';
 /** A drill mostly waits. */
 export const CONCURRENT = { concurrency: 8 };
 
+export type Reasons = Readonly<Record<IncidentName, RegExp>>;
+
+/** The reasons for which the bugs of gateway.ts fail its watch, or else its registration. */
+export const GATEWAY_REASONS: Reasons = {
+  restart: /config\/ ended, and was not created again/,
+  'lose-leases': /services\/api\/\w+ was not registered again/,
+  'compact-watches': /config\/ skipped to revision/,
+  'expire-tokens': /failed with an invalid token/,
+  'lose-quorum': /config\/ ended, and was not created again/,
+  'isolate-member': /config\/ did not move from the isolated member/,
+  'silent-connections': /config\/ did not move to a new connection/,
+  'restore-backup': /config\/ resumed at revision/,
+};
+
 /** Runs one incident under --strict, and asserts that only a broken service fails. */
 export async function runDrill(name: IncidentName, args: readonly string[], isBroken: boolean): Promise<TrialResult> {
   const flags = ['--json', '--strict', '--incident', name, ...(isBroken ? ['--timeout=12s'] : [])];
