@@ -22,7 +22,7 @@ export interface Baseline extends Omit<LeaseBaseline, 'expectations'> {
 export interface BaselineOptions {
   /** Whether a probe has told the drill that the program has started. */
   readonly hasProbe: boolean;
-  /** The leased keys whose renewal an earlier trial has waited for in vain. */
+  /** The leased keys that were not renewed in time in an earlier trial. */
   readonly ignoredKeys: ReadonlySet<string>;
 }
 
