@@ -67,16 +67,20 @@ export class Balancer {
     const count = this.#endpoints.length;
     const endpointTimeoutMs = Math.max(this.connectTimeoutMs / count, ENDPOINT_TIMEOUT_MIN_MS);
     const round = new Scope(this.#clock, { signal }, this.#epochEnd.signal);
+    const tried: number[] = [];
     try {
       for (let i = 0; i < count && !round.signal.aborted; i++) {
         const position = (this.#current + i) % count;
         const endpoint = this.#endpoints[position] as Endpoint;
+        tried.push(position);
         const leftMs = giveUpAtMs - this.#clock.nowMs();
         if (endpoint.connection === undefined && (i === 0 || leftMs > 0)) {
           await endpoint.connect(Math.min(endpointTimeoutMs, leftMs), round.signal);
         }
-        if (endpoint.connection === undefined || round.signal.aborted) continue;
-        if (i > 0) this.#moveTo(position, 'no-connection');
+        // The attempts at earlier endpoints continue, and may have succeeded meanwhile.
+        const ready = tried.find(each => this.#endpoints[each]?.connection !== undefined);
+        if (ready === undefined || round.signal.aborted) continue;
+        if (ready !== this.#current) this.#moveTo(ready, 'no-connection');
         return;
       }
       signal.throwIfAborted();

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { EtcdError, GrpcCode } from '../../../src/client/client.js';
 import { errorFromCode } from '../../../src/client/errors.js';
 import { Balancer } from '../../../src/client/remote/balancer.js';
+import { sleep } from '../../../src/runtime/clock.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Method } from '../../../src/wire/methods.js';
 import { decode, encode } from '../../../src/wire/schema.js';
@@ -185,4 +186,17 @@ scenario('a round of the endpoints that a failover interrupts does not fail, eve
   balancer.failOver(balancer.epoch, 'no-connection', true);
   await assert.doesNotReject(round);
   balancer.close();
+});
+
+scenario('a call succeeds if each handshake takes less than connectTimeoutMs', async world => {
+  for (const handshakeMs of [1_000, 2_000, 4_500]) {
+    const { client, network } = world.connect({ connectTimeoutMs: 5_000 });
+    const handshake = network.handshake.bind(network);
+    network.handshake = async (route, target, signal) => {
+      await sleep(world.clock, handshakeMs, { signal });
+      return handshake(route, target, signal);
+    };
+    await assert.doesNotReject(client.put('a', ''), `${handshakeMs} ms`);
+    client.close();
+  }
 });
