@@ -14,7 +14,6 @@ import { readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { ETCD_RELEASES, requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
-import { eventually } from '../support/wait.js';
 import { runRoundTrip } from './round-trip-steps.js';
 
 for (const release of ETCD_RELEASES) {
@@ -80,8 +79,6 @@ test('client.snapshot() and kvorum snapshot save download the snapshot of a real
   assert.equal(last, 32, 'the digest is a separate message');
   assert.equal(bytes % 512, 32);
 
-  // etcd writes its storage version in the background, some time after it starts serving.
-  await eventually(async () => (await client.status()).storageVersion === '3.7.0');
   const file = join(temporaryDirectory(t), 'etcd.db');
   const { out } = await runSubcommand(snapshotCommand, 'save', file, '--endpoints', cluster.endpoints[0] as string);
   assert.equal(out, `Snapshot saved at ${file}\nServer version 3.7.0\n`);

@@ -65,6 +65,11 @@ export interface StartEtcdOptions {
 
 /** Both releases print this once the member has joined a cluster that has a leader and listens for clients. */
 const READY_PATTERN = /serving client traffic (in)?securely/;
+/**
+ * A new member of the reference release raises its storage version in the background, sometimes 4 s after it serves
+ * clients. Until it prints this, its status and snapshots have an older version, or none.
+ */
+const STORAGE_UPDATED_PATTERN = `"new-storage-version":"${REFERENCE_RELEASE}.0"`;
 const START_ATTEMPTS_MAX = 5;
 
 const found = new Map<EtcdVersion, Promise<EtcdBinaries | undefined>>();
@@ -149,10 +154,14 @@ async function startOnce(binaries: EtcdBinaries, options: StartEtcdOptions): Pro
     await Promise.all(servers.map(server => server.stop()));
     removeDirectory(directory);
   };
-  const failed = outcomes.find(outcome => outcome.status === 'rejected');
-  if (failed !== undefined) {
+  try {
+    const failed = outcomes.find(outcome => outcome.status === 'rejected');
+    if (failed !== undefined) throw failed.reason;
+    if (binaries.release === REFERENCE_RELEASE)
+      await Promise.all(servers.map(server => server.waitForLine(STORAGE_UPDATED_PATTERN)));
+  } catch (error) {
     await stop();
-    throw failed.reason;
+    throw error;
   }
   const members = plans.map(({ name, endpoint, dataDirectory }, i) => ({
     name,
