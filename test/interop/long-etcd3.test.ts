@@ -214,6 +214,8 @@ async function transactions(client: Etcd3, other: Etcd3): Promise<void> {
 async function reconnecting(cluster: RestartableCluster, connect: (...members: number[]) => Etcd3): Promise<void> {
   const writers = cluster.endpoints.map((_, member) => connect(member));
   const header = (await writers[0]!.put('r/start').value('0')).header;
+  // A watch starts at its member's revision. A linearizable read waits until a member has applied the put.
+  await Promise.all(writers.map(client => client.get('r/start').exec()));
   const watchers = await Promise.all([
     ...writers.map(client => client.watch().prefix('r/').create()),
     connect().watch().prefix('r/').create(),
