@@ -9,7 +9,8 @@ import { runWorkload } from './workload.js';
 /** Number of unmeasured runs, during which V8 compiles the code. */
 const WARM_UP_RUNS = 50;
 const LONG = { runs: 10, calls: 2_000 } as const;
-const IDLE_MS = 600_000;
+/** V8 compiles the code again for an idle cluster, which would dominate a measurement of less than a few CPU seconds. */
+const IDLE = { warmUpMs: 10_000_000, measuredMs: 100_000_000 } as const;
 
 /** Prints the statistics. Returns exit code 1 if a fault or event never occurred, or a seed was not deterministic. */
 export function printStats(seed: number, count: number): number {
@@ -49,7 +50,8 @@ function measureIdle(seed: number): number {
   return withVirtualGlobals(time, () => {
     cluster.bootstrap();
     cluster.run(time.nowMs + 30_000, () => cluster.members.every(({ isReady }) => isReady));
-    return IDLE_MS / measureCpuMs(() => void cluster.run(time.nowMs + IDLE_MS, () => false));
+    cluster.run(time.nowMs + IDLE.warmUpMs, () => false);
+    return IDLE.measuredMs / measureCpuMs(() => void cluster.run(time.nowMs + IDLE.measuredMs, () => false));
   });
 }
 
