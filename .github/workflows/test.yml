@@ -1,5 +1,5 @@
 # The quick tier, the system tier and the tour on each supported system and Node.js release, the dashboards in a real
-# Grafana, and the soak once a week. .ci/run adds the tests that need real peers, on Debian.
+# Grafana, all tiers with the real peers on Debian, and the soak once a week.
 name: test
 
 on:
@@ -44,6 +44,24 @@ jobs:
         if: ${{ !cancelled() }}
       - run: npm run test:system
         if: ${{ !cancelled() }}
+
+  integration:
+    name: .ci/run on Debian
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    container:
+      image: node:20-bookworm
+      # Tests wait for orphaned processes to disappear, and Chromium needs shared memory.
+      options: --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v7
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: scripts/peers/go.mod
+          cache-dependency-path: scripts/peers/go.sum
+      - uses: mamba-org/setup-micromamba@v3
+      - run: .ci/run
 
   other-runtimes:
     name: ${{ matrix.runtime }} on ubuntu-latest
