@@ -41,7 +41,7 @@ async function deleteAll(cluster: Cluster): Promise<void> {
 }
 
 function sizes(): string {
-  return `${Math.round(process.memoryUsage.rss() / 1e6)} MB, ${readdirSync('/proc/self/fd').length} descriptors`;
+  return `${Math.round(process.memoryUsage.rss() / 2 ** 20)} MiB, ${readdirSync('/proc/self/fd').length} descriptors`;
 }
 
 async function measure(name: string, count: number, test: () => Promise<void>, clean: () => Promise<void>) {

@@ -32,9 +32,9 @@ async function useCluster(members: number): Promise<number> {
 
 function describeResources(): string {
   const threads = /^Threads:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
-  const residentMb = Math.round(process.memoryUsage.rss() / 1e6);
+  const residentMib = Math.round(process.memoryUsage.rss() / 2 ** 20);
   const [descriptors, directories] = [readdirSync('/proc/self/fd').length, readdirSync(directory).length];
-  return `${residentMb} MB, ${threads} threads, ${descriptors} descriptors, ${directories} directories`;
+  return `${residentMib} MiB, ${threads} threads, ${descriptors} descriptors, ${directories} directories`;
 }
 
 try {

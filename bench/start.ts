@@ -31,7 +31,7 @@ const PROGRAM = `
   const results = { 'import to first put, ms': await timed(start) };
   const { user, system } = process.cpuUsage(before);
   results['CPU time, ms'] = (user + system) / 1e3;
-  results['RSS, MB'] = process.memoryUsage.rss() / 1e6;
+  results['RSS, MiB'] = process.memoryUsage.rss() / 2 ** 20;
   results['100 puts, one at a time, ms'] = await timed(async () => {
     for (let put = 0; put < 100; put += 1) await cluster.client().put('k', 'v');
   });

@@ -5,7 +5,7 @@
  *
  * By default, nearly every put creates a key, and a compaction runs every minute. After the warm-up of `kvorum bench`,
  * this prints the latencies, the seconds with slow writes, and each member's long turns, fsyncs and compactions.
- * Ten minutes take 9 GB of disk space.
+ * Ten minutes take up to 9 GiB of disk space.
  */
 import { parseArguments } from '../src/cli/args/parse.js';
 import { benchOptions } from '../src/cli/bench/flags.js';
