@@ -4,7 +4,7 @@
  *     npm run docs:benchmarks -- REPORT.json [SECOND.json]   stores the figures, and writes the pages
  *     npm run docs:benchmarks                                writes the pages again from docs/benchmarks.json
  *
- * SECOND.json is a run on another version of Node.js, with at least the rows of the README. Without it, the stored
+ * SECOND.json is a run on another version of Node.js, with at least SECOND_RUN_ROWS. Without it, the stored
  * second run stays.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ export interface Run extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'mach
   readonly second: SecondRun;
 }
 
-/** The rows of the README on another version of Node.js. */
+/** The main rows on another version of Node.js. */
 interface SecondRun extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'machine' | 'sides'> {
   readonly figures: readonly Figure[];
 }
@@ -45,6 +45,13 @@ const GENERATED = /(<!-- npm run docs:benchmarks \(([\w-]+)\) -->\n).*?(<!-- end
 const COLUMNS = 135;
 /** The rows of the README. */
 const HEADLINES = [
+  /^puts, one client$/,
+  /^puts, one client, first /,
+  /^puts, 1,000 in flight$/,
+  /^p99 at 10,000 /,
+  /^RSS of an idle cluster$/,
+];
+const SECOND_RUN_ROWS = [
   /^puts, one client$/,
   /^puts, one client, first /,
   /^puts, 1,000 in flight$/,
@@ -75,12 +82,12 @@ function readRun(path: string): Omit<Run, 'second'> {
 
 function readSecondRun(path: string): SecondRun {
   const { kvorum, node, at, machine, sides, groups } = readRun(path);
-  return { kvorum, node, at, machine, sides, figures: findHeadlines(groups) };
+  return { kvorum, node, at, machine, sides, figures: findRows(groups, SECOND_RUN_ROWS) };
 }
 
-function findHeadlines(groups: Run['groups']): Figure[] {
+function findRows(groups: Run['groups'], patterns: readonly RegExp[]): Figure[] {
   const all = groups.flatMap(({ figures }) => figures);
-  return HEADLINES.flatMap(pattern => all.filter(({ row }) => pattern.test(row)));
+  return patterns.flatMap(pattern => all.filter(({ row }) => pattern.test(row)));
 }
 
 /** Removes the directories and ports, which differ between runs. */
@@ -152,23 +159,17 @@ function renderEtcdAhead(run: Run): string[] {
 }
 
 function renderHeadlines(run: Run): string[][] {
-  const { at, machine, sides, groups, second } = run;
-  const { head, rows, textColumns } = createComparisonTable('scenario', sides, findHeadlines(groups));
-  const secondRows = createComparisonTable('scenario', second.sides, second.figures).rows;
-  const formatSecond = (name: string | undefined): string => {
-    const [, figure = '-', , ratio = '-'] = secondRows.find(row => row[0] === name) ?? [];
-    return ratio === '-' ? figure : `${figure} (${ratio})`;
-  };
+  const { at, machine, sides, groups } = run;
+  const { head, rows, textColumns } = createComparisonTable('scenario', sides, findRows(groups, HEADLINES));
   const isShown = (_: string, column: number): boolean =>
     !['pairs', 'range', 'p99, ms'].includes(head[column] as string);
   const table: Table = {
-    head: [...head.filter(isShown), `on ${nameNode(second)} (ratio)`],
-    rows: rows.map(row => [...row.filter(isShown), formatSecond(row[0])]),
+    head: head.filter(isShown),
+    rows: rows.map(row => row.filter(isShown)),
     textColumns,
   };
-  const caption =
-    `Measured on ${at.slice(0, 10)} with ${nameNode(run)}: ${describeMachine(machine)}. ` +
-    `The last column is from a separate run of kvorum ${second.kvorum} and etcd, on ${second.machine.cpuModel}.`;
+  const versions = `kvorum ${run.kvorum} on ${nameNode(run)}`;
+  const caption = `Measured on ${at.slice(0, 10)} with ${versions}: ${describeMachine(machine)}.`;
   return [formatMarkdownTable(table), wrapped(caption, COLUMNS)];
 }
 

@@ -27,7 +27,7 @@ test('each ratio of the README is the quotient of the figures beside it', () => 
   assert.ok(checkRatios(readme).length >= 5);
 });
 
-test('the README shows each of its rows on two versions of Node.js', () => {
+test('each row of the README was measured on two versions of Node.js', () => {
   assert.notEqual(run.second.node.split('.')[0], run.node.split('.')[0]);
   const measured = run.second.figures.map(({ row }) => row);
   assert.deepEqual(
