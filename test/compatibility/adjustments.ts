@@ -43,6 +43,14 @@ const UNTIL_0_3: readonly Adjustment[] = [
   },
 ];
 
+const INCOMPLETE_SNAPSHOT: Adjustment = {
+  file: 'test/cli/long-snapshot-stopped.test.ts',
+  kind: 'fixed result',
+  reason: '`snapshot save` wrote no file although all stores were intact; its exit code is still 1',
+  from: "['KVORUM_DATA_DIR_CORRUPT', false]",
+  to: "['KVORUM_SNAPSHOT_INCOMPLETE', true]",
+};
+
 /** The adjustments by the version of the release. */
 const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   '0.2.0': [
@@ -57,6 +65,7 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   ],
   '0.3.0': [
     ...UNTIL_0_3,
+    INCOMPLETE_SNAPSHOT,
     {
       file: 'test/cli/stop.test.ts',
       kind: 'fixed result',
@@ -74,15 +83,7 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   assert.equal((await client.get('key'))?.value, 'first');`,
     },
   ],
-  '0.4.0': [
-    {
-      file: 'test/cli/long-snapshot-stopped.test.ts',
-      kind: 'fixed result',
-      reason: '`snapshot save` wrote no file although all stores were intact; its exit code is still 1',
-      from: "['KVORUM_DATA_DIR_CORRUPT', false]",
-      to: "['KVORUM_SNAPSHOT_INCOMPLETE', true]",
-    },
-  ],
+  '0.4.0': [INCOMPLETE_SNAPSHOT],
 };
 
 /** Edits the tests in the unpacked release `root`, and returns the adjustments. */
