@@ -66,13 +66,7 @@ test("drills of the examples on kvorum's client", { concurrency: true }, async t
       assert.deepEqual(probeOutput, variant === 'buggy' ? ['leaders: 2'] : undefined);
     }),
   );
-  const registry = testService(t, [
-    '--tls',
-    ...WITH_USERS,
-    '--',
-    ...example('registry', 'service.js'),
-    'root',
-    'secret',
-  ]);
-  await Promise.all([...elections, registry]);
+  // The starts of eight more drills would stall these clusters for longer than the replicas' TTL.
+  await Promise.all(elections);
+  await testService(t, ['--tls', ...WITH_USERS, '--', ...example('registry', 'service.js'), 'root', 'secret']);
 });
