@@ -108,7 +108,7 @@ function errorFields(error: unknown): { error: string; stacktrace?: string | und
 }
 
 /** etcd has a level `panic`, which pino lacks. It becomes fatal. */
-function pinoLevel(level: LogLevel): pino.LevelWithSilent {
+export function pinoLevel(level: LogLevel): pino.LevelWithSilent {
   return level === 'panic' ? 'fatal' : level;
 }
 

@@ -11,6 +11,7 @@ import { invalidOption } from '../base/start-error.js';
 import type { Http2Limits } from '../http2/limits.js';
 import { resolvePath, resolvePaths } from '../runtime/base-directory.js';
 import type { MemberSettings } from '../transport/control.js';
+import type { ApplicationLogSettings } from './application-log.js';
 import type { AuthSettings } from './auth/host-auth.js';
 import { parseTokenOptions, type TokenOptions } from './auth/token-options.js';
 import { connectionLimits } from './config/connection-limits.js';
@@ -64,7 +65,7 @@ export interface ResolvedOptions {
   /** Whether the endpoints of added members use TLS, which they do if any initial member does. */
   readonly secureAdded: boolean;
   readonly token: string;
-  readonly log: LogSettings;
+  readonly log: LogSettings | ApplicationLogSettings;
   readonly startAddedMembers: boolean;
   readonly settings: MemberSettings;
   readonly auth: AuthSettings;
@@ -160,13 +161,7 @@ export function resolveOptions(given: ClusterOptions, base?: string): ResolvedOp
     tls: (secureAddress ?? secureMetrics) === undefined ? undefined : tls,
     secureAdded: secureAddress !== undefined,
     token: options.token,
-    log: {
-      level: options.logLevel,
-      format: options.logFormat,
-      outputs: options.logOutputs.map(output =>
-        STANDARD_OUTPUTS.includes(output) ? output : resolvePath(base, output),
-      ),
-    },
+    log: logSettings(given, options, base),
     startAddedMembers: options.startAddedMembers,
     settings: memberSettings(options, tokens),
     auth: {
@@ -220,6 +215,19 @@ function advertisedUrls({ advertiseClientUrls: urls }: ClusterOptions, members: 
   }
   for (const url of urls ?? []) parseClientUrl(url, 'advertiseClientUrls');
   return urls?.map(url => url.trim());
+}
+
+function logSettings(given: ClusterOptions, options: DefaultedOptions, base?: string): ResolvedOptions['log'] {
+  const { logger, logLevel, logFormat, logOutputs } = options;
+  if (logger === undefined) {
+    const outputs = logOutputs.map(output => (STANDARD_OUTPUTS.includes(output) ? output : resolvePath(base, output)));
+    return { level: logLevel, format: logFormat, outputs };
+  }
+  const conflict = (['logFormat', 'logOutputs'] as const).find(name => given[name] != null);
+  if (conflict !== undefined) {
+    throw invalidOption(`logger and ${conflict} are mutually exclusive; remove ${conflict}, and configure the logger`);
+  }
+  return { logger, level: given.logLevel ?? undefined };
 }
 
 function backupSettings(given: ClusterOptions, options: DefaultedOptions): BackupSettings | undefined {

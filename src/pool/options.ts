@@ -27,6 +27,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
   founders: FREE_PORTS,
   dataDir: TEMPORARY_DATA,
   backupDir: TEMPORARY_DATA,
+  logger: 'its clusters run in another process; use logOutputs',
   'kubernetes.port': FREE_PORTS,
   'kubernetes.cluster': 'put the options of the cluster next to kubernetes',
 } satisfies { readonly [Name in keyof ClusterOptions | `kubernetes.${keyof KubernetesOptions}`]?: string };
@@ -48,7 +49,8 @@ export function parseLoanOptions({ kubernetes: wanted, ...given }: Readonly<Reco
 
 /** Throws StartError for an invalid option of the cluster. This takes too long to repeat it for every test. */
 export function checkClusterOptions({ cluster }: LoanOptions): void {
-  if (resolveOptions(cluster).log.outputs.includes('stdout')) {
+  resolveOptions(cluster);
+  if (cluster.logOutputs?.includes('stdout')) {
     throw invalidOption('cannot log to stdout in a pool, which prints its URL there; use stderr or a file');
   }
 }

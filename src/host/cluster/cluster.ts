@@ -90,7 +90,7 @@ export class Cluster implements TestCluster {
   readonly members: readonly ClusterMember[];
   /** The client credentials, as PEM and as files, if kvorum has generated the certificates (`tls: true`). */
   readonly tls: ClientCredentials | undefined;
-  /** The cluster's pino logger. */
+  /** The cluster's pino logger: with the option `logger`, a child of that one. */
   readonly logger: Logger;
   readonly #options: ClusterOptions;
   readonly #resolved: ResolvedOptions;

@@ -7,6 +7,7 @@
  */
 
 import { explainFileError, StartError } from '../../base/start-error.js';
+import { openApplicationLog } from '../application-log.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
@@ -154,7 +155,8 @@ async function resolveSettings(
 ) {
   try {
     const resolved = resolveOptions(withRestoredMemberCount(options, baseDirectory), baseDirectory);
-    return { resolved, log: parent?.log.share() ?? openLog(resolved.log) };
+    const { log } = resolved;
+    return { resolved, log: parent?.log.share() ?? ('logger' in log ? openApplicationLog(log) : openLog(log)) };
   } catch (error) {
     await threads.abandon();
     throw error;

@@ -1,5 +1,6 @@
 /** The public types of the cluster options. The compiler checks them against schema.ts, and a test their defaults. */
 import type { ConnectOptions } from '../../client/connect.js';
+import type { ApplicationLogger } from './application-objects.js';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;
 /** The minimum severity of the messages that are logged. `silent` disables the log. */
@@ -262,7 +263,16 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    */
   readonly bcryptCost?: number;
   /**
-   * Minimum severity of the messages that are logged. The commands default to `info`.
+   * The application's pino logger, or a child of one, which gets all records of the cluster. Its level applies unless
+   * `logLevel` is given. Cannot be combined with `logFormat` or `logOutputs`.
+   *
+   * @example
+   * await startCluster({ logger: app.log.child({ component: 'etcd' }) });
+   */
+  readonly logger?: ApplicationLogger;
+  /**
+   * Minimum severity of the messages that are logged. The commands default to `info`, and with `logger` the default is
+   * that logger's level.
    * @default 'warn'
    */
   readonly logLevel?: LogLevel;

@@ -5,6 +5,7 @@
  * Rules that involve several options are in resolve-options.ts. The public types are in options.ts.
  */
 import { anyOf, arrayOf, BOOLEAN, isObject, NUMBER, OBJECT, type Rule, STRING } from '../../runtime/value-rules.js';
+import { LOGGER } from './application-objects.js';
 import type { OptionSpec, Schema } from './option-spec.js';
 import { type ClusterOptions, type ClusterTlsOptions, LOG_FORMATS, LOG_LEVELS } from './options.js';
 
@@ -426,6 +427,7 @@ const METRICS_AND_LOGS = {
     placeholder: 'U1,U2,…',
     help: 'additional URL per member, for /metrics and health checks only',
   },
+  logger: { kind: 'text', rule: LOGGER, help: "the application's pino logger, which gets all records" },
   logLevel: {
     kind: 'text',
     flag: 'log-level',

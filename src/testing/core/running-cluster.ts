@@ -64,7 +64,7 @@ export class RunningCluster {
 
   /** Starts a cluster, optionally with Kubernetes. Its log is collected unless `options` say where or what to log. */
   static async start(options: ClusterOptions, kubernetesOptions?: KubernetesOptions): Promise<RunningCluster> {
-    const log = options.logOutputs === undefined && options.logLevel === undefined ? new ClusterLog() : undefined;
+    const log = (options.logger ?? options.logOutputs ?? options.logLevel) == null ? new ClusterLog() : undefined;
     try {
       const inputs = new Inputs(options, kubernetesOptions);
       const cluster = { ...options, ...log?.options };

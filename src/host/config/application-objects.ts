@@ -1,0 +1,38 @@
+/**
+ * The objects of an application that a cluster accepts. They are recognized by their methods, because the application
+ * has its own copies of pino and prom-client.
+ */
+import { isObject, mustBe, type Rule } from '../../runtime/value-rules.js';
+
+/** The methods of a pino logger that a cluster calls. The logger of Fastify has them too. */
+export interface ApplicationLogger {
+  /** Logs a record at the level `debug`. */
+  debug(fields: object, message?: string): void;
+  /** Logs a record at the level `info`. */
+  info(fields: object, message?: string): void;
+  /** Logs a record at the level `warn`. */
+  warn(fields: object, message?: string): void;
+  /** Logs a record at the level `error`. */
+  error(fields: object, message?: string): void;
+  /** Logs a record at the level `fatal`. */
+  fatal(fields: object, message?: string): void;
+  /** Returns a logger that adds `bindings` to each record, optionally with a level of its own. */
+  child(bindings: Record<string, unknown>, options?: { level?: string }): ApplicationLogger;
+}
+
+export const LOGGER = ruleForMethods<ApplicationLogger>('a pino logger', "pass pino() or Fastify's app.log", [
+  'child',
+  'debug',
+  'info',
+  'warn',
+  'error',
+  'fatal',
+]);
+
+function ruleForMethods<Type>(expected: string, advice: string, methods: readonly (keyof Type & string)[]): Rule {
+  return value => {
+    if (!isObject(value)) return mustBe(expected, value, advice);
+    const missing = methods.find(name => typeof value[name] !== 'function');
+    return missing && mustBe(expected, value, `it has no method ${missing}; ${advice}`);
+  };
+}

@@ -1,0 +1,105 @@
+/** The option `logger`. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type ClusterOptions, startCluster } from 'kvorum';
+import pino, { type LoggerOptions } from 'pino';
+import { followerOf, startTestCluster, withTestDefaults } from '../support/cluster.js';
+import { eventually } from '../support/wait.js';
+
+function createLogger(options: LoggerOptions = {}) {
+  const records: Record<string, unknown>[] = [];
+  const calls: string[] = [];
+  const destination = {
+    write: (line: string) => void records.push(JSON.parse(line)),
+    flush: () => void calls.push('flush'),
+    end: () => void calls.push('end'),
+  };
+  return { logger: pino(options, destination), records, calls };
+}
+
+test("the records of the host, the members and a fork have the format and the bindings of the application's logger", async () => {
+  const { logger, records, calls } = createLogger({ messageKey: 'text', base: { service: 'shop' } });
+  const child = logger.child({ component: 'etcd' });
+  const before = Object.getOwnPropertyDescriptors(child);
+  await using cluster = await startCluster(withTestDefaults({ logger: child }));
+  await eventually(() => records.some(({ text, member }) => text === 'became leader' && member !== undefined));
+  await (await cluster.fork()).close();
+  await cluster.close();
+  assert.equal(records.filter(({ text }) => text === 'closed').length, 2);
+  for (const { service, component, level, time, ts } of records) {
+    assert.deepEqual(
+      [service, component, typeof level, typeof time, ts],
+      ['shop', 'etcd', 'number', 'number', undefined],
+    );
+  }
+  assert.deepEqual(Object.getOwnPropertyDescriptors(child), before);
+  assert.deepEqual(calls, []);
+});
+
+test("the logger's level applies, also after the application has changed it", async () => {
+  const { logger, records } = createLogger({ level: 'error' });
+  await using cluster = await startCluster({ members: 1, logger });
+  assert.equal(records.length, 0);
+  logger.level = 'info';
+  await cluster.close();
+  assert.equal(records.at(-1)?.msg, 'closed');
+});
+
+test("logLevel and cluster.logger.level replace the logger's level for the cluster only", async () => {
+  for (const [own, logLevel, isLogged] of [
+    ['silent', 'info', true],
+    ['debug', 'silent', false],
+    ['debug', 'panic', false],
+  ] as const) {
+    const { logger, records } = createLogger({ level: own });
+    const cluster = await startCluster({ members: 1, logger, logLevel });
+    await cluster.close();
+    const ofMember = records.some(({ member }) => member === 'm1');
+    assert.deepEqual([records.length > 0, ofMember], [isLogged, isLogged], logLevel);
+    cluster.logger.level = 'warn';
+    cluster.logger.warn('of the user');
+    assert.deepEqual([logger.level, records.at(-1)?.msg], [own, 'of the user']);
+  }
+});
+
+test('a logger that throws stops no member, and causes one warning', async t => {
+  const fail = (): never => {
+    throw new Error('broken');
+  };
+  const loggers = [
+    pino({}, { write: fail }),
+    pino({ hooks: { logMethod: fail } }, { write: () => {} }),
+    { debug: fail, info: fail, warn: fail, error: fail, fatal: fail, child: fail },
+  ];
+  const emitWarning = t.mock.method(process, 'emitWarning', () => {});
+  for (const logger of loggers) {
+    emitWarning.mock.resetCalls();
+    const cluster = await startTestCluster(t, { logger, logLevel: 'debug' });
+    const follower = followerOf(cluster);
+    await follower.kill();
+    await follower.start();
+    await cluster.moveLeader(follower);
+    await cluster.client().put('key', 'value');
+    assert.equal((await cluster.client({ member: follower }).get('key'))?.value, 'value');
+    assert.ok(cluster.members.every(({ running }) => running));
+    await cluster.close();
+    assert.deepEqual(
+      emitWarning.mock.calls.map(call => call.arguments[1]),
+      [{ code: 'KVORUM_LOGGER_FAILED' }],
+    );
+  }
+});
+
+test('a logger next to logFormat or logOutputs, and a value that is no pino logger, are rejected', async () => {
+  const { logger } = createLogger();
+  const cases: [options: object, message: RegExp][] = [
+    [{ logger, logFormat: 'json' }, /logger and logFormat/],
+    [{ logger, logOutputs: ['default'] }, /logger and logOutputs/],
+    [{ logger: console }, /no method child/],
+    [{ logger: pino }, /a pino logger, not a function/],
+    [{ logger: true }, /a pino logger, not a boolean/],
+  ];
+  for (const [options, message] of cases) {
+    await assert.rejects(startCluster(options as ClusterOptions), { code: 'KVORUM_INVALID_OPTION', message });
+  }
+});
