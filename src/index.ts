@@ -59,7 +59,7 @@ export type {
   TestProxy,
   WaitForLeaderOptions,
 } from './host/cluster/test-cluster.js';
-export type { ApplicationLogger } from './host/config/application-objects.js';
+export type { ApplicationLogger, MetricsRegistry } from './host/config/application-objects.js';
 export type {
   ClusterOptions,
   ClusterTlsOptions,

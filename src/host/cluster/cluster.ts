@@ -42,6 +42,7 @@ import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
+import type { ApplicationMetrics } from '../metrics/application-metrics.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import { Backups } from './backups.js';
@@ -112,6 +113,7 @@ export class Cluster implements TestCluster {
   readonly #replacer: Replacer;
   readonly #recorder: Recorder;
   readonly #log: Log;
+  readonly #metrics: ApplicationMetrics | undefined;
   readonly #remote: RemoteMembers | undefined;
   readonly #hostDoorbell = createDoorbell();
   readonly #pending: PendingChanges = new PendingChanges(() => this.#internals.hasFixture);
@@ -129,6 +131,7 @@ export class Cluster implements TestCluster {
     bootstrap,
     tls,
     log,
+    metrics,
     threads,
     remote,
     closed,
@@ -192,6 +195,8 @@ export class Cluster implements TestCluster {
     );
     this.logger = logger;
     this.#log = log;
+    this.#metrics = metrics;
+    metrics?.follow(membership.members);
     this.tls = tls?.credentials;
     const dataDir = options.dataDir ?? directory.path;
     // Unlike a getter of the class, an own property is copied by `{ ...cluster }`.
@@ -674,6 +679,7 @@ export class Cluster implements TestCluster {
   }
 
   async #close(): Promise<void> {
+    this.#metrics?.close();
     this.#incidents.heal();
     for (const dependent of this.#internals.dependents) await dependent.stop().catch(() => {});
     this.#interceptor.close();

@@ -31,6 +31,7 @@ const NOT_INHERITED: ReadonlySet<string> = new Set([
   'listenClientUrls',
   'advertiseClientUrls',
   'listenMetricsUrls',
+  'metricsRegistry',
 ] satisfies (keyof ClusterOptions)[]);
 
 /** Derives a fork's options from the `options` and `resolved` options of the original cluster. */

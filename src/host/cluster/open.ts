@@ -17,6 +17,7 @@ import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { type Log, openLog } from '../logger.js';
 import type { MemberThreads } from '../member/thread.js';
+import type { ApplicationMetrics } from '../metrics/application-metrics.js';
 import { clusterOpened } from '../process.js';
 import { type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../resolve-options.js';
 import type { OpenTls } from '../tls/open.js';
@@ -59,6 +60,7 @@ export interface ClusterParts {
   readonly bootstrap: BootstrapResult;
   readonly tls: OpenTls | undefined;
   readonly log: Log;
+  readonly metrics: ApplicationMetrics | undefined;
   readonly threads: MemberThreads;
   readonly remote: RemoteMembers | undefined;
   /** Must be called once the members run. */
@@ -84,7 +86,13 @@ export async function openCluster<Result>(
   let directory: DataDirectory | undefined;
   let closed = (): void => {};
   let discardRestore: (() => void) | undefined;
+  let metrics: ApplicationMetrics | undefined;
   try {
+    // First, so that a registry that is in use leaves no data behind.
+    if (options.metricsRegistry != null) {
+      const { ApplicationMetrics } = await import('../metrics/application-metrics.js');
+      metrics = new ApplicationMetrics(options.metricsRegistry, resolved.http.metrics === 'extensive');
+    }
     const keys = await readInitialKeys(resolved, remote);
     if (resolved.backup !== undefined) prepareBackups(resolved.backup);
     const auth = await prepareAuth(resolved.auth, logger);
@@ -107,8 +115,8 @@ export async function openCluster<Result>(
     const tls = await openEndpointTls(resolved, addresses, directory, logger, variant.allowsExpiredCertificate);
     for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
     const { settings, http } = resolved;
-    for (const { address, metrics, extraAddresses } of memberAddresses) {
-      endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metrics, extraAddresses));
+    for (const { address, metrics: metricsAddresses, extraAddresses } of memberAddresses) {
+      endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metricsAddresses, extraAddresses));
     }
     const moved = portsInUseWarning(addresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
@@ -119,9 +127,22 @@ export async function openCluster<Result>(
       : await bootstrapOrReopen(directory, resolved, endpoints, logger);
     const notIgnored = ephemeral ? undefined : ignoreDataDirectory(path);
     if (notIgnored !== undefined) logger.warn(notIgnored);
-    const parts = { directory, options, resolved, auth, bootstrap, tls, log, threads, remote, loadInitialKeys, closed };
-    return await start(parts);
+    return await start({
+      directory,
+      options,
+      resolved,
+      auth,
+      bootstrap,
+      tls,
+      log,
+      metrics,
+      threads,
+      remote,
+      loadInitialKeys,
+      closed,
+    });
   } catch (error) {
+    metrics?.close();
     await threads.abandon();
     await remote?.close();
     for (const endpoint of endpoints) await endpoint.close(0);

@@ -37,6 +37,7 @@ import type { Silencer } from '../grpc/server.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
+import type { MetricsSource } from '../metrics/source.js';
 import { CrashLoopDetector } from './crash-loop.js';
 import { SerialQueue } from './serial-queue.js';
 import type { TestMember } from './test-cluster.js';
@@ -219,6 +220,10 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   /** The counters of the calls at this member's endpoint. A restart of the member does not reset them. */
   get grpcCounts(): GrpcCounts {
     return this.#endpoint.counts;
+  }
+
+  get metricsSource(): MetricsSource {
+    return this.#endpoint.metricsSource;
   }
 
   get running(): boolean {

@@ -20,6 +20,24 @@ export interface ApplicationLogger {
   child(bindings: Record<string, unknown>, options?: { level?: string }): ApplicationLogger;
 }
 
+/** The parts of a `Registry` of `prom-client` or `@prometheus-io/client` that a cluster uses. */
+export interface MetricsRegistry {
+  /** The format of the registry's text: Prometheus's or OpenMetrics. */
+  readonly contentType?: string;
+  /** Adds a metric to the registry. */
+  registerMetric(metric: object): void;
+  /** Returns the metric with this name, or undefined if the registry has none. */
+  getSingleMetric(name: string): unknown;
+  /** Removes the metric with this name. */
+  removeSingleMetric(name: string): void;
+}
+
+export const METRICS_REGISTRY = ruleForMethods<MetricsRegistry>(
+  'a prom-client registry',
+  "pass that package's register, or a new Registry()",
+  ['registerMetric', 'getSingleMetric', 'removeSingleMetric'],
+);
+
 export const LOGGER = ruleForMethods<ApplicationLogger>('a pino logger', "pass pino() or Fastify's app.log", [
   'child',
   'debug',

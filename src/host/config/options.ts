@@ -1,6 +1,6 @@
 /** The public types of the cluster options. The compiler checks them against schema.ts, and a test their defaults. */
 import type { ConnectOptions } from '../../client/connect.js';
-import type { ApplicationLogger } from './application-objects.js';
+import type { ApplicationLogger, MetricsRegistry } from './application-objects.js';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'panic', 'fatal', 'silent'] as const;
 /** The minimum severity of the messages that are logged. `silent` disables the log. */
@@ -237,6 +237,15 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    * @default 'basic'
    */
   readonly metrics?: 'basic' | 'extensive';
+  /**
+   * The application's registry of `prom-client` or `@prometheus-io/client`. Until the cluster is closed, the registry
+   * has the members' metrics with the label `member`, but none of the process. A registry takes one cluster at a time.
+   *
+   * @example
+   * import { register } from 'prom-client';
+   * await startCluster({ metricsRegistry: register });
+   */
+  readonly metricsRegistry?: MetricsRegistry;
   /**
    * Additional URL for each member that serves only its metrics and health checks. An added member gets one on the
    * first member's host, with a free port that it keeps.

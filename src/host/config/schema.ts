@@ -5,7 +5,7 @@
  * Rules that involve several options are in resolve-options.ts. The public types are in options.ts.
  */
 import { anyOf, arrayOf, BOOLEAN, isObject, NUMBER, OBJECT, type Rule, STRING } from '../../runtime/value-rules.js';
-import { LOGGER } from './application-objects.js';
+import { LOGGER, METRICS_REGISTRY } from './application-objects.js';
 import type { OptionSpec, Schema } from './option-spec.js';
 import { type ClusterOptions, type ClusterTlsOptions, LOG_FORMATS, LOG_LEVELS } from './options.js';
 
@@ -420,6 +420,11 @@ const METRICS_AND_LOGS = {
     default: 'basic',
     choices: ['basic', 'extensive'],
     help: "basic, or extensive, which adds etcd's gRPC histograms",
+  },
+  metricsRegistry: {
+    kind: 'text',
+    rule: METRICS_REGISTRY,
+    help: "the application's prom-client registry, which gets the members' metrics",
   },
   listenMetricsUrls: {
     kind: 'list',

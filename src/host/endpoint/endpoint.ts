@@ -33,6 +33,7 @@ import { createGrpcListener, type GrpcListener, type Silencer } from '../grpc/se
 import type { MemberHandle } from '../member/handle.js';
 import { HealthCounts } from '../metrics/health-counts.js';
 import { MemberView } from '../metrics/member-view.js';
+import type { MetricsSource } from '../metrics/source.js';
 import type { HttpSettings } from '../resolve-options.js';
 import type { TlsFront } from '../tls/front.js';
 import type { OpenTls } from '../tls/open.js';
@@ -47,6 +48,7 @@ import { Sources } from './sources.js';
 export class Endpoint {
   /** Serves etcd's JSON API for this member. */
   readonly gateway: GatewayContext;
+  readonly metricsSource: MetricsSource;
   /** Called when {@link isListening} has changed: after the listener has opened, and before it closes. */
   onListeningChange: () => void = () => undefined;
   /** Called when one of its listeners, or that of a proxy, has closed a connection over {@link connectionsMax}. */
@@ -107,6 +109,7 @@ export class Endpoint {
       health: new HealthCounts(),
       load: () => ({ connections: this.#listener?.connections() ?? 0, calls: this.#listener?.calls() ?? 0 }),
     };
+    this.metricsSource = metrics;
     const { connectionsMax } = http.limits;
     const shared = { access: http, commonNames: auth.commonNames, member, metrics, connectionsMax };
     this.#plainHttp = new PlainHttp({ ...shared, gateway: http.enableGrpcGateway ? this.gateway : undefined });

@@ -1,9 +1,8 @@
 /**
- * Metrics of the whole process, equal on every member's endpoint: memory, CPU, event loop, files, backups.
+ * Metrics of the whole process, equal on every member's endpoint: memory, CPU, event loop, files.
  *
  *     process_*, nodejs_*      from prom-client, created once, because they observe the garbage collector and event loop
  *     os_fd_*                  the process's files, under etcd's names
- *     kvorum_backup*           scheduled backups by cluster
  *
  * The text is cached briefly, so that endpoints scraped at the same time share it.
  */
@@ -11,7 +10,6 @@ import { readdirSync } from 'node:fs';
 import prometheus from 'prom-client';
 import { readProcFile, readSoftLimit } from '../../runtime/proc.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { allBackupCounts } from './backup-counts.js';
 import { type Family, scalarFamily, sortLabels } from './text.js';
 
 const TEXT_CACHE_MS = 500;
@@ -61,36 +59,6 @@ const FAMILIES: readonly Family[] = [
     'Number of bytes sent by the host over the network.',
     sink => sink.series([], octets('OutOctets')),
   ),
-  scalarFamily('counter', 'kvorum_backups_total', 'The total number of scheduled backups, by result.', sink => {
-    for (const [cluster, { saved, failed }] of allBackupCounts()) {
-      sink.series(
-        [
-          ['cluster', cluster],
-          ['result', 'saved'],
-        ],
-        saved,
-      );
-      sink.series(
-        [
-          ['cluster', cluster],
-          ['result', 'failed'],
-        ],
-        failed,
-      );
-    }
-  }),
-  scalarFamily(
-    'gauge',
-    'kvorum_backup_last_saved_timestamp_seconds',
-    'The unix time of the last scheduled backup. 0 if none.',
-    sink => {
-      for (const [cluster, { lastSavedSeconds }] of allBackupCounts())
-        sink.series([['cluster', cluster]], lastSavedSeconds);
-    },
-  ),
-  scalarFamily('gauge', 'kvorum_backup_last_bytes', 'Size of the last scheduled backup in bytes.', sink => {
-    for (const [cluster, { lastBytes }] of allBackupCounts()) sink.series([['cluster', cluster]], lastBytes);
-  }),
 ];
 
 let filesCache = { used: 0, limit: 0 };

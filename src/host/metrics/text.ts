@@ -27,11 +27,16 @@ interface HistogramSink {
   histogram(labels: Labels, bounds: readonly number[], counts: ArrayLike<number>, sum: number): void;
 }
 
-/** A family of series whose text can be written at any time. */
+/** Receives the contents of a family of any type. */
+export type FamilySink = SeriesSink & HistogramSink;
+
+/** A family of series that can be read at any time. */
 export interface Family {
   readonly name: string;
   readonly help: string;
   readonly type: FamilyType;
+  /** Passes the current values to `sink`. */
+  collect(sink: FamilySink): void;
   /** The whole family, without a line break at the end. */
   text(): string;
 }
@@ -61,7 +66,7 @@ export function scalarFamily(
     collect(sink);
     return lines.splice(0).join('\n');
   };
-  return { name, help, type, text };
+  return { name, help, type, collect, text };
 }
 
 /** A histogram, or one for each of several label sets. */
@@ -84,7 +89,12 @@ export function histogramFamily(name: string, help: string, collect: (sink: Hist
     collect(sink);
     return lines.splice(0).join('\n');
   };
-  return { name, help, type: 'histogram', text };
+  return { name, help, type: 'histogram', collect, text };
+}
+
+/** Returns the values of the label `le`, one for each bucket. */
+export function formatBounds(bounds: readonly number[]): string[] {
+  return [...bounds.map(goNumber), '+Inf'];
 }
 
 /** Formats a number like Go's %g with the fewest digits, as etcd writes `le`. */
@@ -138,9 +148,8 @@ function histogramHeads(
   const key = labels.map(([, value]) => value).join('\n');
   const known = heads.get(key);
   if (known !== undefined) return known;
-  const le = [...bounds.map(goNumber), '+Inf'];
   const made: HistogramHeads = {
-    buckets: le.map(bound => `${name}_bucket${labelText([...labels, ['le', bound]])} `),
+    buckets: formatBounds(bounds).map(bound => `${name}_bucket${labelText([...labels, ['le', bound]])} `),
     sum: `${name}_sum${labelText(labels)} `,
     count: `${name}_count${labelText(labels)} `,
   };
