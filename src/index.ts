@@ -12,6 +12,7 @@ import type { ClusterOptions } from './host/config/options.js';
 import { MemberThreads } from './host/member/thread.js';
 import { resolveOptions } from './host/resolve-options.js';
 import { findBaseDirectory } from './runtime/base-directory.js';
+import { keepAliveUntil } from './runtime/hold-process.js';
 
 /**
  * Starts an etcd-compatible cluster in this process. Without `options.dataDir`, its data is stored in a temporary
@@ -30,7 +31,20 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const starting = resolveOptions(options).initialMembers.filter(({ autoStart }) => autoStart);
   const threads = new MemberThreads(options).load(starting.length);
   const { Cluster } = await import('./host/cluster/cluster.js');
-  return await Cluster.start(options, threads, { baseDirectory });
+  const cluster = await Cluster.start(options, threads, { baseDirectory });
+  if (options.lab === true) await keepAliveUntil(addLab(cluster));
+  return cluster;
+}
+
+/** Loads and opens the lab. Closes the cluster if that fails. */
+async function addLab(cluster: Cluster): Promise<void> {
+  try {
+    const { serveLab } = await import('./lab/serve.js');
+    await serveLab(cluster);
+  } catch (error) {
+    await cluster.close();
+    throw error;
+  }
 }
 
 export type { Logger } from 'pino';

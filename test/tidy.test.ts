@@ -120,7 +120,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/wire',
     'src/base',
   ],
-  src: ['src/index.ts', 'src/host', 'src/client', 'src/transport', 'src/runtime', 'src/base'],
+  src: ['src/index.ts', 'src/lab/serve.ts', 'src/host', 'src/client', 'src/transport', 'src/runtime', 'src/base'],
   'src/simulator': [
     'src/simulator',
     'src/host',

@@ -83,7 +83,8 @@ type QueryHandlers = {
 
 export class Lab {
   readonly cluster: Cluster;
-  readonly #context: LabContext;
+  readonly #options: LabOptions;
+  #context: LabContext;
   readonly #windows = new HistogramWindows();
   readonly #events: Events;
   readonly #queryHandlers: QueryHandlers = {
@@ -113,17 +114,10 @@ export class Lab {
   };
   #lastActionId = 0;
 
-  constructor(cluster: Cluster, { kubernetes, initial, proxy, isPrivate = false }: LabOptions = {}) {
+  constructor(cluster: Cluster, options: LabOptions = {}) {
     this.cluster = cluster;
-    const load = new LoadGenerator(cluster, () => listMembers(cluster));
-    this.#context = {
-      cluster,
-      checkpoints: new Checkpoints(cluster, kubernetes, initial),
-      proxy,
-      load,
-      rules: new Rules(cluster, isPrivate),
-      advancedSeconds: 0,
-    };
+    this.#options = options;
+    this.#context = createContext(cluster, options);
     const [writes, metrics] = [new WriteSampler(), new MetricsSampler()];
     this.#events = new Events(
       () => this.state(),
@@ -211,6 +205,13 @@ export class Lab {
     return await importKeyFile(await this.#clientFor(requester), query, contents, requester.signal);
   }
 
+  /** Stops the load, and forgets the checkpoints, the ended rules and the advanced time. Subscribers stay. */
+  async clear(): Promise<void> {
+    const { load } = this.#context;
+    this.#context = createContext(this.cluster, this.#options);
+    await load.stop();
+  }
+
   async close(): Promise<void> {
     this.#events.close();
     await Promise.race([this.#context.load.stop(), sleep(realClock, CLEAN_UP_TIMEOUT_MS, { ref: false })]);
@@ -245,6 +246,17 @@ export class Lab {
     const client = await this.#clientFor(requester);
     await client.getAll({ prefix: '' }, { limit: 1, keysOnly: true, serializable: true });
   }
+}
+
+function createContext(cluster: Cluster, { kubernetes, initial, proxy, isPrivate = false }: LabOptions): LabContext {
+  return {
+    cluster,
+    checkpoints: new Checkpoints(cluster, kubernetes, initial),
+    proxy,
+    load: new LoadGenerator(cluster, () => listMembers(cluster)),
+    rules: new Rules(cluster, isPrivate),
+    advancedSeconds: 0,
+  };
 }
 
 function hideKeys({ key, key64, prefix, prefix64, keep, expire, ...others }: AnyBody): AnyBody {

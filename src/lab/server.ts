@@ -38,6 +38,8 @@ export interface LabServer {
   readonly variable: string;
   /** Calls `listener` before and after each action. */
   onAction(listener: () => void): void;
+  /** Calls {@link Lab.clear}. */
+  clear(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -82,6 +84,7 @@ export async function openLab(cluster: Cluster, address?: LocalAddress, options?
     url: `http://127.0.0.1:${port}/#${token}`,
     variable: server.url,
     onAction: listener => void actionListeners.push(listener),
+    clear: () => lab.clear(),
     close: async () => void (await Promise.all([server.close(), lab.close()])),
   };
 }

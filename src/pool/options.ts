@@ -28,6 +28,8 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
   dataDir: TEMPORARY_DATA,
   backupDir: TEMPORARY_DATA,
   logger: 'its clusters run in another process; use logOutputs',
+  metricsRegistry: "its clusters run in another process; fetch an endpoint's /metrics",
+  lab: 'each test gets a lab of its own; remove the option',
   'kubernetes.port': FREE_PORTS,
   'kubernetes.cluster': 'put the options of the cluster next to kubernetes',
 } satisfies { readonly [Name in keyof ClusterOptions | `kubernetes.${keyof KubernetesOptions}`]?: string };

@@ -27,6 +27,8 @@ type EnvironmentClass = new (config: Config, context: unknown) => Environment;
 const SETUP_FILE = join(dirname(fileURLToPath(import.meta.url)), 'jest-setup.js');
 /** The options of jest-environment-node and jest-environment-jsdom. */
 const BASE_OPTIONS = new Set(['customExportConditions', 'globalsCleanup', 'html', 'url', 'userAgent']);
+/** The options of a cluster that have methods. */
+const APPLICATION_OBJECTS = ['logger', 'metricsRegistry'];
 
 /**
  * Creates the base environment, by default jest-environment-node, and adds kvorum's setup file to the test file's. jest
@@ -37,6 +39,11 @@ export default function KvorumEnvironment(config: Config, context: unknown): Env
   const { baseEnvironment = 'node', baseOptions, setup, kubernetes, ...rest } = testEnvironmentOptions;
   const entries = Object.entries(rest);
   const cluster = resolveKeysPath(Object.fromEntries(entries.filter(([name]) => !BASE_OPTIONS.has(name))), rootDir);
+  const unsupported = APPLICATION_OBJECTS.find(name => (rest[name] ?? Object(kubernetes).cluster?.[name]) != null);
+  if (unsupported !== undefined) {
+    const reason = 'because jest cannot pass its methods to a worker';
+    throw invalidOption(`${unsupported} is not supported, ${reason}; start the cluster in the test file`);
+  }
   const options: FileOptions = {
     cluster: { ...cluster, ...(kubernetes !== undefined && { kubernetes: resolveKubernetes(kubernetes, rootDir) }) },
     setupPath: resolveSetup('setup', setup, rootDir),

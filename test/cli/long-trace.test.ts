@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { serveLab } from '../../src/cli/start/serve-lab.js';
 import { traceCommand } from '../../src/cli/trace/command.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import { serveLab } from '../../src/lab/serve.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
 import { followersOf, startTestCluster } from '../support/cluster.js';
 import { KVORUM } from '../support/command.js';
@@ -22,8 +22,7 @@ for (const hasLab of [true, false]) {
   test(`trace follows a cluster with TLS ${hasLab ? 'through its' : 'without a'} lab, until the cluster stops`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
     await using cluster = await Cluster.start({ dataDir, members: 1, tls: true, logLevel: 'silent', bcryptCost: 4 });
-    const lab = hasLab ? await serveLab(cluster) : undefined;
-    t.after(() => lab?.close());
+    if (hasLab) await serveLab(cluster);
     const [client, worker] = [cluster.client(), (await cluster.proxy('worker-1')).client()];
     const target = ['--data-dir', dataDir];
 
@@ -66,7 +65,7 @@ for (const hasLab of [true, false]) {
     for (const key of ['jobs/2', 'public/1']) await client.put(key, '');
     assert.match(await limited.out(), / Put public\/1 /);
 
-    await Promise.all([lab?.close(), cluster.close()]);
+    await cluster.close();
     assert.deepEqual(
       [await limited.waitForExit(), await limited.error()],
       [1, 'kvorum: the trace has ended, because the cluster has stopped'],
@@ -78,8 +77,7 @@ for (const hasLab of [true, false]) {
   test(`trace --values ${hasLab ? 'through a' : 'without a'} lab decodes what a user may read`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
     await using cluster = await Cluster.start({ dataDir, members: 1, logLevel: 'silent', bcryptCost: 4 });
-    const lab = hasLab ? await serveLab(cluster) : undefined;
-    t.after(() => lab?.close());
+    if (hasLab) await serveLab(cluster);
     const client = cluster.client();
     for (const name of ['root', 'reader']) await client.user.add(name, 'secret');
     await client.user.grantRole('root', 'root');

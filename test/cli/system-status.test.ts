@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { serveLab } from '../../src/cli/start/serve-lab.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { reportFromProbes } from '../../src/cli/status/report.js';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import { serveLab } from '../../src/lab/serve.js';
 import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { runSubcommand } from '../support/subcommand.js';
@@ -18,8 +18,7 @@ for (const hasLab of [true, false]) {
   test(`status reports each fault ${hasLab ? 'with' : 'without'} a lab, and exits with 1 without a quorum`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
     await using cluster = await Cluster.start(withTestDefaults({ ...FAST_ELECTIONS, dataDir, logLevel: 'silent' }));
-    const lab = hasLab ? await serveLab(cluster) : undefined;
-    t.after(() => lab?.close());
+    if (hasLab) await serveLab(cluster);
     const args = ['--data-dir', dataDir];
     const [m1, m2, m3] = [cluster.member('m1'), cluster.member('m2'), cluster.member('m3')];
 

@@ -17,7 +17,7 @@ function createLogger(options: LoggerOptions = {}) {
   return { logger: pino(options, destination), records, calls };
 }
 
-test("the records of the host, the members and a fork have the format and the bindings of the application's logger", async () => {
+test("the records of the host, the members and a fork have the logger's format and bindings", async () => {
   const { logger, records, calls } = createLogger({ messageKey: 'text', base: { service: 'shop' } });
   const child = logger.child({ component: 'etcd' });
   const before = Object.getOwnPropertyDescriptors(child);

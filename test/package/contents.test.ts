@@ -79,15 +79,16 @@ test('kvorum/client loads no server code, no package and no addon', async () => 
   assert.deepEqual(listSourceFolders(loaded), ['base', 'client', 'runtime', 'wire']);
 });
 
-test('a cluster and its fixtures do not load the code that runs Kubernetes or the simulator', async () => {
+test('a cluster and its fixtures do not load the code of Kubernetes, the simulator, the lab or a registry', async () => {
   const loaded = await listLoadedFiles(`require('kvorum/testing');
     require('kvorum').startCluster({ members: 1, logLevel: 'silent' }).then(cluster => cluster.close());`);
   const folders = listSourceFolders(loaded);
   assert.ok(folders.includes('host'));
   assert.deepEqual(
-    folders.filter(name => ['kubernetes', 'simulator', 'member', 'cli'].includes(name)),
+    folders.filter(name => ['kubernetes', 'simulator', 'member', 'cli', 'lab'].includes(name)),
     [],
   );
+  assert.ok(!listSources(loaded).includes('src/host/metrics/families.ts'));
 });
 
 test('the library, the simulator and Kubernetes share one copy of each module', async () => {

@@ -4,8 +4,11 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ClosedError, type Cluster, type ClusterMember, connect, GrpcCode } from 'kvorum';
+import pino from 'pino';
+import { Registry } from 'prom-client';
 import { freePorts, isPortFree } from '../../src/host/endpoint/ports.js';
 import { type ClusterFixtures, useCluster } from '../../src/testing/index.js';
+import createJestEnvironment from '../../src/testing/jest-environment.js';
 import { Method } from '../../src/wire/methods.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { allKeys, manualFixture, startedFixture } from './manual-hooks.js';
@@ -282,6 +285,29 @@ test('custom hooks reject a test that overlaps another one', async t => {
   await hooks.before();
   await hooks.beforeEach({ name: 'first' });
   await assert.rejects(hooks.beforeEach({ name: 'second' }), { code: 'KVORUM_UNSUPPORTED_RUNNER' });
+});
+
+test('a fixture logs to the option logger, also after a replacement', async t => {
+  const messages: string[] = [];
+  const logger = pino({}, { write: line => void messages.push(JSON.parse(line).msg) });
+  const { etcd, nextTest } = await startedFixture(t, { members: 1, logger });
+  await etcd.cluster.close();
+  await nextTest();
+  await etcd.cluster.close();
+  assert.equal(messages.filter(message => message === 'closed').length, 2);
+});
+
+test("the fixtures reject metricsRegistry, and jest's environment also logger", () => {
+  const logger = pino({ enabled: false });
+  const metricsRegistry = new Registry();
+  for (const options of [{ metricsRegistry }, { kubernetes: { cluster: { metricsRegistry } } }]) {
+    assert.throws(() => useCluster(options), { code: 'KVORUM_INVALID_OPTION', message: /metricsRegistry/ });
+  }
+  for (const testEnvironmentOptions of [{ logger }, { metricsRegistry }, { kubernetes: { cluster: { logger } } }]) {
+    const projectConfig = { rootDir: '.', runner: '', setupFilesAfterEnv: [], testEnvironmentOptions };
+    const expected = { code: 'KVORUM_INVALID_OPTION', message: /is not supported/ };
+    assert.throws(() => createJestEnvironment({ projectConfig }, {}), expected);
+  }
 });
 
 test('useCluster rejects invalid options, and getters outside of tests', async t => {

@@ -12,5 +12,6 @@ export async function findLab(dataDir: string | undefined, addressSetting: strin
   if (dataDir === undefined && variable !== undefined) return parseLabUrl(variable);
   const cluster = await requireRunningCluster(dataDir, 0, addressSetting);
   if (cluster.labUrl !== undefined) return parseLabUrl(cluster.labUrl);
-  throw new StartError('KVORUM_COMMAND_FAILED', `the cluster in ${cluster.dataDir} has no lab; restart it with --lab`);
+  const remedy = 'restart it with --lab, or with the option lab: true of startCluster';
+  throw new StartError('KVORUM_COMMAND_FAILED', `the cluster in ${cluster.dataDir} has no lab; ${remedy}`);
 }

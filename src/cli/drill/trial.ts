@@ -73,7 +73,7 @@ export async function runTrial(
   showProgress('starting the cluster');
   await using workspace = new Workspace('drill');
   await using cluster = await Cluster.start(drill.options);
-  const lab = drill.wantsLab ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster) : undefined;
+  const lab = drill.wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster) : undefined;
   try {
     return await new Trial(name, drill, { workspace, cluster, lab, showProgress }).run();
   } catch (cause) {
@@ -84,7 +84,6 @@ export async function runTrial(
     // A program that deregisters at its exit needs a cluster that responds.
     cluster.heal();
     await workspace.stopPrograms();
-    await lab?.close();
   }
 }
 

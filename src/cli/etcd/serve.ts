@@ -37,7 +37,7 @@ export async function serve(settings: Settings, threads: MemberThreads, trapSign
     return logEnd('failed to start etcd', error, options);
   }
   registerShutdown(cluster, trapSignals(), exitWithSignal);
-  if (servesLab) await (await import('../start/serve-lab.js')).serveLabForPrograms(cluster);
+  if (servesLab) await (await import('../start/lab.js')).serveLabForPrograms(cluster);
   const { logger } = cluster;
   for (const warning of warnings) logger.warn(warning);
   let isReady = false;

@@ -100,9 +100,7 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
     controlPlane &&
     (await reportWait('Kubernetes to start', controlPlane.start(cluster, { endpoints: proxy?.endpoints })));
   void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
-  const lab = wantsLab
-    ? await (await import('../start/serve-lab.js')).serveLabForTests(cluster, kubernetes)
-    : undefined;
+  const lab = wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster, kubernetes) : undefined;
   const runCommand = (endpoints: readonly string[]): Promise<number> => {
     const env = { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment };
     return run(command, rest, env, workspace, print, trapSignals);

@@ -1,10 +1,11 @@
 /** What `kvorum start` does on a terminal once its cluster runs: opens the lab, prints the banner, reports changes. */
 import type { Cluster } from '../../host/cluster/cluster.js';
+import { serveLab } from '../../lab/serve.js';
 import type { RunningKubernetes } from '../kubernetes/control-plane.js';
 import { createPaint } from '../terminal/style.js';
 import { type BannerFacts, formatBanner } from './banner.js';
 import { printChanges } from './events.js';
-import { explainNoLab, readUsers, serveLab } from './serve-lab.js';
+import { explainNoLab, readUsers } from './lab.js';
 
 interface SessionSettings extends Pick<BannerFacts, 'isEphemeral' | 'warnings'> {
   readonly kubernetes: RunningKubernetes | undefined;

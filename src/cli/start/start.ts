@@ -62,7 +62,7 @@ export async function start(
     });
   }
   if (wantsLab ?? kubernetes !== undefined) {
-    const { explainNoLab, readUsers, serveLabForPrograms } = await import('./serve-lab.js');
+    const { explainNoLab, readUsers, serveLabForPrograms } = await import('./lab.js');
     const whyNot = wantsLab ? undefined : explainNoLab(cluster, wantsLab, await readUsers(cluster));
     if (whyNot === undefined) await serveLabForPrograms(cluster, kubernetes);
     else warnings.push(`the lab, which resets Kubernetes, is ${whyNot}`);

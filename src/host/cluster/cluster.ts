@@ -325,6 +325,11 @@ export class Cluster implements TestCluster {
     return this.members.map(member => member.endpoint);
   }
 
+  /** The URL of the web console; undefined without the option `lab`. It contains the lab's token, which is a secret. */
+  get consoleUrl(): string | undefined {
+    return this.#internals.lab?.url;
+  }
+
   /** Whether {@link Cluster.close} was called, or the cluster has closed itself because its data directory was lost. */
   get closed(): boolean {
     return this.#closing !== undefined;
@@ -525,7 +530,8 @@ export class Cluster implements TestCluster {
   /**
    * Starts a second cluster from the state of this one.
    *
-   * @returns The new cluster, with the same members and options, free ports and temporary data.
+   * @returns The new cluster, with the same members and options, free ports and temporary data. It has no lab and no
+   * `metricsRegistry`.
    * @throws {@link StartError} with `KVORUM_NO_LEADER` or `KVORUM_FORK_FAILED`.
    */
   fork(): Promise<Cluster>;
@@ -605,8 +611,8 @@ export class Cluster implements TestCluster {
   }
 
   /**
-   * Gracefully stops all members, closes their endpoints and unlocks the data directory. A temporary directory is
-   * removed.
+   * Gracefully stops all members, closes their endpoints and the lab, and unlocks the data directory. A temporary
+   * directory is removed.
    *
    * @returns A promise that resolves when the cluster is closed. Every call returns the same one.
    */
@@ -686,6 +692,7 @@ export class Cluster implements TestCluster {
     this.#proxies.close();
     this.#recorder.close();
     this.#replacer.close();
+    await this.#internals.lab?.close();
     await this.#backups?.stop();
     await this.#membership.close();
     await Promise.all(this.#supervisors.map(member => member.closeEndpoint(CLOSE_GRACE_MS)));

@@ -32,6 +32,7 @@ const NOT_INHERITED: ReadonlySet<string> = new Set([
   'advertiseClientUrls',
   'listenMetricsUrls',
   'metricsRegistry',
+  'lab',
 ] satisfies (keyof ClusterOptions)[]);
 
 /** Derives a fork's options from the `options` and `resolved` options of the original cluster. */

@@ -31,6 +31,15 @@ interface Dependent {
   stop(): Promise<void>;
 }
 
+/** The lab of a cluster. The lab imports the host, so the caller that starts the cluster also opens the lab. */
+interface OwnedLab {
+  /** The URL of the console. */
+  readonly url: string;
+  /** Stops the lab's load, and forgets its checkpoints and rules. The address and the connections stay. */
+  clear(): Promise<void>;
+  close(): Promise<void>;
+}
+
 interface InternalsContext {
   readonly auth: HostAuth;
   readonly members: readonly MemberSupervisor[];
@@ -53,6 +62,7 @@ export class ClusterInternals {
   readonly #context: InternalsContext;
   readonly #dependents = new Set<Dependent>();
   #latestScope: ResourceScope | undefined;
+  #lab: OwnedLab | undefined;
 
   constructor(context: InternalsContext) {
     this.#context = context;
@@ -90,6 +100,10 @@ export class ClusterInternals {
   /** The programs that are attached to the cluster. */
   get dependents(): Dependent[] {
     return [...this.#dependents];
+  }
+
+  get lab(): OwnedLab | undefined {
+    return this.#lab;
   }
 
   /** Whether a fixture uses the cluster, even if it is between two tests. */
@@ -151,6 +165,12 @@ export class ClusterInternals {
    */
   record(labUrl?: string): Promise<void> {
     return this.#context.recorder.open(labUrl);
+  }
+
+  /** Records the address of `lab`, and closes the lab with the cluster. */
+  async adoptLab(lab: OwnedLab): Promise<void> {
+    this.#lab = lab;
+    await (this.#context.isClosed() ? lab.close() : this.record(lab.url));
   }
 
   /** Returns a client for kvorum's own requests: it has all permissions and no scope, and bypasses rules and traces. */

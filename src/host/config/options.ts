@@ -54,6 +54,12 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    * @default false
    */
   readonly tuneV8?: boolean;
+  /**
+   * Whether to serve the lab, which is the HTTP API for fault injection, and the web console on a port of 127.0.0.1.
+   * `cluster.consoleUrl` has their URL. Its token allows every fault, without an etcd user or a client certificate.
+   * @default false
+   */
+  readonly lab?: boolean;
   /** Snapshot file of kvorum or etcd to restore a new cluster from. `dataDir` must not contain a cluster yet. */
   readonly fromSnapshot?: string;
   /**

@@ -84,6 +84,7 @@ const CLUSTER = {
   },
   keepProcessAlive: { kind: 'boolean', default: false, help: 'keep the process alive until the cluster is closed' },
   tuneV8: { kind: 'boolean', default: false, help: 'change process-wide V8 flags under load, as the commands do' },
+  lab: { kind: 'boolean', default: false, help: 'serve the fault injection API and web console, as `--lab` does' },
   listenClientUrls: {
     kind: 'list',
     flag: 'listen-client-urls',

@@ -38,6 +38,13 @@ export function checkOptions(options: FixtureOptions): void {
     findProblem(Object.fromEntries(candidates), OWN_OPTIONS) ??
     findProblem({ setup, cluster }, KUBERNETES_OPTIONS, 'option', 'kubernetes.');
   if (problem !== undefined) throw argumentError('KVORUM_INVALID_OPTION', problem);
+  if ((options.metricsRegistry ?? cluster?.metricsRegistry) != null) {
+    throw argumentError(
+      'KVORUM_INVALID_OPTION',
+      'cannot set metricsRegistry in a fixture, which may run several clusters at once, while a registry takes one; ' +
+        "call startCluster in the test, or fetch a member's /metrics",
+    );
+  }
 }
 
 /** Returns the options for a cluster that starts from the snapshot at `path`, if any, in a temporary directory. */

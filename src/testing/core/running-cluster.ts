@@ -196,7 +196,8 @@ export class RunningCluster {
   }
 
   async #heal(): Promise<void> {
-    await Promise.all([this.cluster.internals.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
+    const { internals } = this.cluster;
+    await Promise.all([internals.lab?.clear(), internals.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
   }
 
   /** Describes the members, as the host and as the cluster list them. */

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { serveLab } from '../../../src/cli/start/serve-lab.js';
 import { summarize } from '../../../src/console/format/summary.js';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { Lab } from '../../../src/lab/lab.js';
+import { serveLab } from '../../../src/lab/serve.js';
 import { member } from '../../cli/member-support.js';
 import { untilStatus } from '../../cli/status-support.js';
 import { followerOf, leaderOf, startTestCluster, withTestDefaults } from '../../support/cluster.js';
@@ -36,7 +36,7 @@ for (const options of [{}, { threads: 'one' }] as const) {
   });
 }
 
-test('a member that keeps dying stays down until it is replaced, and the log, status and console say why', async t => {
+test('a member that keeps dying stays down until it is replaced, and the log, status and console say why', async () => {
   const dataDir = await clusterWithDyingMember();
   const log = join(newDirectory(), 'log');
   await using cluster = await Cluster.start(withTestDefaults({ dataDir, logLevel: 'error', logOutputs: [log] }));
@@ -51,8 +51,7 @@ test('a member that keeps dying stays down until it is replaced, and the log, st
     assert.equal(members[2]?.failure?.cause, cluster.member('m3').damage);
   };
   await assertStatus();
-  const lab = await serveLab(cluster);
-  t.after(() => lab?.close());
+  await serveLab(cluster);
   await assertStatus();
   const { title, details } = summarize(new Lab(cluster).state(), 0);
   assert.match([title, ...details].join(' '), CAUSE_AND_COMMAND);

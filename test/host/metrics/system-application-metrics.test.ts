@@ -78,7 +78,7 @@ test("a registry has the series of every member's /metrics, except those of the 
   }
 });
 
-test("default labels are added to the series, and neither replace the cluster's labels nor outlast their removal", async t => {
+test("a registry's default labels, reset and aggregation keep the labels and values of the cluster", async t => {
   const registry = new Registry();
   await startTestCluster(t, { members: 1, metricsRegistry: registry });
   registry.setDefaultLabels({ service: 'shop', member: 'none' });
