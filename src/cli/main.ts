@@ -6,8 +6,7 @@
  * This file owns the signals and the parent of the process. The exit of its package manager counts as SIGTERM.
  */
 import { isatty } from 'node:tty';
-import { didYouMean } from '../base/nearest.js';
-import { explainFileError, invalidOption, StartError } from '../base/start-error.js';
+import { explainFileError, StartError } from '../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
@@ -66,6 +65,9 @@ const ALL_COMMANDS: typeof COMMANDS = {
   'move-out': async () => (await import('./migrate/command.js')).moveOutCommand,
 };
 
+/** The commands of etcdctl that kvorum lacks. They get an error of their own, also after etcdctl's flags. */
+const ETCDCTL_ONLY = ['endpoint', 'move-leader', 'auth', 'user', 'role', 'elect', 'check', 'make-mirror', 'version'];
+
 /** Runs the command that `args` name, and sets the exit code of the process. */
 export async function main(args: readonly string[]): Promise<void> {
   const interruption = new Interruption();
@@ -104,9 +106,8 @@ async function dispatch(given: readonly string[], interruption: Interruption): P
     return;
   }
   if (subcommand !== 'start') {
-    const names = ['start', ...Object.keys(COMMANDS)];
-    const hint = didYouMean(subcommand, names) || `; expected one of ${names.join(', ')}; see kvorum --help`;
-    throw invalidOption(`unknown command ${subcommand}${hint}`);
+    const { unknownCommand } = await import('./args/unknown-command.js');
+    throw unknownCommand(subcommand, rest, ['start', ...Object.keys(COMMANDS)]);
   }
   const texts = readFlags(rest, process.env);
   const { help, 'help-all': helpAll, version } = toValues(START_HELP_FLAGS, texts);
@@ -124,7 +125,7 @@ async function dispatch(given: readonly string[], interruption: Interruption): P
 
 /** etcdctl's flags may precede its command, as in `--endpoints URL defrag`. */
 async function withCommandFirst(args: readonly string[]): Promise<readonly string[]> {
-  const isCommand = (word = ''): boolean => Object.hasOwn(COMMANDS, word);
+  const isCommand = (word = ''): boolean => Object.hasOwn(COMMANDS, word) || ETCDCTL_ONLY.includes(word);
   if (!args[0]?.startsWith('-') || !args.some(isCommand)) return args;
   const { ETCDCTL_GLOBAL_FLAGS, moveSubcommandFirst } = await import('./args/etcdctl-flags.js');
   const { restoreFlags } = await import('./snapshot/restore.js');

@@ -3,11 +3,13 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { StartError } from '../../src/base/start-error.js';
 import { START_FLAGS } from '../../src/cli/args/start-flags.js';
 import { benchCommand } from '../../src/cli/bench/command.js';
 import { consoleCommand } from '../../src/cli/console/command.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
+import { drillCommand } from '../../src/cli/drill/command.js';
 import { execCommand } from '../../src/cli/exec/command.js';
 import { fixtureCommand } from '../../src/cli/fixture/command.js';
 import { exportCommand } from '../../src/cli/key-file/export.js';
@@ -128,4 +130,39 @@ test('a mistyped subcommand or flag is rejected with a suggestion', async () => 
   }
   const { code, error } = await runSubcommand(commands.lease!, 'grnat', '5', '--data-dir=no-cluster');
   assert.deepEqual([code, error], [1, 'Error: unknown command lease grnat; did you mean grant?\n']);
+});
+
+test('a command of the lab or of etcdctl is rejected with the command for that job', async () => {
+  const cases: readonly (readonly [line: string, advice: string])[] = [
+    ['kill leader', 'use kvorum lab kill leader'],
+    ['partition m1 m2,m3 --password secret', 'use kvorum lab partition m1 m2,m3\n'],
+    ['leader', 'use kvorum lab leader'],
+    ['stop m2', 'kvorum lab stop'],
+    ['start m2', 'kvorum lab start'],
+    ['endpoint status', 'use kvorum status'],
+    ['--endpoints 127.0.0.1:1 endpoint health', 'use kvorum status'],
+    ['user add ann', 'use etcdctl user'],
+    ['stats', 'did you mean status?'],
+  ];
+  const results = await Promise.all(cases.map(([line]) => runKvorum(line.split(' '))));
+  for (const [at, { code, stderr }] of results.entries()) {
+    assert.ok(code === 1 && stderr.includes(cases[at]![1]) && /^[^\n]+\n$/.test(stderr), stderr);
+  }
+});
+
+test('exec and drill say where -- belongs, also if the command has flags of its own', async () => {
+  const cases: readonly (readonly [args: string, advice: string])[] = [
+    ['npm test', '-- npm test'],
+    ['--members 1 go test -v --help', '--members 1 -- go test -v --help'],
+    ['npm test -- --watch', '[flags] -- COMMAND'],
+  ];
+  for (const [name, command] of Object.entries({ exec: execCommand, drill: drillCommand })) {
+    for (const [args, advice] of cases) {
+      await assert.rejects(
+        runSubcommand(command, ...args.split(' ')),
+        ({ code, message }: StartError) =>
+          code === 'KVORUM_INVALID_OPTION' && message.endsWith(`kvorum ${name} ${advice}`),
+      );
+    }
+  }
 });

@@ -8,6 +8,7 @@ import { consoleCommand } from '../../src/cli/console/command.js';
 import { stopCommand } from '../../src/cli/stop/command.js';
 import { DataDirectory } from '../../src/host/data/directory.js';
 import { identifyDirectory, RECORD_FILE } from '../../src/host/data/running-record.js';
+import { startTestCluster } from '../support/cluster.js';
 import { runKvorum, startCommand, startKvorum } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../support/platform.js';
@@ -39,6 +40,28 @@ test("console prints the URL of the folder's cluster, and stop returns when that
   await assert.rejects(runSubcommand(consoleCommand, '--data-dir', dataDir), { code: 'KVORUM_CLUSTER_NOT_RUNNING' });
 });
 
+test('in a subfolder, console, lab and stop name the data directory of a server or of a program', async t => {
+  const [ofServer, ofProgram] = [newProject(t).options, newProject(t).options];
+  const { command } = await startKvorumServer(t, [...ONE_MEMBER, '--lab', '--data-dir=my.data'], ofServer);
+  await startTestCluster(t, { members: 1, lab: true, dataDir: join(ofProgram.cwd, 'kvorum.data') });
+  for (const [options, pid] of [
+    [ofServer, command.pid],
+    [ofProgram, process.pid],
+  ] as const) {
+    const cwd = join(options.cwd, 'src', 'routes');
+    mkdirSync(cwd, { recursive: true });
+    const run = (...args: string[]) => runKvorum(args, { ...options, cwd });
+    const missed = await Promise.all([run('console'), run('lab', 'state'), run('stop')]);
+    assert.deepEqual(
+      missed.map(({ code }) => code),
+      [1, 1, 0],
+    );
+    const named = missed.map(({ stderr }) => stderr.includes(`process ${pid}`) && /--data-dir (\S+)/.exec(stderr)?.[1]);
+    assert.equal(new Set(named).size, 1);
+    assert.match((await run('console', '--data-dir', String(named[0]))).stdout, /^http:/);
+  }
+});
+
 test(
   "stop ends a suspended cluster, whose .gitignore leaves the user's files",
   needsPosix('sends SIGSTOP'),
@@ -66,6 +89,7 @@ test('stop names an ephemeral cluster of the folder, and ends it only with --eph
     assert.equal(code, 0);
     assert.match(stderr, new RegExp(`process ${command.pid} .*kvorum stop --ephemeral\n$`));
   }
+  assert.match((await runKvorum(['console'], inSubfolder)).stderr, new RegExp(`process ${command.pid} .* ephemeral`));
   assert.equal(command.isRunning, true);
 
   assert.equal((await runKvorum(['stop', '--ephemeral'], options)).stdout, 'stopped 1 ephemeral cluster\n');

@@ -10,12 +10,13 @@ import { OPTIONS, type OptionSpecs, TLS_OPTIONS } from '../../host/config/schema
 import { checkValue } from '../../host/config/validate.js';
 import { initialMemberCount } from '../../host/data/description.js';
 import { restoredMemberCount } from '../../host/data/etcd-files.js';
+import { shellQuote } from '../../host/data/files.js';
 import { isSharedUrl } from '../../host/resolve-options.js';
 import { findFlag } from './etcd-flags.js';
 import { type Flag, type FlagTable, variableOf } from './flag.js';
 import { type FlagTexts, KVORUM_DIALECT, parseArguments, requireValue, toValues } from './parse.js';
 import { FEATURE_GATES, LAB_FLAGS, START_FLAGS } from './start-flags.js';
-import type { Dialect } from './tokens.js';
+import { type Dialect, tokenize } from './tokens.js';
 
 /** etcd's feature gates that are accepted but set no option of their own. */
 const OTHER_GATES = [
@@ -46,8 +47,30 @@ export function readFlags(
     { ...START_FLAGS, ...ownFlags },
     { dialect: START_DIALECT, environment },
   );
-  if (words.length > 0) throw invalidOption(`unexpected argument ${words[0]}; see kvorum --help`);
-  return texts;
+  if (words.length === 0) return texts;
+  throw invalidOption(`unexpected argument ${words[0]}; see kvorum --help, or start a member with kvorum lab start`);
+}
+
+/**
+ * Like {@link readFlags}, for the subcommand `name`, which runs the command after `--`. The command is empty if there is
+ * none. Throws StartError.
+ */
+export function readFlagsAndCommand(
+  name: string,
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv,
+  ownFlags: FlagTable,
+): { readonly texts: FlagTexts; readonly command: readonly string[] } {
+  const separator = args.includes('--') ? args.indexOf('--') : args.length;
+  const flags = args.slice(0, separator);
+  // Stop at the first word, because the flags after it are probably those of the user's command.
+  for (const token of tokenize(flags, { ...START_FLAGS, ...ownFlags }, START_DIALECT)) {
+    if (token.type !== 'word') continue;
+    const example =
+      separator < args.length ? '[flags] -- COMMAND' : args.toSpliced(token.at, 0, '--').map(shellQuote).join(' ');
+    throw invalidOption(`unexpected argument ${token.text}; put -- before the command: kvorum ${name} ${example}`);
+  }
+  return { texts: readFlags(flags, environment, ownFlags), command: args.slice(separator + 1) };
 }
 
 /** Returns the ETCD_* variables that match no flag. Like etcd, the command warns about them. */

@@ -115,7 +115,7 @@ export async function requireRunningCluster(
   if (awake !== undefined) return awake;
   const message =
     cluster === undefined
-      ? describeMissingCluster(dataDir, addressFlag)
+      ? await describeMissingCluster(dataDir, addressFlag)
       : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
   throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
 }
@@ -185,14 +185,20 @@ function hasCluster(dataDir: string): boolean {
   return !('isMissing' in file && file.isMissing) || DirectoryLock.findHolder(dataDir) !== undefined;
 }
 
-function describeMissingCluster(dataDir: string, addressFlag: string): string {
+async function describeMissingCluster(dataDir: string, addressFlag: string): Promise<string> {
   const holder = DirectoryLock.findHolder(dataDir);
   if (holder !== undefined) {
     const cause = `the directory ${dataDir} is locked by ${holder.description}, which has recorded no addresses`;
     return `${cause}; retry, or use ${addressFlag}`;
   }
   const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
-  return hasCluster(dataDir)
-    ? `the cluster in ${dataDir} is not running; start it with ${start}, or use ${addressFlag}`
-    : `no cluster is running in ${dataDir}; start one with ${start}, or use --data-dir or ${addressFlag}`;
+  if (hasCluster(dataDir))
+    return `the cluster in ${dataDir} is not running; start it with ${start}, or use ${addressFlag}`;
+  const { describeNearbyCluster } = await import('./nearby-clusters.js');
+  const nearby = describeNearbyCluster(dataDir);
+  const remedy =
+    nearby === undefined
+      ? `start one with ${start}, or use --data-dir or ${addressFlag}`
+      : `${nearby}, or start one with ${start}`;
+  return `no cluster is running in ${dataDir}; ${remedy}`;
 }

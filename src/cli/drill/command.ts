@@ -12,7 +12,7 @@ import { MEMBERS_MAX } from '../../host/resolve-options.js';
 import { TIMER_MS_MAX } from '../../runtime/clock.js';
 import { allowManyListeners } from '../../runtime/signals.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
-import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options.js';
+import { clusterOptions, readFlagsAndCommand, readLabFlags } from '../args/cluster-options.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { type FlagTexts, toValues } from '../args/parse.js';
@@ -95,9 +95,8 @@ export async function drillCommand(
   print: Printer,
   trapSignals = trapNothing,
 ): Promise<number> {
-  const separator = args.includes('--') ? args.indexOf('--') : args.length;
-  const [program, ...rest] = args.slice(separator + 1);
-  const texts = readFlags(args.slice(0, separator), process.env, { ...ownFlags, ...CHAOS_FLAGS });
+  const { texts, command } = readFlagsAndCommand('drill', args, process.env, { ...ownFlags, ...CHAOS_FLAGS });
+  const [program, ...rest] = command;
   const values = toValues({ ...ownFlags, ...helpFlags }, texts);
   if (printHelp(values, help, print)) return 0;
   if (!program) throw invalidOption('no command to run; add it after --: kvorum drill -- COMMAND');
@@ -123,7 +122,7 @@ export async function drillCommand(
     isStrict: values.strict,
     allowedFailures: values['allow-failure'],
     paint: createPaint(print.isTerminal === true),
-    formatCommand: name => formatRepeatCommand(name, args, separator),
+    formatCommand: name => formatRepeatCommand(name, args),
   };
   const printLines = (lines: readonly string[]): void => print.out(`${lines.join('\n')}\n`);
   terminateDescendantsOnExit();
@@ -164,7 +163,8 @@ function readClusterOptions(texts: FlagTexts, hasTls: boolean) {
   return clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
 }
 
-function formatRepeatCommand(name: IncidentName, args: readonly string[], separator: number): string {
+function formatRepeatCommand(name: IncidentName, args: readonly string[]): string {
+  const separator = args.indexOf('--');
   const isDropped = (word: string, at: number): boolean =>
     at < separator &&
     (/^--?(incident|allow-failure|parallel|json)(=|$)/.test(word) ||

@@ -28,8 +28,8 @@ export async function serve(settings: Settings, threads: MemberThreads, trapSign
   try {
     const all = { ...(await withServer(options)), keepProcessAlive: true, tuneV8: true };
     remote = peers && new MemberProcess(peers);
-    const starting = Cluster.start(all, threads, { remote, allowsExpiredCertificate: true });
-    cluster = await reportWait(describeStart(options), starting);
+    const variant = { remote, allowsExpiredCertificate: true };
+    cluster = await reportWait(describeStart(options), Cluster.start(all, threads, variant));
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
     const retry = error.code === 'KVORUM_ADDRESS_IN_USE' ? undefined : tryFallback(fallback, error);

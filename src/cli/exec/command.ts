@@ -15,7 +15,7 @@ import { Workspace } from '../../host/workspace/workspace.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
 import { runUserCommand } from '../../runtime/user-command.js';
-import { clusterOptions, readFlags, readLabFlags } from '../args/cluster-options.js';
+import { clusterOptions, readFlagsAndCommand, readLabFlags } from '../args/cluster-options.js';
 import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { toValues } from '../args/parse.js';
@@ -25,7 +25,7 @@ import { withServer } from '../start/from.js';
 import { startFlags } from '../start/help.js';
 import { prepareKubernetes } from '../start/kubernetes-flags.js';
 import type { Printer } from '../terminal/printer.js';
-import { hideProgressForJsonLog } from '../terminal/progress.js';
+import { hideProgressForJsonLog, showsProgress } from '../terminal/progress.js';
 import { reportWait } from '../terminal/waiting.js';
 import { CHAOS_FLAGS, CHAOS_PROXY, readChaosSeed } from './chaos/flags.js';
 import { environmentFor } from './environment.js';
@@ -42,7 +42,7 @@ export const commonFlags = {
   'data-dir': { kind: 'text', placeholder: 'DIR', help: 'data directory (default: a temporary one)' },
   port: { kind: 'integer', help: 'port of the first member (default: free ports for all)' },
   'initial-keys': { kind: 'text', help: 'load the keys of a YAML or JSON file first' },
-  lab: { kind: 'boolean', help: 'serve the fault injection API at the URL in KVORUM_LAB' },
+  lab: { kind: 'boolean', help: 'serve the web console, and the fault injection API at KVORUM_LAB' },
   kubernetes: { kind: 'boolean', help: 'also run a Kubernetes API server and the lab, and set KUBECONFIG' },
   ...ownFlags,
   'log-level': { kind: 'text', placeholder: 'LEVEL', default: 'warn', help: 'log level' },
@@ -73,10 +73,8 @@ export const EXIT_NOT_EXECUTABLE = 126;
 
 /** Runs the command and returns its exit code. Rejects with StartError for invalid arguments or a failed start. */
 export async function execCommand(args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> {
-  const separator = args.indexOf('--');
-  const flags = separator === -1 ? args : args.slice(0, separator);
-  const [command, ...rest] = separator === -1 ? [] : args.slice(separator + 1);
-  const texts = readFlags(flags, process.env, ownFlags);
+  const { texts, command: words } = readFlagsAndCommand('exec', args, process.env, ownFlags);
+  const [command, ...rest] = words;
   const values = toValues({ ...ownFlags, ...helpFlags }, texts);
   if (printHelp(values, help, print)) return 0;
   if (command === undefined) throw invalidOption('no command to run; add it after --: kvorum exec -- COMMAND');
@@ -102,6 +100,9 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   void kubernetes?.failed.then(({ message }) => print.error(`kvorum: ${message}\n`));
   const lab = wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster, kubernetes) : undefined;
   const runCommand = (endpoints: readonly string[]): Promise<number> => {
+    if (lab !== undefined && showsProgress()) {
+      print.error(`kvorum: endpoints ${endpoints.join(',')}\nkvorum: console ${lab.url}\n`);
+    }
     const env = { ...environmentFor(cluster, endpoints, lab), ...kubernetes?.environment };
     return run(command, rest, env, workspace, print, trapSignals);
   };

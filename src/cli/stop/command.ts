@@ -4,8 +4,7 @@
  * Invariant: a process gets a signal only if it has said itself that it runs that cluster, in the directory's record or
  * in an announcement, and still holds the lock next to that file. Any other process that uses the directory is awaited.
  */
-import { existsSync, realpathSync, statSync } from 'node:fs';
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { existsSync, statSync } from 'node:fs';
 import { plural } from '../../base/prose.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { describeFileError, shellQuote } from '../../host/data/files.js';
@@ -19,6 +18,7 @@ import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { type AnnouncedServer, listAnnouncedServers } from '../connect/announcement.js';
+import { isSamePath, listNearbyClusters } from '../connect/nearby-clusters.js';
 import { DEFAULT_DATA_DIR, defaultDataDir, findRecord } from '../connect/running-cluster.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { escapeLine } from '../terminal/escape.js';
@@ -56,7 +56,10 @@ type ClusterProcess = Pick<AnnouncedServer, 'pid' | 'lockedDir' | 'isStopping'>;
 export async function stopCommand(args: readonly string[], print: Printer): Promise<number> {
   const { values, words } = parseArguments(args, flags);
   if (printHelp(values, help, print)) return 0;
-  if (words.length > 0) throw invalidOption(`stop takes only flags, got ${words[0]}; use --data-dir`);
+  if (words.length > 0)
+    throw invalidOption(
+      `stop takes only flags, got ${words[0]}; use --data-dir, or stop a member with kvorum lab stop`,
+    );
   if (values.ephemeral && values['data-dir'] !== undefined) {
     throw invalidOption('--ephemeral and --data-dir are mutually exclusive; remove one of them');
   }
@@ -151,11 +154,9 @@ function pollUntil<Value>(deadlineMs: number, check: () => Value | Promise<Value
   return poll(realClock, check, { delayMs: POLL_INTERVAL_MS, deadlineMs });
 }
 
-/** Describes what the user may have meant: the other servers that were started in this folder or above it. */
+/** Describes what the user may have meant: the other clusters of this folder and of those above it. */
 function listHints(dataDir: string | undefined): string[] {
-  const here = join(toRealPath('.'), sep);
-  const servers = listAnnouncedServers().filter(({ folder }) => here.startsWith(join(toRealPath(folder), sep)));
-  const hints = servers.map(({ pid, folder, dataDir: other }) => {
+  const hints = listNearbyClusters().map(({ pid, folder, dataDir: other }) => {
     if (other !== undefined) {
       return `process ${pid} runs another cluster; to stop it, run: kvorum stop --data-dir ${shellQuote(other)}`;
     }
@@ -165,18 +166,4 @@ function listHints(dataDir: string | undefined): string[] {
   });
   const isFile = dataDir !== undefined && existsSync(dataDir) && !statSync(dataDir).isDirectory();
   return isFile ? [`${dataDir} is not a directory; name the cluster's --data-dir`, ...hints] : hints;
-}
-
-function isSamePath(left: string, right: string): boolean {
-  return toRealPath(left) === toRealPath(right);
-}
-
-/** Resolves the links in the part of `path` that exists. */
-function toRealPath(path: string): string {
-  const absolute = resolve(path);
-  try {
-    return realpathSync.native(absolute);
-  } catch {
-    return dirname(absolute) === absolute ? absolute : join(toRealPath(dirname(absolute)), basename(absolute));
-  }
 }

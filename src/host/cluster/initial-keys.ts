@@ -24,13 +24,17 @@ import type { RemoteMembers } from './remote-members.js';
 /** Writes the keys, and then lets the endpoints serve. Rejects with StartError. */
 export type LoadInitialKeys = (client: EtcdClient) => Promise<void>;
 
+/** Returns whether `dataDir` has a cluster that does not wait for its initial keys. */
+export function skipsInitialKeys(dataDir: string | undefined): boolean {
+  return dataDir !== undefined && peekDescription(dataDir) !== undefined && !awaitsInitialKeys(dataDir);
+}
+
 /** Returns the validated keys; undefined without the option, or if the cluster exists. Rejects with StartError. */
 export async function readInitialKeys(
   { initialKeys, dataDir, initialMembers, settings }: ResolvedOptions,
   remote: RemoteMembers | undefined,
 ): Promise<KeyFile | undefined> {
-  if (initialKeys == null) return undefined;
-  if (dataDir !== undefined && peekDescription(dataDir) !== undefined && !awaitsInitialKeys(dataDir)) return undefined;
+  if (initialKeys == null || skipsInitialKeys(dataDir)) return undefined;
   const name = nameOf('initialKeys');
   if (initialKeys === '') throw invalidOption(`${name} is empty; name a YAML or JSON file`);
   // Each process would load the keys, and a late one would overwrite what clients have written since.
