@@ -5,7 +5,7 @@ import { DataqueryBuilder } from '@grafana/grafana-foundation-sdk/prometheus';
 import { PanelBuilder as StatBuilder } from '@grafana/grafana-foundation-sdk/stat';
 import { PanelBuilder as TimelineBuilder } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as ChartBuilder } from '@grafana/grafana-foundation-sdk/timeseries';
-import { ofCluster, SELECTED_MEMBERS, withMemberName } from './promql.js';
+import { metric, ofCluster, SELECTED_MEMBERS, withMemberName } from './promql.js';
 
 type Unit = 'none' | 'short' | 's' | 'bytes' | 'Bps' | 'ops' | 'reqps' | 'percentunit';
 
@@ -20,6 +20,8 @@ export type Panel = StatBuilder | TimelineBuilder | ChartBuilder;
 const DATASOURCE = { type: 'prometheus', uid: `\${datasource}` };
 const GRID_COLUMNS = 24;
 const NO_VALUE_COLOR = '#6e6e78';
+/** The hidden variable with one of the selected members, for the link to a dashboard that shows only one. */
+const LINKED_INSTANCE = 'linked_instance';
 
 function query(expression: string, legend: string, index = 0): DataqueryBuilder {
   // Series are listed in the order of their labels, so the address must go for m1 to come first.
@@ -141,17 +143,38 @@ function variable(name: string, label: string, expression: string, regex: RegExp
 function variables(selectsOneMember: boolean) {
   const seen = (series: string) => `last_over_time(${series}[$__range])`;
   const jobs = `count by (job) (${seen('etcd_server_has_leader')} or up{job=~".*etcd.*"})`;
-  const members = withMemberName(seen(ofCluster('up')));
-  const member = variable('instance', 'Member', members, /instance="(?<value>[^"]+)|member="(?<text>[^"]+)/g);
-  if (!selectsOneMember) {
-    member.multi(true).includeAll(true).allValue('.*').current({ text: 'All', value: '$__all' });
-  }
-  return [
+  const memberVariable = (name: string, label: string, series: string) =>
+    variable(name, label, withMemberName(seen(series)), /instance="(?<value>[^"]+)|member="(?<text>[^"]+)/g);
+  const member = memberVariable('instance', 'Member', ofCluster('up'));
+  const shared = [
     new dashboard.DatasourceVariableBuilder('datasource').label('Data source').type('prometheus'),
     variable('job', 'Job', jobs, /job="([^"]+)"/),
     variable('cluster', 'Cluster', `count by (cluster) (${seen('up{job="$job"}')})`, /cluster="([^"]+)"/),
-    member,
   ];
+  if (selectsOneMember) return [...shared, member];
+  return [
+    ...shared,
+    member.multi(true).includeAll(true).allValue('.*').current({ text: 'All', value: '$__all' }),
+    memberVariable(LINKED_INSTANCE, 'Linked member', metric('up')).hide(dashboard.VariableHide.HideVariable),
+  ];
+}
+
+/**
+ * Returns a link that passes only values which `to` allows. `includeVars` would pass all, and Grafana keeps a value from
+ * the URL even if the variable does not allow it.
+ */
+function link(from: DashboardSource, to: DashboardSource): dashboard.DashboardLinkBuilder {
+  const pass = (name: string): string => `\${${name}:queryparam}`;
+  const parameters = ['datasource', 'job', 'cluster'].map(pass);
+  // A dashboard for one member always has a selection, which must not become a filter of the others.
+  if (!from.selectsOneMember) {
+    parameters.push(to.selectsOneMember ? `var-instance=\${${LINKED_INSTANCE}:percentencode}` : pass('instance'));
+  }
+  return new dashboard.DashboardLinkBuilder(to.title)
+    .type(dashboard.DashboardLinkType.Link)
+    .icon('dashboard')
+    .url(`/d/${to.uid}?${parameters.join('&')}`)
+    .keepTime(true);
 }
 
 /** Marks the step in which a leader has seen a leader change, which is its own election. */
@@ -182,20 +205,9 @@ export interface DashboardSource {
   readonly sections: Readonly<Record<string, readonly Line[]>>;
 }
 
-/** Returns the dashboard's JSON. */
-export function buildDashboard({
-  uid,
-  title,
-  description,
-  selectsOneMember = false,
-  sections,
-}: DashboardSource): string {
-  const link = new dashboard.DashboardLinkBuilder('kvorum')
-    .type(dashboard.DashboardLinkType.Dashboards)
-    .tags(['kvorum'])
-    .asDropdown(true)
-    .keepTime(true)
-    .includeVars(true);
+/** Returns the dashboard's JSON, with a link to each other dashboard in `all`. */
+export function buildDashboard(source: DashboardSource, all: readonly DashboardSource[]): string {
+  const { uid, title, description, selectsOneMember = false, sections } = source;
   const builder = new dashboard.DashboardBuilder(`kvorum / ${title}`)
     .uid(uid)
     .description(description)
@@ -203,7 +215,7 @@ export function buildDashboard({
     .tooltip(dashboard.DashboardCursorSync.Crosshair)
     .refresh('5s')
     .time({ from: 'now-5m', to: 'now' })
-    .link(link)
+    .links(all.filter(other => other !== source).map(other => link(source, other)))
     .variables(variables(selectsOneMember))
     .annotation(elections());
   let id = 0;

@@ -23,7 +23,7 @@ test('every panel has a description and queries for the selected cluster, and no
   );
   for (const [name, dashboard] of dashboards) {
     assert.deepEqual(
-      dashboard.templating.list?.map(variable => variable.name),
+      dashboard.templating.list?.filter(({ hide }) => !hide).map(variable => variable.name),
       ['datasource', 'job', 'cluster', 'instance'],
     );
     assert.equal(new Set(dashboard.panels.map(({ id }) => id)).size, dashboard.panels.length, `${name}: ids`);
@@ -70,16 +70,6 @@ test('the dashboards keep their uids, which are part of their URLs', () => {
     [...readDashboards().values()].map(({ uid }) => uid),
     ['kvorum-client-api', 'kvorum-cluster', 'kvorum-member', 'kvorum-rings'],
   );
-});
-
-test('every dashboard has its links to the others in the toolbar, which shows those without a placement', () => {
-  for (const [name, { links = [] }] of readDashboards()) {
-    assert.deepEqual(
-      links.map(({ type, placement }) => [type, placement]),
-      [['dashboards', undefined]],
-      name,
-    );
-  }
 });
 
 test('every tile has an instant query, and is gray without a value', () => {

@@ -15,8 +15,8 @@ export async function queryDashboard(
 ): Promise<View> {
   const values: Record<string, string> = { ...INTERVALS, __range: `${to - from}s` };
   const variables: [string, string][] = [];
-  for (const { type, name, label = name, query, regex = '', allValue } of dashboard.templating.list ?? []) {
-    if (type !== 'query') continue;
+  for (const { type, name, label = name, query, regex = '', allValue, hide } of dashboard.templating.list ?? []) {
+    if (type !== 'query' || hide) continue;
     const expression = substituteVariables(String(query).replace(/^query_result/, ''), values);
     const options = (await prometheus.query(expression, to)).map(({ metric }) => extractOption(metric, regex));
     const selected = options.find(({ text }) => text === member) ?? options[0];
