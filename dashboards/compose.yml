@@ -7,10 +7,15 @@
 # Both containers use the host's network, because the members listen on loopback only. That works with Docker Engine on
 # Linux, and in Docker Desktop with "Enable host networking" (Settings, Resources, Network). `kvorum dashboards --up`
 # runs the same images and settings without that requirement.
+#
+# label=disable lets the containers read their mounts under SELinux. The mount option z would relabel your files instead,
+# including the certificates of a TLS cluster.
 services:
   prometheus:
     image: prom/prometheus:v3.17.0
     network_mode: host
+    security_opt:
+      - label=disable
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --web.listen-address=127.0.0.1:9090
@@ -19,6 +24,8 @@ services:
   grafana:
     image: grafana/grafana:13.3.3
     network_mode: host
+    security_opt:
+      - label=disable
     environment:
       GF_SERVER_HTTP_ADDR: 127.0.0.1
       GF_AUTH_ANONYMOUS_ENABLED: "true"

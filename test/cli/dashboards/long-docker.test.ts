@@ -184,12 +184,14 @@ test('dashboards --up fails with one line without a usable program or a cluster'
 });
 
 testWithCluster(
-  'dashboards --out writes a Compose file that mounts the certificates, whatever their path',
+  'dashboards --out writes a Compose file that mounts the certificates, whatever their path or SELinux label',
   { tls: true },
   async ({ machine, cluster }, t) => {
     if (!requireFile(t, DOCKER_COMPOSE)) return;
     await runSubcommand(dashboardsCommand, '--out', machine.at('out'), '--data-dir', machine.at('kvorum.data'));
-    const { volumes } = (await readWithCompose(machine, machine.at('out/compose.yml'))).services.prometheus;
+    const { services } = await readWithCompose(machine, machine.at('out/compose.yml'));
+    for (const service of Object.values(services)) assert.deepEqual(service.security_opt, ['label=disable']);
+    const { volumes } = services.prometheus;
     const mounts = (volumes as unknown as { source: string; target: string }[]).slice(1);
     const files = Object.values(cluster.tls?.files ?? {}).sort();
     assert.deepEqual(

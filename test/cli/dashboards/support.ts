@@ -32,6 +32,7 @@ interface ComposeService {
   readonly volumes: readonly string[];
   readonly network_mode?: string;
   readonly ports?: readonly string[];
+  readonly security_opt?: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly configs?: readonly { source: string; target: string }[];
 }
