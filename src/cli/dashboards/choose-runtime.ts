@@ -5,7 +5,8 @@ import { findProgram } from '../../runtime/programs.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
 import { findBinaries } from './binaries.js';
-import { findContainerRuntime } from './compose.js';
+import { createContainerRuntime } from './compose.js';
+import { findEngine } from './engine.js';
 import type { Row, Runtime } from './runtime.js';
 
 const ENGINES = ['docker', 'podman'] as const;
@@ -45,9 +46,16 @@ export async function chooseRuntime(
   );
   const obstacles: string[] = [];
   for (const engine of engines) {
-    const found = await reportWait(`${engine} to respond`, findContainerRuntime(engine));
-    if (typeof found !== 'string') return found;
-    if (!obstacles.includes(found)) obstacles.push(found);
+    const found = await reportWait(`${engine} to respond`, findEngine(engine));
+    if (typeof found === 'string') {
+      if (!obstacles.includes(found)) obstacles.push(found);
+    } else if (found.networkProblem !== undefined && wanted === undefined) {
+      obstacles.push(`${found.networkProblem} (--runtime ${engine} tries it anyway)`);
+    } else {
+      if (found.networkProblem)
+        print.error(`kvorum: warning: ${found.networkProblem}; if the start fails, use --runtime binaries\n`);
+      return createContainerRuntime(found);
+    }
   }
   const { grafana, prometheus } = findInstallation();
   const metricsView = consoleCommand && `the console's Metrics view needs no Grafana: ${consoleCommand} prints its URL`;

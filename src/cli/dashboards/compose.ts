@@ -14,7 +14,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
-import { type Engine, findEngine, type Network } from './engine.js';
+import type { Engine, Network } from './engine.js';
 import {
   connectServers,
   type Program,
@@ -35,10 +35,7 @@ interface Service {
 const SOCAT_IMAGE = 'alpine/socat:1.8.1.3';
 const RELAY_SOCKET = 'relay.sock';
 
-/** Returns the runtime, or the reason why the engine of the program cannot be used. */
-export async function findContainerRuntime(program: 'docker' | 'podman'): Promise<Runtime | string> {
-  const engine = await findEngine(program);
-  if (typeof engine === 'string') return engine;
+export function createContainerRuntime(engine: Engine): Runtime {
   return {
     description: `Prometheus and Grafana with ${engine.name}`,
     hasGrafana: true,

@@ -13,22 +13,29 @@ export interface Engine {
   readonly name: 'Docker' | 'Podman';
   readonly compose: Command;
   readonly network: Network;
+  /** Why its containers probably cannot reach this process, although the engine works. */
+  readonly networkProblem: string | undefined;
 }
 
 /** The fields of `docker info` and `podman info` that identify an engine. */
 interface EngineInfo {
   readonly OSType?: string;
   readonly OperatingSystem?: string;
+  readonly KernelVersion?: string;
   readonly SecurityOptions?: readonly string[] | null;
   readonly ServerErrors?: readonly string[] | null;
   /** Only Podman has it, also when it is installed as `docker`. */
-  readonly host?: object;
+  readonly host?: { readonly kernel?: string };
 }
 
 /** The first release that supports `configs.content`. */
 const COMPOSE_VERSION_MIN = '2.23.1';
 /** This release cannot read a Compose file from its standard input. */
 const COMPOSE_VERSION_BROKEN = '2.30.0';
+/** These products run the engine in a virtual machine, and forward host.docker.internal to the host's loopback. */
+const DESKTOP_SYSTEM = /(Docker|Rancher) Desktop/;
+/** As in `5.15.167.4-microsoft-standard-WSL2`. */
+const WSL_KERNEL = /microsoft|WSL/i;
 const QUERY_TIMEOUT_MS = 60_000;
 const PODMAN_REMEDY = platform.hasSystemd ? 'systemctl --user start podman.socket' : 'podman machine start';
 
@@ -54,7 +61,7 @@ export async function findEngine(programName: 'docker' | 'podman'): Promise<Engi
   if (name === 'Podman' && (await query([...compose, 'ls'])).error !== undefined) {
     return `Podman's API socket is not active (${PODMAN_REMEDY} starts it)`;
   }
-  return { name, compose, network: await findNetwork(program, info) };
+  return { name, compose, network: await findNetwork(program, info), networkProblem: findNetworkProblem(name, info) };
 }
 
 /**
@@ -88,9 +95,19 @@ async function findNetwork(program: string, { OperatingSystem = '', SecurityOpti
   const id = findContainerId(await readFile('/proc/self/mountinfo', 'utf8').catch(() => ''));
   // An engine that runs inside this container does not know it.
   if (id && (await query([program, 'container', 'inspect', id])).error === undefined) return `container:${id}`;
-  if (!platform.runsContainersNatively || /(Docker|Rancher) Desktop/.test(OperatingSystem)) return 'virtual-machine';
+  if (!platform.runsContainersNatively || DESKTOP_SYSTEM.test(OperatingSystem)) return 'virtual-machine';
   // Rootless Podman needs no such case: unlike rootless Docker, it gives a container the real network of the host.
   return SecurityOptions?.includes('name=rootless') ? 'rootless' : 'host';
+}
+
+/** Podman's machine may also serve the `docker` program. A process inside WSL shares the engine's loopback. */
+function findNetworkProblem(
+  name: string,
+  { OperatingSystem = '', KernelVersion, host }: EngineInfo,
+): string | undefined {
+  if (platform.runsContainersNatively || DESKTOP_SYSTEM.test(OperatingSystem)) return undefined;
+  if (!WSL_KERNEL.test(host?.kernel ?? KernelVersion ?? '')) return undefined;
+  return `the ${name} engine runs in WSL, which by default cannot reach the loopback address of Windows`;
 }
 
 /** Returns what a command prints and, if it fails, its last line of errors. */
