@@ -27,6 +27,8 @@ const HOME_LOCATIONS = [
 /** Where the Debian and RPM packages move the bundled plugins. */
 const PACKAGED_PLUGINS = '/var/lib/grafana/plugins-bundled';
 const GRAFANA_CONFIG = 'grafana/grafana.ini';
+/** Grafana installs only the plugins in PREINSTALL_SYNC before it listens. */
+const DOWNLOAD_SETTINGS = { GF_PLUGINS_PREINSTALL_DISABLED: 'false', GF_PLUGINS_PREINSTALL_SYNC: 'prometheus' };
 
 /** Returns the runtime, which may lack Grafana, or the reason why there is none. */
 export function findBinaries(print: Printer): Runtime | string {
@@ -77,11 +79,15 @@ function planGrafana({ command, home }: Grafana, texts: Texts, settings: RunSett
   // Replaces the system's file, which only Grafana's own user may read.
   texts.set(GRAFANA_CONFIG, '; The settings are in environment variables.\n');
   const { environment } = parse(texts.get(COMPOSE) as string).services.grafana as { environment: NodeJS.ProcessEnv };
+  const pluginSettings = findPrometheusPlugin(home);
+  if (pluginSettings === undefined) {
+    print.error(`${home} has no Prometheus plugin; Grafana will download its default plugins from grafana.com\n`);
+  }
   const env = {
     // The user's variables belong to another Grafana, and could name its database.
     ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^GF_/i.test(name))),
     ...environment,
-    ...findPrometheusPlugin(home, print),
+    ...(pluginSettings ?? DOWNLOAD_SETTINGS),
     GF_SERVER_HTTP_PORT: String(settings.ports.grafana),
     GF_SECURITY_ADMIN_PASSWORD: settings.password,
     GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: at('dashboards', 'cluster.json'),
@@ -92,15 +98,13 @@ function planGrafana({ command, home }: Grafana, texts: Texts, settings: RunSett
     GF_LOG_MODE: 'console',
   };
   const flags = [`--homepath=${home}`, `--config=${join(settings.directory, GRAFANA_CONFIG)}`];
-  return { name: 'Grafana', command: [...command, ...flags], env };
+  return { name: 'Grafana', command: [...command, ...flags], env, downloadsPlugin: pluginSettings === undefined };
 }
 
-/** Returns the settings for the Prometheus data source. Since Grafana 13.2 it is a plugin, which some builds lack. */
-function findPrometheusPlugin(home: string, print: Printer): NodeJS.ProcessEnv {
+/** Returns the settings for the Prometheus plugin, or undefined if Grafana lacks it, as some builds do since 13.2. */
+function findPrometheusPlugin(home: string): NodeJS.ProcessEnv | undefined {
   const hasPlugin = (folder: string): boolean => existsSync(join(folder, 'prometheus', 'plugin.json'));
   const bundled = [join(home, 'data', 'plugins-bundled'), PACKAGED_PLUGINS].find(hasPlugin);
   if (bundled !== undefined) return { GF_PATHS_BUNDLED_PLUGINS: bundled };
-  if (hasPlugin(join(home, 'public', 'app', 'plugins', 'datasource'))) return {};
-  print.error(`${home} has no Prometheus plugin; Grafana will download its default plugins from grafana.com\n`);
-  return { GF_PLUGINS_PREINSTALL_DISABLED: 'false' };
+  return hasPlugin(join(home, 'public', 'app', 'plugins', 'datasource')) ? {} : undefined;
 }

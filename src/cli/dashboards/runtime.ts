@@ -8,6 +8,8 @@ export interface Program {
   readonly command: Command;
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string;
+  /** For a Grafana that downloads its Prometheus plugin before it listens, and exits if that fails. */
+  readonly downloadsPlugin?: boolean;
 }
 
 export interface RunSettings {

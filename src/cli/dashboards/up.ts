@@ -9,25 +9,23 @@ import { StartError } from '../../base/start-error.js';
 import { freePorts } from '../../host/endpoint/ports.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
-import { realClock } from '../../runtime/real-clock.js';
-import { poll } from '../../runtime/retry.js';
 import { whenAborted } from '../../runtime/signals.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
 import { type Discovery, instanceOf, type ScrapedCluster } from './discovery.js';
 import { describeRequestError, getText } from './http.js';
+import { waitForGrafana, waitForPrometheus } from './readiness.js';
 import { Relay } from './relay.js';
 import type { Program, Row, RunPlan, RunSettings, Runtime } from './runtime.js';
 import { DATA_SOURCE, type Texts } from './templates.js';
 
-/** Grafana creates its database at every start, which can take a minute on a slow disk. */
-const READY_TIMEOUT_MS = 180_000;
-/** The time for an engine to forward the port of a Prometheus that has logged its readiness. */
-const FORWARDING_TIMEOUT_MS = 15_000;
-const PROMETHEUS_READY_LINE = /Server is ready to receive web requests/;
-const DATA_SOURCE_TIMEOUT_MS = 30_000;
 const TLS_CHECK_TIMEOUT_MS = 10_000;
-const POLL_INTERVAL_MS = 200;
+const REMEDY = 'see its output above, or try another --runtime';
+
+interface Server {
+  readonly program: Program;
+  readonly subprocess: Subprocess;
+}
 
 /** Rejects with StartError if no running member can be scraped for a reason that lies in the TLS settings. */
 export async function checkTls({ targets, tls }: ScrapedCluster): Promise<void> {
@@ -67,13 +65,11 @@ export async function runServers(
     const settings = { directory: workspace.directory, ports, password: randomBytes(8).toString('hex') };
     print.error(`starting ${runtime.description}\n`);
     const servers = await startServers(runtime.plan(texts, settings), workspace, relay, ending, print);
-    await reportWait('Prometheus to start', waitForPrometheus(settings, servers, relay, ending.signal));
-    const isGrafanaReady = () => responds(grafana, '/api/health', ending.signal);
-    if (runtime.hasGrafana)
-      await reportWait('Grafana to start', expect(isGrafanaReady, 'Grafana does not respond', ending.signal));
-    print.out(describeServers(await discover(), settings, runtime));
+    const subprocesses = servers.map(({ subprocess }) => subprocess);
+    await reportWait('Prometheus to start', waitForPrometheus(settings, subprocesses, relay, ending.signal));
     const [{ uid }] = parse(texts.get(DATA_SOURCE) as string).datasources as [{ uid: string }];
-    if (runtime.hasGrafana) await checkDataSource(settings, uid, ending.signal, print);
+    const grafanaRows = runtime.advice ?? [await checkGrafana(settings, uid, servers, ending, print)];
+    print.out(describeServers(await discover(), settings, grafanaRows));
     await whenAborted(ending.signal);
   } catch (error) {
     // Keeps the first reason, if an interruption or the exit of a server has caused this error.
@@ -88,87 +84,74 @@ export async function runServers(
   throw new StartError('KVORUM_COMMAND_FAILED', `cannot start Prometheus: ${(reason as Error).message}`);
 }
 
-/** Aborts `ending` when a server exits. */
+/** Aborts `ending` when a server exits, except for a Grafana that downloads its plugin. */
 async function startServers(
   { files, relay: address, preparation, servers, removal }: RunPlan,
   workspace: Workspace,
   relay: Relay,
   ending: AbortController,
   print: Printer,
-): Promise<Subprocess[]> {
+): Promise<Server[]> {
   const run = ({ command, env, input }: Program, onLine?: (line: string) => void): Subprocess =>
     workspace.run(command, { cwd: workspace.directory, env, input, onLine });
-  const fail = ({ name }: Program, { description, lastLines }: Exit): void => {
-    if (ending.signal.aborted) return;
-    for (const line of lastLines) print.error(`${line}\n`);
-    const remedy = 'see its output above, or try another --runtime';
-    ending.abort(new StartError('KVORUM_COMMAND_FAILED', `${name} ${description}; ${remedy}`));
-  };
   for (const [name, text] of files) workspace.write(name, text);
   await relay.listen(address);
   if (removal !== undefined) workspace.runOnClose(removal, 'remove the containers');
   if (preparation !== undefined) {
     const { exited } = run(preparation, line => print.error(`${line}\n`));
     const exit = await Promise.race([exited, whenAborted(ending.signal)]);
-    if (exit !== undefined && exit.code !== 0) fail(preparation, { ...exit, lastLines: [] });
+    if (exit !== undefined && exit.code !== 0) fail(preparation, { ...exit, lastLines: [] }, ending, print);
   }
   ending.signal.throwIfAborted();
-  return servers.map(server => {
-    const subprocess = run(server);
-    void subprocess.exited.then(exit => fail(server, exit));
-    return subprocess;
+  return servers.map(program => {
+    const subprocess = run(program);
+    if (!program.downloadsPlugin) void subprocess.exited.then(exit => fail(program, exit, ending, print));
+    return { program, subprocess };
   });
 }
 
-/** Resolves when Prometheus responds and scrapes. Rejects with StartError after a timeout. */
-async function waitForPrometheus({ ports }: RunSettings, servers: Subprocess[], relay: Relay, signal: AbortSignal) {
-  let readySinceMs = Number.POSITIVE_INFINITY;
-  const noteReadiness = (): void => {
-    readySinceMs = performance.now();
-  };
-  for (const server of servers) server.waitForLine(PROMETHEUS_READY_LINE).then(noteReadiness, () => {});
-  const isReachable = async (): Promise<boolean> => {
-    const isOverdue = performance.now() - readySinceMs > FORWARDING_TIMEOUT_MS;
-    if (await responds(ports.prometheus, '/-/ready', signal)) return true;
-    if (!isOverdue) return false;
-    const cause = `Prometheus runs, but not at 127.0.0.1:${ports.prometheus}: the engine is on another machine or network`;
-    throw new StartError('KVORUM_COMMAND_FAILED', `${cause}; use an engine on this machine, or --runtime binaries`);
-  };
-  await expect(isReachable, 'Prometheus does not respond', signal);
-  await expect(async () => relay.wasScraped, 'Prometheus has not connected to this process', signal);
+function fail({ name }: Program, { description, lastLines }: Exit, ending: AbortController, print: Printer): void {
+  if (ending.signal.aborted) return;
+  for (const line of lastLines) print.error(`${line}\n`);
+  ending.abort(new StartError('KVORUM_COMMAND_FAILED', `${name} ${description}; ${REMEDY}`));
 }
 
-/** Rejects with StartError if `check` does not succeed in time. */
-async function expect(check: () => Promise<boolean>, problem: string, signal: AbortSignal): Promise<void> {
-  if (await poll(realClock, check, { delayMs: POLL_INTERVAL_MS, timeoutMs: READY_TIMEOUT_MS, signal })) return;
-  throw new StartError(
-    'KVORUM_COMMAND_FAILED',
-    `${problem} after ${READY_TIMEOUT_MS / 1_000} s; try another --runtime`,
-  );
+/**
+ * Waits for Grafana, and returns its row of the output. A failed download or data source does not end the command,
+ * because Prometheus is useful by itself.
+ */
+async function checkGrafana(
+  settings: RunSettings,
+  uid: string,
+  servers: readonly Server[],
+  ending: AbortController,
+  print: Printer,
+): Promise<Row> {
+  const downloader = servers.find(({ program }) => program.downloadsPlugin);
+  const exited = new AbortController();
+  void downloader?.subprocess.exited.then(exit => exited.abort(exit));
+  // Like the download of an image, that of the plugin has no timeout.
+  const timeoutMs = downloader && Number.POSITIVE_INFINITY;
+  const signal = AbortSignal.any([ending.signal, exited.signal]);
+  try {
+    if (!(await reportWait('Grafana to start', waitForGrafana(settings, uid, signal, timeoutMs)))) {
+      print.error(
+        'kvorum: warning: Grafana cannot query Prometheus; if the panels stay empty, try another --runtime\n',
+      );
+    }
+  } catch (error) {
+    if (ending.signal.aborted || !exited.signal.aborted) throw error;
+    const { description, lastLines } = exited.signal.reason as Exit;
+    for (const line of lastLines) print.error(`${line}\n`);
+    return ['Grafana', `${description}, and needs grafana.com for its Prometheus plugin; ${REMEDY}`];
+  }
+  void downloader?.subprocess.exited.then(exit => fail(downloader.program, exit, ending, print));
+  return ['Grafana', `http://127.0.0.1:${settings.ports.grafana}  (to edit: admin, ${settings.password})`];
 }
 
-/** Only warns, because Grafana may still be downloading the plugin, and Prometheus is useful by itself. */
-async function checkDataSource({ ports, password }: RunSettings, uid: string, signal: AbortSignal, print: Printer) {
-  const isHealthy = () => responds(ports.grafana, `/api/datasources/uid/${uid}/health`, signal, `admin:${password}`);
-  if (await poll(realClock, isHealthy, { delayMs: POLL_INTERVAL_MS, timeoutMs: DATA_SOURCE_TIMEOUT_MS, signal }))
-    return;
-  print.error('kvorum: warning: Grafana cannot query Prometheus; if the panels stay empty, try another --runtime\n');
-}
-
-function responds(port: number, path: string, signal: AbortSignal, auth?: string): Promise<boolean> {
-  return getText({ host: '127.0.0.1', port, secure: false }, path, { signal, auth }).then(
-    () => true,
-    () => false,
-  );
-}
-
-function describeServers(
-  { name, targets }: ScrapedCluster,
-  { ports, password }: RunSettings,
-  runtime: Runtime,
-): string {
+function describeServers({ name, targets }: ScrapedCluster, { ports }: RunSettings, grafana: readonly Row[]): string {
   const rows: Row[] = [
-    ...(runtime.advice ?? [['Grafana', `http://127.0.0.1:${ports.grafana}  (to edit: admin, ${password})`]]),
+    ...grafana,
     ['Prometheus', `http://127.0.0.1:${ports.prometheus}`],
     ['Cluster', `${name} (${targets.map(({ member }) => member).join(', ')}), scraped every second`],
   ];

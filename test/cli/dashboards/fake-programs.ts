@@ -46,19 +46,24 @@ function runGrafana(): void {
   JSON.parse(readFileSync(inRoot(env.GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH as string), 'utf8'));
   log({ program: 'grafana', pid: process.pid, args, settings, dashboards });
   if (env.FAKE_FAILURE === 'grafana') throw new Error('the database is locked');
+  // Grafana treats a failure as fatal only for the plugins that it installs before it listens.
+  if (env.FAKE_FAILURE === 'offline' && env.GF_PLUGINS_PREINSTALL_SYNC) throw new Error('failed to install plugin');
+  let failingChecks = env.FAKE_FAILURE === 'slow data source' ? 3 : 0;
+  const version = env.FAKE_GRAFANA_VERSION ?? '13.3.3';
   if (env.FAKE_FAILURE === 'ignores SIGTERM') process.on('SIGTERM', () => undefined);
   // Like a plugin, this process is not stopped by its parent.
   if (env.FAKE_ROOT === undefined) log({ program: 'plugin', pid: spawn('/bin/sleep', ['3600']).pid as number });
   const admin = `Basic ${btoa(`admin:${env.GF_SECURITY_ADMIN_PASSWORD}`)}`;
   createHttpServer(async (request, response) => {
     const { url, headers } = request;
-    if (url === '/api/health') return response.end();
+    if (url === '/api/health') return response.end(JSON.stringify({ version }, undefined, 2));
     if (url === '/api/ds/query') return response.end(JSON.stringify(await runQuery(source, await json(request))));
     if (url?.startsWith('/api/dashboards/uid/')) {
       const all = dashboards.map(name => JSON.parse(readFileSync(join(folder, name), 'utf8')) as { uid: string });
       return response.end(JSON.stringify({ dashboard: all.find(({ uid }) => url.endsWith(`/${uid}`)) }));
     }
     const isCheck = url === `/api/datasources/uid/${source.uid}/health` && headers.authorization === admin;
+    if (isCheck && (version.startsWith('9.') || failingChecks-- > 0)) return response.writeHead(404).end();
     const isHealthy = isCheck && (await fetch(`${source.url}/api/v1/query?query=1`).catch(() => undefined))?.ok;
     if (isHealthy) log({ program: 'data source check' });
     return response.writeHead(isHealthy ? 200 : 400).end();

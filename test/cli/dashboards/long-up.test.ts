@@ -186,8 +186,52 @@ for (const [layout, program, home, plugins, words] of [
     assert.deepEqual(args.slice(0, -1), [...words, `--homepath=${machine.at(home)}`]);
     // Grafana may download only if it lacks the Prometheus plugin.
     assert.equal(settings?.GF_PLUGINS_PREINSTALL_DISABLED, String(plugins !== 'none'));
+    assert.equal(settings?.GF_PLUGINS_PREINSTALL_SYNC, plugins === 'none' ? 'prometheus' : undefined);
   });
 }
+
+testWithCluster(
+  "dashboards --up prints Grafana's URL only when its data source works, and fails if Grafana exits afterward",
+  {},
+  async ({ machine }) => {
+    machine.installGrafana('grafana/bin/grafana', 'grafana', 'none');
+    machine.env.FAKE_FAILURE = 'slow data source';
+    const run = await machine.up().ready();
+    assert.ok(machine.readLog().some(({ program }) => program === 'data source check'));
+    assert.ok((await fetch(`${run.urlOf('Grafana')}/api/health`)).ok);
+    process.kill((await machine.logged('grafana')).pid as number, 'SIGKILL');
+    assert.equal(await run.waitForExit(), 1);
+    assert.match(run.error, /^kvorum: Grafana was ended by SIGKILL/m);
+  },
+);
+
+testWithCluster(
+  'dashboards --up runs Prometheus alone if Grafana cannot download its plugin',
+  {},
+  async ({ machine, cluster }) => {
+    machine.installGrafana('grafana/bin/grafana', 'grafana', 'none');
+    machine.env.FAKE_FAILURE = 'offline';
+    const run = await machine.up().ready();
+    assert.match(run.out, /^Grafana +exited with code 1, .*grafana\.com.*--runtime$/m);
+    await run.untilTargets(targetsOf(cluster.members));
+    assert.equal(await run.stop('SIGINT'), 0);
+    assert.match(run.error, /failed to install plugin/);
+    assert.deepEqual(machine.leftovers(), []);
+  },
+);
+
+testWithCluster(
+  'dashboards --up starts Grafana 9, which cannot check its data source, offline and without a warning',
+  {},
+  async ({ machine }) => {
+    machine.installGrafana('grafana/bin/grafana', 'grafana', 'public/app/plugins/datasource');
+    Object.assign(machine.env, { FAKE_FAILURE: 'offline', FAKE_GRAFANA_VERSION: '9.2.10' });
+    const run = await machine.up().ready();
+    assert.ok((await fetch(`${run.urlOf('Grafana')}/api/health`)).ok);
+    assert.equal(await run.stop('SIGINT'), 0);
+    assert.doesNotMatch(run.error, /warning|download/);
+  },
+);
 
 testWithCluster(
   'dashboards --up leaves no process after kill -9, even one that ignores SIGTERM',
