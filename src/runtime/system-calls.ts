@@ -27,7 +27,9 @@ const JOB_LIMIT_KILL_ON_JOB_CLOSE = 0x2000;
 /** The size of JOBOBJECT_EXTENDED_LIMIT_INFORMATION in 64-bit processes, and the offset of its LimitFlags. */
 const JOB_LIMITS_BYTES = 144;
 const JOB_LIMIT_FLAGS_OFFSET = 16;
-const CURRENT_PROCESS_HANDLE = -1;
+/** The access rights that the assignment of a process to a job requires. */
+const PROCESS_TERMINATE = 0x1;
+const PROCESS_SET_QUOTA = 0x100;
 
 /** Linux's numbers, and the size of the path in its sockaddr_un. */
 const AF_UNIX = 1;
@@ -90,30 +92,57 @@ function lockLastByte(koffi: Koffi, descriptor: number): LockResult {
   return code === ERROR_LOCK_VIOLATION ? 'locked elsewhere' : { reason: `Windows error ${code}` };
 }
 
-/**
- * Makes Windows terminate the descendants that this process starts from now on when it ends, even if it is killed. Node
- * does that only for direct children. Returns a function that cancels this, or undefined if the system refuses.
- */
-export function terminateDescendantsOnExit(): (() => void) | undefined {
+/** A job object of Windows. Its processes are terminated when this process ends, even if it is killed. */
+export interface JobObject {
+  /** Adds a process and the descendants that it starts from now on. Returns false if the system refuses. */
+  add(pid: number): boolean;
+  /** Lets the processes outlive the job. */
+  spare(): void;
+  /** Terminates the processes. The job must not be used afterward. */
+  close(): void;
+}
+
+/** Returns an empty job, or undefined on other systems and if Windows refuses. */
+export function createJobObject(): JobObject | undefined {
   if (!platform.hasJobObjects) return undefined;
   try {
     const kernel = loadKoffi().load('kernel32.dll');
     const createJob = kernel.func('intptr_t __stdcall CreateJobObjectW(void *attributes, void *name)');
     const assign = kernel.func('int __stdcall AssignProcessToJobObject(intptr_t job, intptr_t process)');
     const configure = kernel.func('int __stdcall SetInformationJobObject(intptr_t job, int kind, void *, uint32_t)');
-    // The handle stays open until this process ends.
+    const openProcess = kernel.func('intptr_t __stdcall OpenProcess(uint32_t access, int inherits, uint32_t pid)');
+    const closeHandle = kernel.func('int __stdcall CloseHandle(intptr_t handle)');
     const job = createJob(null, null);
     const setLimitFlags = (flags: number): boolean => {
       const limits = Buffer.alloc(JOB_LIMITS_BYTES);
       limits.writeUInt32LE(flags, JOB_LIMIT_FLAGS_OFFSET);
       return configure(job, JOB_EXTENDED_LIMIT_INFORMATION, limits, limits.length) !== 0;
     };
-    const isActive = setLimitFlags(JOB_LIMIT_KILL_ON_JOB_CLOSE) && assign(job, CURRENT_PROCESS_HANDLE) !== 0;
-    return isActive ? () => void setLimitFlags(0) : undefined;
+    if (!setLimitFlags(JOB_LIMIT_KILL_ON_JOB_CLOSE)) return undefined;
+    return {
+      add(pid) {
+        const handle = openProcess(PROCESS_SET_QUOTA | PROCESS_TERMINATE, 0, pid);
+        if (!handle) return false;
+        const isAssigned = assign(job, handle) !== 0;
+        closeHandle(handle);
+        return isAssigned;
+      },
+      spare: () => void setLimitFlags(0),
+      close: () => void closeHandle(job),
+    };
   } catch {
     // koffi has no addon for this machine.
     return undefined;
   }
+}
+
+/**
+ * Makes Windows terminate the descendants that this process starts from now on when it ends, even if it is killed. Node
+ * does that only for direct children. Returns a function that cancels this, or undefined if the system refuses.
+ */
+export function terminateDescendantsOnExit(): (() => void) | undefined {
+  const job = createJobObject();
+  return job?.add(process.pid) ? job.spare : undefined;
 }
 
 /**

@@ -3,7 +3,7 @@
  * kernel closes that pipe, so also after a `kill -9` or the termination of a worker thread.
  *
  * It is a shell, which starts quickly and survives a command that kills every Node.js process. On Windows it is a
- * Node.js process, and stops no programs: Node puts its children in a job object that ends with it.
+ * Node.js process, and stops no programs: a workspace puts them in a job object that ends with this process.
  *
  * It shares this process's standard output, so a parent that reads it to the end also waits for the cleanup.
  */

@@ -10,6 +10,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { platform } from '../../runtime/platform.js';
+import { createJobObject, type JobObject } from '../../runtime/system-calls.js';
 import { makeDirectories, shellQuote } from '../data/files.js';
 import { DirectoryLock } from '../data/lock.js';
 import { sweepTemporaryDirectories, temporaryPath, temporaryPathPrefix } from '../data/temporary.js';
@@ -24,6 +25,11 @@ export class Workspace {
   readonly #watched = new Set<WatchedProcess>();
   /** Set once the directory exists. Lets the next process remove it after a power cut. */
   #lock: DirectoryLock | undefined;
+  /**
+   * On Windows, has the programs and their descendants; Node's own job object has only direct children. This process is
+   * not in it, because the watchdog and the children of an application must outlive the workspace.
+   */
+  #job: JobObject | undefined;
   #finalStep: { readonly command: Command; readonly purpose: string } | undefined;
   #isStopped = false;
   #closing: Promise<void> | undefined;
@@ -53,7 +59,10 @@ export class Workspace {
   /** Starts a program, which runs until its `stop` or until `close`. Throws StartError after `stopPrograms`. */
   run(command: Command, options: RunOptions = {}): Subprocess {
     this.#checkRunning(`run ${command[0]}`);
+    // Before the start, because the job misses the children that the program starts until it is added.
+    this.#job ??= createJobObject();
     const subprocess = this.#start(command, options);
+    if (subprocess.pid !== undefined) this.#job?.add(subprocess.pid);
     this.#subprocesses.add(subprocess);
     void subprocess.exited.then(() => subprocess.stop()).then(() => this.#subprocesses.delete(subprocess));
     return subprocess;
@@ -80,6 +89,8 @@ export class Workspace {
   async stopPrograms(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([...this.#subprocesses].map(subprocess => subprocess.stop()));
+    this.#job?.close();
+    this.#job = undefined;
   }
 
   /** Stops the programs and removes the directory. Rejects with StartError if something is left behind. */

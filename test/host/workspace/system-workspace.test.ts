@@ -126,6 +126,28 @@ test('after kill -9, the watchdog stops each program with its signal', needsPosi
   assert.deepEqual(listTemporaryFiles(temporary), ['terminated']);
 });
 
+/** On Windows, Node.js terminates its children when it exits, except for detached ones. Other programs do not. */
+const ORPHANING_SCRIPT = `const options = { stdio: 'ignore', detached: process.platform === 'win32' };
+  const child = child_process.spawn(process.execPath, ['-e', '${WAITING_SCRIPT}'], options);
+  console.log(String(child.pid));`;
+
+test('close stops the child of a program that has exited', async () => {
+  await using workspace = new Workspace('test');
+  const { lastLines } = await workspace.run(node(`${ORPHANING_SCRIPT} child.unref();`)).exited;
+  assert.match(lastLines.join(), /^\d+$/);
+  await workspace.close();
+  await haveExited(lastLines.map(Number));
+});
+
+test("after kill -9, a program's child is stopped, and the directory is removed", async t => {
+  const temporary = temporaryDirectory(t);
+  const body = `await start(${JSON.stringify(ORPHANING_SCRIPT)}, { cwd: workspace.directory });`;
+  const { owner, pids } = await startOwner(t, temporary, body);
+  await owner.stop('SIGKILL');
+  await haveExited(pids);
+  assert.deepEqual(listTemporaryFiles(temporary), []);
+});
+
 for (const [watchdog, capabilities] of [
   ['the watchdog', {}],
   ['the watchdog of Windows', { hasPosixShell: false }],

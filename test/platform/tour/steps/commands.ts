@@ -1,10 +1,10 @@
 /** Steps for the commands `kvorum` and `kvorum-etcd`. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { eventually } from '../../../support/wait.js';
 import { freeUrls, get, kvorum, put, startCommand, startServer, TIMEOUT_FLAGS, waitUntilReady } from '../kvorum.js';
 import { RUN_ARGS } from '../processes.js';
@@ -89,12 +89,35 @@ export const COMMAND_STEPS = {
     listener.close();
     let received = '';
     socket.on('data', chunk => (received += chunk)).on('error', () => {});
-    await Promise.all([new Promise(resolve => socket.once('close', resolve)), exec.stop('SIGKILL')]);
+    await Promise.all([new Promise(done => socket.once('close', done)), exec.stop('SIGKILL')]);
     if (process.platform !== 'win32') assert.equal(received, 'cleaned up');
     await eventually(
       () => readdirSync(tmpdir()),
       names => !names.some(name => /^kvorum-\d/.test(name)),
     );
+  },
+
+  /** If `dashboards --up` is killed, the children of its programs go too, and so do its files. */
+  async 'dashboards-killed'() {
+    const listener = createServer().listen(0, '127.0.0.1');
+    await once(listener, 'listening');
+    const { port } = listener.address() as AddressInfo;
+    writeFileSync('plugin.mjs', `import { connect } from 'node:net'; connect(${port}, '127.0.0.1');`);
+    const { server, endpoints } = await startServer(['--data-dir', 'data']);
+    const env = installFakeDocker([process.execPath, ...RUN_ARGS, resolve('plugin.mjs')]);
+    const up = startCommand('kvorum', ['dashboards', '--up', '--runtime', 'docker', '--endpoints', endpoints[0]], {
+      env,
+    });
+    const [socket] = (await Promise.race([once(listener, 'connection'), up.finish()])) as [Socket];
+    listener.close();
+    socket.on('error', () => {}).resume();
+    await up.stop('SIGKILL');
+    await eventually(() => socket.closed);
+    await eventually(
+      () => readdirSync(tmpdir()),
+      names => !names.some(name => name.includes('dashboards-')),
+    );
+    await server.stop();
   },
 
   /** No shell interprets the arguments, even if the command is a batch file. */
@@ -186,6 +209,35 @@ function wrapScript(script: string): string[] {
   if (process.platform !== 'win32') return command;
   writeFileSync('run it.cmd', `@"${command.join('" "')}" %*\r\n`);
   return ['run it'];
+}
+
+/** Installs a `docker` whose `compose create` runs `command` as its child. Returns the variables that select it. */
+function installFakeDocker([program, ...args]: readonly string[]): NodeJS.ProcessEnv {
+  const [bin, script] = [resolve('bin'), resolve('docker.cjs')];
+  mkdirSync(bin);
+  writeFileSync(
+    script,
+    `if (process.platform !== 'win32' || process.execPath.endsWith('docker.exe')) {
+      if (process.argv.includes('create')) {
+        // On Windows, Node.js terminates its children when it exits, except for detached ones.
+        const options = { stdio: 'ignore', detached: process.platform === 'win32' };
+        const env = { ...process.env, NODE_OPTIONS: '' };
+        require('node:child_process').spawn(...${JSON.stringify([program, args])}, { ...options, env });
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+      }
+      require('node:fs').writeSync(1, '{}');
+      process.exit();
+    }`,
+  );
+  if (process.platform !== 'win32') {
+    const command = [process.execPath, ...RUN_ARGS, script].join("' '");
+    writeFileSync(join(bin, 'docker'), `#!/bin/sh\nexec '${command}' "$@"\n`, { mode: 0o755 });
+    return { ...process.env, PATH: bin };
+  }
+  // Only an .exe counts as a program, so the script is a preload of a copy of Node.js.
+  copyFileSync(process.execPath, join(bin, 'docker.exe'));
+  const preload = `${process.env.NODE_OPTIONS ?? ''} --require ${JSON.stringify(script)}`;
+  return { ...process.env, PATH: bin, NODE_OPTIONS: preload };
 }
 
 function etcdFlags(name: string, url: string, peerUrl: string): string[] {
