@@ -42,7 +42,7 @@ import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { type SavedSnapshot, SnapshotFailure, saveSnapshot } from '../member/snapshots.js';
 import { MemberThreads } from '../member/thread.js';
-import type { ApplicationMetrics } from '../metrics/application-metrics.js';
+import type { ApplicationMetrics } from '../metrics/application.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import type { ClientCredentials } from '../tls/auto.js';
 import { Backups } from './backups.js';

@@ -17,7 +17,7 @@ import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { type Log, openLog } from '../logger.js';
 import type { MemberThreads } from '../member/thread.js';
-import type { ApplicationMetrics } from '../metrics/application-metrics.js';
+import type { ApplicationMetrics } from '../metrics/application.js';
 import { clusterOpened } from '../process.js';
 import { type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../resolve-options.js';
 import type { OpenTls } from '../tls/open.js';
@@ -90,7 +90,7 @@ export async function openCluster<Result>(
   try {
     // First, so that a registry that is in use leaves no data behind.
     if (options.metricsRegistry != null) {
-      const { ApplicationMetrics } = await import('../metrics/application-metrics.js');
+      const { ApplicationMetrics } = await import('../metrics/application.js');
       metrics = new ApplicationMetrics(options.metricsRegistry, resolved.http.metrics === 'extensive');
     }
     const keys = await readInitialKeys(resolved, remote);
