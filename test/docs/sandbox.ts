@@ -10,6 +10,7 @@ import type { Block } from './pages.js';
 export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   ci: 'a recipe for a CI service',
   damage: 'needs damaged members; test/cli/long-member.test.ts runs these commands',
+  dev: 'test/docs/long-dev-script.test.ts runs these blocks in one project',
   docker: 'needs a Docker daemon',
   download: 'downloads from the internet; test/cli/kubernetes/system-install.test.ts uses a local server',
   example: 'test/package/long-go-operator-example.test.ts runs these blocks in examples/go-operator',
@@ -58,7 +59,7 @@ export class Sandbox {
     const sandbox = new Sandbox(temporaryDirectory());
     mkdirSync(join(sandbox.#project, 'node_modules'), { recursive: true });
     symlinkSync(packageRoot, join(sandbox.#project, 'node_modules', 'kvorum'));
-    symlinkSync(join(packageRoot, 'node_modules', '@types'), join(sandbox.#project, 'node_modules', '@types'));
+    for (const name of ['@types', 'pino', 'prom-client']) sandbox.link(name, join(packageRoot, 'node_modules', name));
     writeFileSync(join(sandbox.#project, 'package.json'), '{ "type": "module" }\n');
     sandbox.#makePrograms();
     return sandbox;
