@@ -13,6 +13,7 @@ import type { EtcdClient } from '../client/client.js';
 import { orAborted } from '../client/scope.js';
 import { checkNoArgument } from '../host/arguments.js';
 import type { Cluster } from '../host/cluster/cluster.js';
+import type { DependentCheckpoints } from '../host/cluster/internals.js';
 import type { ClusterOptions } from '../host/config/options.js';
 import { Workspace } from '../host/workspace/workspace.js';
 import { resolvePath, resolvePaths } from '../runtime/base-directory.js';
@@ -73,6 +74,7 @@ class ControlPlane {
   #detach: (() => void) | undefined;
   #store: EtcdClient | undefined;
   #server: ApiServer | undefined;
+  #checkpoints: DependentCheckpoints | undefined;
   #controllers: readonly Controller[] = [];
   #lastOperation: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | undefined;
@@ -133,7 +135,11 @@ class ControlPlane {
     const { cluster: given = {} } = this.#options;
     const cluster = 'internals' in given ? given : await startCluster(withOneMemberByDefault(given));
     if (cluster !== given) this.#ownCluster = cluster;
-    this.#detach = attachTo(cluster, () => this.#stop());
+    this.#detach = attachTo(
+      cluster,
+      () => this.#stop(),
+      () => this.#checkpoints,
+    );
     return cluster;
   }
 
@@ -182,6 +188,8 @@ class ControlPlane {
       close: () => this.close(),
       [Symbol.asyncDispose]: () => this.close(),
     };
+    const initial = { revision: first.revision, restore: () => reset(first) };
+    this.#checkpoints = { initial, checkpoint: () => handle.checkpoint() };
     // Logging the object must not print the token.
     return Object.defineProperty(handle, inspect.custom, { value: () => visible });
   }
@@ -276,7 +284,11 @@ class ControlPlane {
 }
 
 /** Blocks the cluster's restores, and makes its close call `stop`, until the returned function is called. */
-function attachTo({ closed, internals }: Cluster, stop: () => Promise<void>): () => void {
+function attachTo(
+  { closed, internals }: Cluster,
+  stop: () => Promise<void>,
+  findCheckpoints: () => DependentCheckpoints | undefined,
+): () => void {
   const name = 'Kubernetes';
   if (!closed && internals.dependents.some(dependent => dependent.name === name)) {
     throw new StartError('KVORUM_KUBERNETES_RUNNING', 'Kubernetes already runs on this cluster; close it first');
@@ -287,7 +299,7 @@ function attachTo({ closed, internals }: Cluster, stop: () => Promise<void>): ()
       'cannot restore a checkpoint under a Kubernetes API server, whose caches would stay stale; ' +
         'use k8s.reset() or kvorum lab reset',
     );
-  return internals.attach({ name, createRestoreError, stop });
+  return internals.attach({ name, createRestoreError, findCheckpoints, stop });
 }
 
 function withOneMemberByDefault(options: ClusterOptions): ClusterOptions {

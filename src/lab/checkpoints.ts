@@ -1,6 +1,7 @@
 /** The lab's checkpoints, by their generated names: c1, c2, … */
 
 import type { Cluster } from '../host/cluster/cluster.js';
+import type { DependentCheckpoints } from '../host/cluster/internals.js';
 import { type AnyCheckpoint, CheckpointStack } from '../runtime/checkpoint-stack.js';
 import { LabError } from './error.js';
 import type { CheckpointState } from './responses.js';
@@ -18,26 +19,22 @@ interface Entry {
   readonly checkpoint: AnyCheckpoint;
 }
 
-/** The Kubernetes that runs on the cluster. Its checkpoints replace the cluster's, which would break its API server. */
-export interface LabKubernetes {
-  /** The state after the start. */
-  readonly initial: AnyCheckpoint;
-  checkpoint(): Promise<AnyCheckpoint>;
-}
-
 export class Checkpoints {
-  readonly #source: Pick<LabKubernetes, 'checkpoint'>;
+  readonly #cluster: Cluster;
   readonly #initial: AnyCheckpoint | undefined;
-  readonly #hasKubernetes: boolean;
   readonly #stack: CheckpointStack<Entry>;
   #taken = 0;
 
-  /** `initial` is the state to which `reset` returns while there is no checkpoint. */
-  constructor(cluster: Cluster, kubernetes?: LabKubernetes, initial?: AnyCheckpoint) {
+  /** `initial` is the state to which `reset` returns while there is no checkpoint; by default, that of Kubernetes. */
+  constructor(cluster: Cluster, initial?: AnyCheckpoint) {
+    this.#cluster = cluster;
     this.#stack = new CheckpointStack(checkpoint => cluster.internals.hasCheckpoint(checkpoint));
-    this.#source = kubernetes ?? cluster;
-    this.#initial = kubernetes?.initial ?? initial;
-    this.#hasKubernetes = kubernetes !== undefined;
+    this.#initial = initial;
+  }
+
+  /** The checkpoints of the Kubernetes that runs on the cluster. The cluster's own would break its API server. */
+  get #kubernetes(): DependentCheckpoints | undefined {
+    return this.#cluster.internals.dependents[0]?.findCheckpoints();
   }
 
   /** Name of the latest checkpoint, or null if there is none. */
@@ -46,12 +43,12 @@ export class Checkpoints {
   }
 
   get state(): CheckpointState[] {
-    const retainsHistory = !this.#hasKubernetes;
+    const retainsHistory = this.#kubernetes === undefined;
     return this.#stack.entries.map(({ name, checkpoint: { revision } }) => ({ name, revision, retainsHistory }));
   }
 
   async take(): Promise<NamedCheckpoint> {
-    const checkpoint = await this.#source.checkpoint();
+    const checkpoint = await (this.#kubernetes ?? this.#cluster).checkpoint();
     this.#taken += 1;
     const name = `c${this.#taken}`;
     this.#stack.push({ name, checkpoint });
@@ -79,13 +76,14 @@ export class Checkpoints {
    * the cluster alone, `recover` first clears the faults.
    */
   async reset(recover: () => Promise<unknown>): Promise<{ readonly checkpoint?: string }> {
-    if (this.last === null && this.#initial === undefined) {
+    const initial = this.#initial ?? this.#kubernetes?.initial;
+    if (this.last === null && initial === undefined) {
       const remedy = 'create one with kvorum lab checkpoint, or use kvorum exec, which saves the state at the start';
       throw new LabError(409, 'kubernetes', `cannot reset: the cluster has no checkpoint and no Kubernetes; ${remedy}`);
     }
-    if (!this.#hasKubernetes) await recover();
+    if (this.#kubernetes === undefined) await recover();
     if (this.last !== null) return { checkpoint: (await this.restore()).checkpoint };
-    await this.#initial?.restore();
+    await initial?.restore();
     return {};
   }
 

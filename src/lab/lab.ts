@@ -20,7 +20,7 @@ import {
   isAction,
   LISTED_ACTIONS,
 } from './actions.js';
-import { Checkpoints, type LabKubernetes } from './checkpoints.js';
+import { Checkpoints } from './checkpoints.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events } from './events.js';
@@ -68,8 +68,7 @@ export interface RequestContext {
 }
 
 export interface LabOptions {
-  readonly kubernetes?: LabKubernetes | undefined;
-  /** The state to which `reset` returns without Kubernetes. */
+  /** The state to which `reset` returns. By default there is none, or with Kubernetes the state after its start. */
   readonly initial?: AnyCheckpoint | undefined;
   /** The proxy whose endpoints the lab reports in place of the members' own. */
   readonly proxy?: LabContext['proxy'];
@@ -248,10 +247,10 @@ export class Lab {
   }
 }
 
-function createContext(cluster: Cluster, { kubernetes, initial, proxy, isPrivate = false }: LabOptions): LabContext {
+function createContext(cluster: Cluster, { initial, proxy, isPrivate = false }: LabOptions): LabContext {
   return {
     cluster,
-    checkpoints: new Checkpoints(cluster, kubernetes, initial),
+    checkpoints: new Checkpoints(cluster, initial),
     proxy,
     load: new LoadGenerator(cluster, () => listMembers(cluster)),
     rules: new Rules(cluster, isPrivate),

@@ -44,12 +44,7 @@ export async function openLoan(running: RunningCluster, scope: ResourceScope, us
   const id = randomUUID();
   const proxy = await cluster.proxy(PROXY_NAME);
   const initial = running.checkpointOf(INITIAL);
-  const lab = await openLab(cluster, undefined, {
-    proxy,
-    initial,
-    isPrivate: true,
-    kubernetes: kubernetes && { initial, checkpoint: () => kubernetes.checkpoint() },
-  });
+  const lab = await openLab(cluster, undefined, { proxy, initial, isPrivate: true });
   scope.add(() => lab.close());
   // The exit of the process would wait for a delayed fsync.
   scope.add(() => {

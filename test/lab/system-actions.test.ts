@@ -203,7 +203,13 @@ test("with Kubernetes, reset returns to its latest remaining checkpoint, and nev
   const create = (revision: number) => ({ revision, restore: async () => void restored.push(revision) });
   const kubernetes = { initial: create(0), checkpoint: async () => create(++taken) };
   const recover = () => assert.fail('a recovery of the cluster');
-  const checkpoints = new Checkpoints(cluster, kubernetes);
+  const checkpoints = new Checkpoints(cluster);
+  cluster.internals.attach({
+    name: 'Kubernetes',
+    createRestoreError: () => assert.fail('a restore of the cluster'),
+    findCheckpoints: () => kubernetes,
+    stop: async () => {},
+  });
   assert.deepEqual(await checkpoints.reset(recover), {});
   await checkpoints.take();
   await checkpoints.take();

@@ -6,13 +6,12 @@ import { findBinary } from '../../kubernetes/binaries/find.js';
 import { startControlPlane } from '../../kubernetes/control-plane.js';
 import { DEFINITIONS } from '../../kubernetes/definitions.js';
 import type { Kubernetes, KubernetesCheckpoint, KubernetesOptions } from '../../kubernetes/types.js';
-import type { LabKubernetes } from '../../lab/checkpoints.js';
 import { findProgram, findProgramIn } from '../../runtime/programs.js';
 import { copyKubeconfig, kubeconfigPath, removeKubeconfig } from './kubeconfig-file.js';
 
-export interface RunningKubernetes
-  extends LabKubernetes,
-    Pick<Kubernetes, 'kubeconfig' | 'url' | 'version' | 'logFile' | 'failed'> {
+export interface RunningKubernetes extends Pick<Kubernetes, 'kubeconfig' | 'url' | 'version' | 'logFile' | 'failed'> {
+  /** The state after the start, to which the lab's `reset` returns. */
+  readonly initial: KubernetesCheckpoint;
   /** The kubectl next to the API server, if the PATH has none. */
   readonly kubectl: string | undefined;
   /** The changes to this process's environment that point a command at this Kubernetes, and at no other. */
@@ -87,17 +86,7 @@ export class ControlPlane {
     const kubeconfig = savedPath ?? kubernetes.kubeconfig;
     const kubectl = findProgram('kubectl') === undefined ? findProgramIn('kubectl', [this.#binaries]) : undefined;
     const environment = describeEnvironment(kubeconfig, kubectl);
-    return {
-      kubeconfig,
-      url,
-      version,
-      logFile,
-      failed,
-      kubectl,
-      environment,
-      initial,
-      checkpoint: () => kubernetes.checkpoint(),
-    };
+    return { kubeconfig, url, version, logFile, failed, kubectl, environment, initial };
   }
 }
 

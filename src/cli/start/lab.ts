@@ -1,25 +1,24 @@
 /** When and how the commands open the lab of their cluster. */
 import { EtcdError } from '../../client/client.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
-import type { LabKubernetes } from '../../lab/checkpoints.js';
 import { serveLab } from '../../lab/serve.js';
 import type { LabServer } from '../../lab/server.js';
 import { listMembers } from '../../lab/state.js';
+import type { RunningKubernetes } from '../kubernetes/control-plane.js';
 
 /** Whether the cluster has users, and whether it requires a login. Undefined if the cluster did not answer. */
 type Users = { readonly exist: boolean; readonly isEnabled: boolean } | undefined;
 
 /** Like {@link serveLab}, for a test suite: `reset` returns to the current state, also without Kubernetes. */
-export async function serveLabForTests(cluster: Cluster, kubernetes?: LabKubernetes): Promise<LabServer> {
-  if (kubernetes !== undefined) return await serveLab(cluster, { kubernetes });
+export async function serveLabForTests(cluster: Cluster, kubernetes?: RunningKubernetes): Promise<LabServer> {
   // If the state is too large for a checkpoint, only `reset` fails.
-  const initial = await cluster.internals.createProvisionalCheckpoint().catch(() => undefined);
+  const initial = kubernetes?.initial ?? (await cluster.internals.createProvisionalCheckpoint().catch(() => undefined));
   return await serveLab(cluster, { initial });
 }
 
 /** Like {@link serveLab}, and prints the addresses on stdout. The token must not appear in the log. */
-export async function serveLabForPrograms(cluster: Cluster, kubernetes?: LabKubernetes): Promise<void> {
-  const { url, variable } = await serveLab(cluster, { kubernetes });
+export async function serveLabForPrograms(cluster: Cluster, kubernetes?: RunningKubernetes): Promise<void> {
+  const { url, variable } = await serveLab(cluster, { initial: kubernetes?.initial });
   process.stdout.write(`${url}\nKVORUM_LAB=${variable}\n`);
 }
 

@@ -22,7 +22,7 @@ export async function runOnTerminal(
   if (cluster.closed) return;
   const lab =
     (wantsLab === true ? undefined : explainNoLab(cluster, wantsLab, users)) ??
-    (await serveLab(cluster, { kubernetes: facts.kubernetes }));
+    (await serveLab(cluster, { initial: facts.kubernetes?.initial }));
   const paint = createPaint(true);
   const tookMs = Math.round(performance.now() - startedMs);
   const requiresLogin = users?.isEnabled === true;

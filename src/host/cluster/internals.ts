@@ -2,6 +2,7 @@
 
 import { StartError } from '../../base/start-error.js';
 import type { EtcdClient, Member } from '../../client/client.js';
+import type { AnyCheckpoint } from '../../runtime/checkpoint-stack.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
@@ -22,11 +23,20 @@ import { readRevision } from './revision.js';
 import type { MemberRef, MemberSupervisor } from './supervisor.js';
 import type { HealAllOptions, TestProxy } from './test-cluster.js';
 
+/** The checkpoints of a dependent, which replace those of its cluster. */
+export interface DependentCheckpoints {
+  /** The state after the dependent's start. */
+  readonly initial: AnyCheckpoint;
+  checkpoint(): Promise<AnyCheckpoint>;
+}
+
 /** A program that keeps its state in the cluster, and that a restored checkpoint would leave with stale caches. */
 interface Dependent {
   readonly name: string;
   /** Returns the error with which the restore of a checkpoint fails. */
   createRestoreError(): Error;
+  /** Returns undefined while the program starts. */
+  findCheckpoints(): DependentCheckpoints | undefined;
   /** Called when the cluster is closed, while its members still serve. */
   stop(): Promise<void>;
 }

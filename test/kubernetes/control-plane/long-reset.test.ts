@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { after, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Kubernetes, type KubernetesCheckpoint, startKubernetes } from 'kvorum/kubernetes';
+import { requestLab } from '../../lab/lab-request.js';
 import { KUBERNETES_OPTIONS, NEEDS_KUBERNETES, needsRelease } from '../../support/kubernetes.js';
 import { eventually } from '../../support/wait.js';
 import {
@@ -45,7 +46,7 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
 
   before(async () => {
     // A leader change on a starved machine would fail the requests of the tests.
-    const cluster = { members: 3, tls: true, logLevel: 'silent', electionTimeoutMs: 5_000 } as const;
+    const cluster = { members: 3, tls: true, lab: true, logLevel: 'silent', electionTimeoutMs: 5_000 } as const;
     k8s = await startKubernetes({ ...KUBERNETES_OPTIONS, cluster });
     api = k8s.api;
     await createFixtures(api);
@@ -274,6 +275,20 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
     await assert.rejects(checkpoint.restore(), { code: 'KVORUM_KUBERNETES_RUNNING' });
     await checkpoint.release();
     assert.ok(await exists(`${CONFIG_MAPS}/kept`));
+  });
+
+  test("is the reset of the cluster's lab, which also takes the checkpoints of Kubernetes", async () => {
+    const { host, hash } = new URL(k8s.cluster.consoleUrl ?? '');
+    const post = async (action: string) =>
+      assert.equal(
+        (await requestLab(`http://lab:${hash.slice(1)}@${host}`, `/lab/${action}`, { post: {} })).status,
+        200,
+      );
+    await create(api, CONFIG_MAPS, { metadata: { name: 'saved' } });
+    await post('checkpoint');
+    await create(api, CONFIG_MAPS, { metadata: { name: 'later' } });
+    await post('reset');
+    assert.deepEqual([await exists(`${CONFIG_MAPS}/saved`), await exists(`${CONFIG_MAPS}/later`)], [true, false]);
   });
 
   test('completes if the leader is killed meanwhile', async () => {
