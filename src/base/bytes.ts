@@ -123,8 +123,8 @@ export function utf8Decode(bytes: Uint8Array, start = 0, end = bytes.length): st
   }
   const view = bytes.subarray(start, end);
   try {
-    // TextDecoder rejects shared memory.
-    return decoder.decode(bytes.buffer instanceof SharedArrayBuffer ? new Uint8Array(view) : view);
+    // TextDecoder rejects shared memory. The console's page has no global SharedArrayBuffer to compare with.
+    return decoder.decode(bytes.buffer instanceof ArrayBuffer ? view : new Uint8Array(view));
   } catch {
     return undefined;
   }
