@@ -1,5 +1,6 @@
 /** Compares a key file with a cluster. Nothing is written. */
-import { compareBytes, equalBytes } from '../base/bytes.js';
+import { compareBytes, equalBytes, utf8Decode } from '../base/bytes.js';
+import { breaksJson } from '../base/json-text.js';
 import type { Bytes, EtcdClient } from '../client/client.js';
 import { forEachBatch, readBatch, type StepOptions } from './batches.js';
 import type { KeyEntry, KeyFile } from './format/entries.js';
@@ -14,6 +15,8 @@ export interface KeyChange {
   readonly value: Uint8Array;
   /** For an update, the first bytes of the current value, to show to the user. */
   readonly previousStart?: Uint8Array;
+  /** Present for an update that replaces valid JSON with anything else. */
+  readonly breaksJson?: true;
   /** The key's `modRevision` when the plan was made; 0 if the key did not exist. */
   readonly modRevision: number;
   /** The line of the key in the file. */
@@ -52,7 +55,8 @@ export async function planImport(client: EtcdClient, file: KeyFile, options: Pla
       else if (equalBytes(kv.valueBytes, entry.value)) unchanged++;
       else {
         const previousStart = Buffer.from(kv.valueBytes.subarray(0, PREVIOUS_BYTES_MAX));
-        changes.push({ kind: 'update', ...entry, previousStart, modRevision: kv.modRevision });
+        const warning = breaksJson(utf8Decode(kv.valueBytes), utf8Decode(entry.value)) && { breaksJson: true as const };
+        changes.push({ kind: 'update', ...entry, previousStart, ...warning, modRevision: kv.modRevision });
       }
     }
   };

@@ -1,7 +1,8 @@
 /**
  * Cluster events for `GET /lab/events`. Shared memory is polled only while there are subscribers.
  *
- *     state    the complete state: on subscription, and after a change at most four times per second
+ *     state    the complete state: on subscription, and after a change at most four times per second, or
+ *              at once before a `lab` event
  *     raft     a vote or a role change, immediately
  *     lab      an action from any client: `begun`, then `done` or `failed`
  *     writes   write statistics, once per second; their absence shows that the process is frozen
@@ -14,7 +15,7 @@ import type { ClusterState, LabEventListener, LabEvents, MemberState, RaftEvent 
 
 /** Interval at which shared memory is polled. */
 const POLL_INTERVAL_MS = 50;
-/** Minimum interval between state events, except after a vote or a role change. */
+/** Minimum interval between state events, except after a vote or a role change, and before a `lab` event. */
 const STATE_INTERVAL_MS = 250;
 const SAMPLE_INTERVAL_MS = 1_000;
 
@@ -49,6 +50,8 @@ export class Events {
   }
 
   emit<Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void {
+    // A recording must know the state in which an action began, however soon it follows the previous one.
+    if (event === 'lab' && this.#listeners.size > 0) this.#poll(true);
     for (const send of this.#listeners) send(event, data);
   }
 
@@ -66,9 +69,9 @@ export class Events {
     this.#timer ??= realClock.setInterval(() => this.#poll(), POLL_INTERVAL_MS).unref();
   }
 
-  #poll(): void {
+  #poll(isRequired = false): void {
     const state = this.#state();
-    const isUrgent = this.#emitRaftEvents(state);
+    const isUrgent = this.#emitRaftEvents(state) || isRequired;
     const nowMs = realClock.nowMs();
     if (nowMs - this.#lastSampleMs >= SAMPLE_INTERVAL_MS) {
       this.#lastSampleMs = nowMs;

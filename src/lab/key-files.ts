@@ -63,13 +63,21 @@ export async function importKeyFile(
   const [creates, updates, deletes] = [filter('create'), filter('update'), filter('delete')];
   const planned = { created: creates.length, updated: updates.length, deleted: deletes.length, conflicts: [] };
   const { conflicts, ...counts } = params.dryRun === true ? planned : await applyImport(client, plan, { signal });
+  const breaking = updates.filter(({ breaksJson }) => breaksJson);
   const listed = [deletes, updates, creates].flatMap(changes => changes.slice(0, LISTED_MAX));
   return {
     ...counts,
     unchanged: plan.unchanged,
     leased: plan.leased.length,
     conflicts: conflicts.length,
-    changes: new PageBudget().takeFrom(listed.map(({ kind, key }) => ({ kind, ...encodeField('key', key) }))),
+    ...(breaking.length > 0 && { brokenJson: breaking.length }),
+    changes: new PageBudget().takeFrom(
+      listed.map(({ kind, key, breaksJson }) => ({
+        kind,
+        ...encodeField('key', key),
+        ...(breaksJson && { breaksJson }),
+      })),
+    ),
     warnings: file.warnings,
     plan: digest,
   };

@@ -292,8 +292,12 @@ export const IMPORT_REPORT = object({
   leased: INTEGER,
   /** Number of keys that are not written, because another client has changed them during the import. */
   conflicts: INTEGER,
+  /** Number of updates that replace valid JSON with invalid JSON. Absent if there are none. */
+  brokenJson: optional(INTEGER),
   /** The first changes of each kind. */
-  changes: Type.Array(object({ kind: oneOf('create', 'update', 'delete'), ...bytesField('key') })),
+  changes: Type.Array(
+    object({ kind: oneOf('create', 'update', 'delete'), ...bytesField('key'), breaksJson: optional(Type.Boolean()) }),
+  ),
   warnings: Type.Array(TEXT),
   /** Identifies the changes, for the parameter `plan`. */
   plan: TEXT,
@@ -471,8 +475,11 @@ export interface ActionEvent {
   readonly rule?: number;
   /** In `done` of `proxy`: its endpoints. */
   readonly endpoints?: readonly string[];
-  /** In `done` of `incident`: its effects. */
+  /** In `done` of `incident`: its effects, and the members that it has affected. */
   readonly summary?: string;
+  readonly members?: readonly string[];
+  /** In `done` of `checkpoint`, `restore`, `release` and `reset`: the name of the checkpoint. */
+  readonly checkpoint?: string;
   /** In `failed`: the error message. */
   readonly message?: string;
 }

@@ -114,6 +114,18 @@ test('an import with the plan of a dry run writes nothing if it would make other
   );
 });
 
+test('an import reports the updates that replace valid JSON with invalid JSON', async () => {
+  const long = JSON.stringify({ text: 'x'.repeat(1_000) });
+  for (const [key, value] of Object.entries({ broken: long, kept: long, text: 'a' })) await client.put(key, value);
+  const file = JSON.stringify({ broken: long.slice(0, -1), kept: '[]', text: '{' });
+  const { brokenJson, changes } = await read<ImportReport>('import?dryRun=true', file);
+  assert.equal(brokenJson, 1);
+  assert.deepEqual(
+    changes.filter(({ breaksJson }) => breaksJson),
+    [{ kind: 'update', key: 'broken', breaksJson: true }],
+  );
+});
+
 test('an invalid file or parameter is rejected, and nothing is written', async () => {
   assert.equal(await fail('import', 'a: 1\na: 2'), '400 file');
   assert.equal(await fail('import?dryRun=yes', 'a: 1'), '400 query');
