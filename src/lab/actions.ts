@@ -229,7 +229,7 @@ export function formatCommand(name: ActionName, body: AnyBody): string {
 /**
  * Returns the variable name for a member. A name that ends in a digit cannot clash with a keyword or a test variable.
  */
-export function toVariableName(member: string): string {
+function toVariableName(member: string): string {
   const name = member.replace(/\W/g, '_');
   return /^[a-z]\w*\d$/i.test(name) ? name : `member_${name}`;
 }

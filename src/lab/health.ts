@@ -150,6 +150,13 @@ export function findFollowers<Member extends HealthMember>(
   );
 }
 
+/** Returns the names of the running voters that exchange messages with a majority, and so can win an election. */
+export function findElectable(members: readonly HealthMember[], links: readonly HealthLink[]): string[] {
+  const voters = members.filter(isVoter);
+  const running = voters.filter(({ state }) => state === 'running').map(({ name }) => name);
+  return running.filter(name => running.filter(other => !isCut(links, name, other)).length > voters.length / 2);
+}
+
 const isVoter = ({ role, isLearner }: HealthMember): boolean => role !== 'learner' && isLearner !== true;
 
 const blocksMessages = ({ cut, dropRate }: HealthLink): boolean => cut || dropRate >= 1;
@@ -180,9 +187,7 @@ function describeNoQuorum(
     return `No quorum: ${running.length} of ${plural(voters.length, 'voting member')} available, ${quorum} needed`;
   }
   if (leader !== undefined) return `${leader.name} has lost its quorum`;
-  const canWin = ({ name }: HealthMember): boolean =>
-    running.filter(other => !isCut(links, name, other.name)).length >= quorum;
-  return running.some(canWin) ? 'No leader yet' : 'No quorum: no member reaches a majority';
+  return findElectable(members, links).length > 0 ? 'No leader yet' : 'No quorum: no member reaches a majority';
 }
 
 function describeStates(members: readonly HealthMember[]): string[] {

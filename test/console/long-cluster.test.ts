@@ -8,6 +8,7 @@ import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
 import { openBrowser, openPage } from '../support/browser.js';
 import { leaderOf, waitUntilSettled, withTestDefaults } from '../support/cluster.js';
 import { openConsole } from '../support/console.js';
+import { eventually } from '../support/wait.js';
 
 const cluster = await Cluster.start(withTestDefaults(STABLE_ELECTIONS));
 const lab = await openLab(cluster);
@@ -43,6 +44,16 @@ test('the Cluster view shows three members, and a new leader after the links of 
     .first()
     .click();
   await page.getByText('The cluster tolerates 1 member failure.').waitFor();
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await page.getByRole('button', { name: 'Copy the test' }).click();
+  const copied = await eventually(
+    () => page.evaluate<string>('navigator.clipboard.readText()'),
+    text => text !== '',
+  );
+  assert.match(
+    copied,
+    new RegExp(`^assert_quorum --not ${old}\nkvorum lab move-leader ${next}\nkvorum lab heal$`, 'm'),
+  );
 
   await page
     .getByRole('button', { name: /^m\d, follower, term/ })

@@ -2,64 +2,192 @@
 import assert from 'node:assert/strict';
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { transform } from 'esbuild';
-import { LANGUAGES, type Language } from '../../src/console/format/recording.js';
-import { generateTest } from '../../src/console/format/test-file.js';
+import { generateTest } from '../../src/console/format/generated-test/test-file.js';
+import { LANGUAGES, type Language, type RecordedEvent } from '../../src/console/format/recording.js';
+import { type ActionName, type AnyBody, LISTED_ACTIONS } from '../../src/lab/actions.js';
 import { KVORUM, readOutput, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { installPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { requirePython } from '../support/peers.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
-import { members, recording } from './recorded.js';
+import { sampleAction, sampleFailover, sampleState } from './format/sample-state.js';
+import { startRecorder } from './recorded.js';
 
-for (const language of LANGUAGES) {
-  test(`a recording runs as ${language}`, async t => {
-    const text = generateTest(language, recording, members);
-    assert.match(text, /m3 leads term 3, 1\.3 s later/);
-    await programs[language](text, temporaryDirectory(t), t);
-  });
+const CONCURRENTLY = { concurrency: true };
+
+test('the recording of a real cluster passes in every language', CONCURRENTLY, async t => {
+  const { cluster, act, write, clear, read } = await startRecorder(t);
+  // A checkpoint, a proxy, a rule and a fault are older than the recording, and the members are m1, m3 and m4.
+  await act('add');
+  await act('remove', { member: 'm2' });
+  await act('checkpoint');
+  await act('proxy', { name: 'worker-1' });
+  await act('inject', { key: 'older', error: 'timeout' });
+  await act('move-leader', { member: 'm1' });
+  await act('kill', { member: 'm4' });
+  clear();
+
+  await act('remove-rule', { rule: 1 });
+  await act('cut', { from: 'm1', to: 'm3' });
+  await act('reset');
+  await cluster.waitForLeader();
+  await act('move-leader', { member: 'm1' });
+  await act('partition', { groups: [['m1']] });
+  await cluster.waitForLeader({ not: 'm1' });
+  write({ key: "-it's/\u2028", value: '{"a":\n"1 2"}' });
+  write({ key: "-it's/", isPrefix: true });
+  await act('heal');
+  await act('add', { learner: true });
+  await act('remove', { member: cluster.members.at(-1)?.name });
+  await act('cut-proxy', { name: 'worker-1' });
+  await act('inject', { method: ['Put'], key: "it's\n", hold: true, always: true });
+  write({ key: "it's\n", value: '' });
+  await act('remove-rule', { rule: 2 });
+  write({ key: "it's\n" });
+
+  const script = generateTest('Shell', ...read());
+  for (const line of [/^assert_no_quorum$/m, /^assert_leader m1$/m, /^assert_quorum --not m1$/m]) {
+    assert.match(script, line);
+  }
+  const tests = LANGUAGES.map(language => [language, generateTest(language, ...read())] as const);
+  await cluster.close();
+  const run = ([language, text]: (typeof tests)[number]) =>
+    t.test(language, async t => {
+      const result = await runTest(t, language, text);
+      if (result !== undefined) assert.equal(result.code, 0, `${text}\n${result.stdout}\n${result.stderr}`);
+    });
+  await Promise.all(tests.map(run));
+});
+
+test('a generated test fails if the recorded fact does not hold', CONCURRENTLY, async t => {
+  // The test's cluster has one member, which stays the leader whatever the recording says.
+  const single = { ...sampleState(), members: sampleState().members.slice(0, 1) };
+  const partition = [sampleAction('partition', { groups: [['m1']] }, single)];
+  const isLost = sampleState({ m2: { state: 'down' }, m3: { state: 'down' } });
+  const generateMove = (language: Language): string => {
+    const text = generateTest(language, [sampleAction('move-leader', { member: 'm2' }, single)], sampleFailover());
+    return text.replace(/^.*move-?leader.*m2.*$/im, '').replace('m2.name', "'m2'");
+  };
+  const run = (language: Language, fact: string, text: string, message: Record<Language, RegExp>) =>
+    t.test(`${fact} in ${language}`, async t => {
+      const result = await runTest(t, language, text);
+      if (result === undefined) return;
+      assert.equal(result.code, 1);
+      assert.match(result.stdout + result.stderr, message[language]);
+    });
+  await Promise.all(
+    LANGUAGES.flatMap(language => [
+      run(language, 'a lost quorum', generateTest(language, partition, isLost), {
+        Shell: /the quorum is not lost/,
+        TypeScript: /Missing expected rejection/,
+        Python: /is None\n.*AssertionError/s,
+      }),
+      run(language, 'a new leader', generateTest(language, partition, sampleFailover()), {
+        Shell: /no leader other than m1/,
+        TypeScript: /no leader other than m1/,
+        Python: /other_than="m1"\)\n.*AssertionError/s,
+      }),
+      run(language, 'a transfer of the leadership', generateMove(language), {
+        Shell: /m2 is not the leader/,
+        TypeScript: /'m1' !== 'm2'/,
+        Python: /== "m2"\n.*AssertionError/s,
+      }),
+    ]),
+  );
+});
+
+/** Runs a generated test. Resolves with undefined if the test was skipped. */
+async function runTest(t: TestContext, language: Language, text: string) {
+  const cwd = temporaryDirectory(t);
+  const options = { cwd, timeoutMs: SLOW_STEP_TIMEOUT_MS };
+  if (language === 'TypeScript') {
+    await mkdir(join(cwd, 'node_modules'));
+    await symlink(packageRoot, join(cwd, 'node_modules', 'kvorum'));
+    await writeFile(join(cwd, 'recorded.mjs'), (await transform(text, { loader: 'ts' })).code);
+    const result = await runCommand(process.execPath, ['--test', 'recorded.mjs'], options);
+    assert.match(result.stdout, /tests 1\n/);
+    return result;
+  }
+  const interpreter = language === 'Shell' ? 'sh' : requirePython(t);
+  if (interpreter === undefined) return undefined;
+  await writeFile(join(cwd, 'recorded'), text);
+  await writeFile(join(cwd, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${KVORUM}' "$@"\n`);
+  await chmod(join(cwd, 'kvorum'), 0o755);
+  const env = { PATH: `${cwd}${delimiter}${process.env.PATH}` };
+  const flags = /^# kvorum exec (.*) -- /m.exec(text)?.[1]?.split(' ') ?? [];
+  return await runCommand('kvorum', ['exec', ...flags, '--', interpreter, 'recorded'], { ...options, env });
 }
 
-type Run = (text: string, directory: string, t: Parameters<typeof requirePython>[0]) => Promise<void>;
-
-const programs: Readonly<Record<Language, Run>> = {
-  Shell: async (text, directory) => {
-    await writeFile(join(directory, 'test.sh'), text);
-    await underLab(directory, ['sh', join(directory, 'test.sh')]);
-  },
-  TypeScript: async (text, directory) => {
-    await mkdir(join(directory, 'node_modules'));
-    await symlink(packageRoot, join(directory, 'node_modules', 'kvorum'));
-    await writeFile(join(directory, 'recorded.mjs'), (await transform(text, { loader: 'ts' })).code);
-    const { stdout } = await runCommand(process.execPath, ['--test', 'recorded.mjs'], { cwd: directory });
-    assert.match(stdout, /pass 1\n/, stdout);
-  },
-  Python: async (text, directory, t) => {
-    const python = requirePython(t);
-    if (python === undefined) return;
-    await writeFile(join(directory, 'recorded.py'), text);
-    await underLab(directory, [python, join(directory, 'recorded.py')]);
-  },
+const member = { member: 'm1' };
+const link = { from: 'm1', to: 'm2' };
+const proxy = { name: 'worker-1' };
+/** A body for every action, with its optional fields. */
+const BODIES: Readonly<Record<ActionName, AnyBody>> = {
+  kill: member,
+  stop: member,
+  start: member,
+  pause: member,
+  resume: member,
+  'move-leader': member,
+  remove: member,
+  add: { learner: true },
+  cut: { ...link, oneWay: true },
+  delay: { ...link, ms: 5 },
+  drop: { ...link, permille: 200 },
+  reconnect: link,
+  mend: link,
+  partition: { groups: [['m1'], ['m2', 'm3']] },
+  incident: { name: 'restore-backup', durationMs: 1, checkpoint: 'c7', ...member },
+  heal: { all: true },
+  disk: { ...member, delayMs: 1, failNextSync: true, full: true },
+  advance: { seconds: 60, keep: ['a'], expire: ['b'] },
+  checkpoint: {},
+  restore: {},
+  release: { checkpoint: 'c7' },
+  reset: {},
+  revoke: { lease: '3ceea285a14f5868' },
+  load: { rate: 1, seconds: 1 },
+  'stop-load': {},
+  proxy,
+  'cut-proxy': proxy,
+  'delay-proxy': { ...proxy, ms: 1 },
+  'reset-proxy': proxy,
+  'heal-proxy': proxy,
+  'close-proxy': proxy,
+  inject: { method: ['Put'], key64: '/w==', proxy: 'worker-1', error: 'timeout', when: 'after', skip: 1, always: true },
+  'release-held': { rule: 5, id: 1 },
+  'remove-rule': { rule: 5 },
+  'clear-rules': {},
 };
 
-/** Runs `kvorum exec --lab -- COMMAND` with `kvorum` on the PATH. */
-async function underLab(directory: string, command: readonly string[]): Promise<void> {
-  await writeFile(join(directory, 'kvorum'), `#!/bin/sh\nexec '${process.execPath}' '${KVORUM}' "$@"\n`);
-  await chmod(join(directory, 'kvorum'), 0o755);
-  const env = { PATH: `${directory}${delimiter}${process.env.PATH}` };
-  await readOutput('kvorum', ['exec', '--lab', '--', ...command], { env });
-}
-
-test('a recording exported as TypeScript compiles in strict mode', async t => {
-  const directory = temporaryDirectory(t);
-  await installPackage(directory, 'module', ['@types/node']);
-  await writeFile(join(directory, 'recorded.mts'), generateTest('TypeScript', recording, members));
+test('the TypeScript for every kind of step compiles with the settings of tsc --init', async t => {
+  const cwd = temporaryDirectory(t);
+  await installPackage(cwd, 'module', ['@types/node']);
+  const before = sampleState();
+  const actions = LISTED_ACTIONS.map(action =>
+    sampleAction(action, BODIES[action], before, {
+      ...(action === 'add' && { added: 'm1' }),
+      ...(action === 'inject' && { rule: 5 }),
+      ...(['checkpoint', 'restore', 'release', 'incident'].includes(action) && { checkpoint: 'c7' }),
+    }),
+  );
+  const writes = [{ value: '`"\n' }, {}, { isPrefix: true }].map(
+    (fields): RecordedEvent => ({ kind: 'write', at: 0, before, key: 'a\u2028/', ...fields }),
+  );
+  const isLost = sampleState({}, ['m1 m2', 'm1 m3', 'm2 m3']);
+  const pending = LISTED_ACTIONS.map(action => sampleAction(action, BODIES[action]));
+  const files = [
+    // Each step is also alone, because then the objects that it uses are older than the recording.
+    ...[...actions, ...writes].map(step => generateTest('TypeScript', [step], before)),
+    generateTest('TypeScript', [...writes, ...actions, sampleAction('kill', member)], sampleFailover()),
+    generateTest('TypeScript', [sampleAction('cut', link)], isLost),
+    generateTest('TypeScript', pending, before),
+  ];
+  await Promise.all(files.map((text, at) => writeFile(join(cwd, `recorded-${at}.test.ts`), text)));
   const compiler = join(packageRoot, 'node_modules', 'typescript', 'bin', 'tsc');
-  const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2022', '--types', 'node'];
-  await readOutput(process.execPath, [compiler, ...options, 'recorded.mts'], {
-    cwd: directory,
-    timeoutMs: SLOW_STEP_TIMEOUT_MS,
-  });
+  await readOutput(process.execPath, [compiler, '--init'], { cwd });
+  await readOutput(process.execPath, [compiler, '--noEmit'], { cwd, timeoutMs: SLOW_STEP_TIMEOUT_MS });
 });

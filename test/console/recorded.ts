@@ -1,43 +1,51 @@
-/** A sample recording for the tests of code generation. */
-import type { RecordedEvent } from '../../src/console/format/recording.js';
-import type { ActionName } from '../../src/lab/actions.js';
+/** Recordings for the tests of code generation: from a real cluster, and from sample states. */
+import type { TestContext } from 'node:test';
+import { type RecordedEvent, recordAction, recordState, type Write } from '../../src/console/format/recording.js';
+import { Cluster } from '../../src/host/cluster/cluster.js';
+import type { ActionName, AnyBody } from '../../src/lab/actions.js';
+import { Lab } from '../../src/lab/lab.js';
+import type { ActionEvent, ClusterState } from '../../src/lab/responses.js';
+import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
+import { withTestDefaults } from '../support/cluster.js';
 
-let actionCount = 0;
-const recordedAction = (action: ActionName, body = {}, leader = 'm2'): RecordedEvent => ({
-  kind: 'action',
-  id: ++actionCount,
-  at: actionCount * 1_000,
-  action,
-  body,
-  leader,
-  members: ['m1', 'm2', 'm3'],
-  ...(action === 'add' ? { added: 'm4' } : {}),
-  ...(action === 'inject' ? { rule: 5 } : {}),
-});
+interface Recorder {
+  readonly cluster: Cluster;
+  /** Runs a lab action. */
+  act(action: ActionName, body?: AnyBody): Promise<object>;
+  /** Records a write, without sending it. */
+  write(write: Pick<Write, 'key' | 'value' | 'isPrefix'>): void;
+  /** Forgets the events so far, as "Clear" does. */
+  clear(): void;
+  read(): readonly [recording: readonly RecordedEvent[], current: ClusterState];
+}
 
-/** Covers a checkpoint and its restore, an election, a member that is removed and added again, a proxy and a rule. */
-export const recording: readonly RecordedEvent[] = [
-  { kind: 'write', at: 0, key: "it's", value: '{"a": "1 2"}' },
-  recordedAction('checkpoint'),
-  { kind: 'write', at: 0, key: "it's" },
-  recordedAction('restore'),
-  recordedAction('partition', { groups: [['m2']] }),
-  { kind: 'leader', at: actionCount * 1_000 + 1_300, leader: 'm3', term: 3 },
-  recordedAction('heal', {}, 'm3'),
-  recordedAction('delay', { from: 'm1', to: 'm2', ms: 5 }, 'm3'),
-  recordedAction('reconnect', { from: 'm1', to: 'm2' }, 'm3'),
-  recordedAction('add', {}, 'm3'),
-  recordedAction('remove', { member: 'm4' }, 'm3'),
-  recordedAction('add', {}, 'm3'),
-  recordedAction('kill', { member: 'm1' }, 'm3'),
-  recordedAction('start', { member: 'm1' }, 'm3'),
-  // The proxy and rule 4 are older than the recording.
-  recordedAction('cut-proxy', { name: 'worker-1' }, 'm3'),
-  recordedAction('remove-rule', { rule: 4 }, 'm3'),
-  recordedAction('inject', { method: ['Put'], key: "it's\n", proxy: 'worker-1', hold: true, always: true }, 'm3'),
-  recordedAction('release-held', { rule: 5, id: 1 }, 'm3'),
-  recordedAction('remove-rule', { rule: 5 }, 'm3'),
-  recordedAction('close-proxy', { name: 'worker-1' }, 'm3'),
-  recordedAction('revoke', { lease: '3ceea285a14f5868' }, 'm3'),
-];
-export const members = ['m1', 'm3'];
+/** Starts a cluster, and records its lab's events as the console does. */
+export async function startRecorder(t: TestContext): Promise<Recorder> {
+  const cluster = await Cluster.start(withTestDefaults({ logLevel: 'silent', ...STABLE_ELECTIONS }));
+  const lab = new Lab(cluster);
+  t.after(async () => {
+    await lab.close();
+    await cluster.close();
+  });
+  const requester = { etcdToken: undefined, signal: t.signal };
+  let recording: readonly RecordedEvent[] = [];
+  let state = lab.state();
+  const onEvent = (event: string, data: unknown): void => {
+    if (event === 'lab') recording = recordAction(recording, data as ActionEvent, state, Date.now());
+    if (event !== 'state') return;
+    recording = recordState(recording, state, data as ClusterState, Date.now());
+    state = data as ClusterState;
+  };
+  await lab.subscribe(onEvent, null, requester);
+  return {
+    cluster,
+    act: (action, body = {}) => lab.runAction(action, body, requester),
+    write(write) {
+      recording = [...recording, { kind: 'write', at: Date.now(), before: lab.state(), ...write }];
+    },
+    clear() {
+      recording = [];
+    },
+    read: () => [recording, lab.state()],
+  };
+}

@@ -7,9 +7,9 @@ import { askFirst } from '../components/confirm.js';
 import { CopyButton } from '../components/copy-button.js';
 import { HealAllButton, HealButton } from '../components/heal-button.js';
 import { RadioGroup } from '../components/radio-group.js';
+import { generateTest } from '../format/generated-test/test-file.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
-import { generateTest } from '../format/test-file.js';
 import { recording } from '../lab/store.js';
 import { Storage } from './storage.js';
 
@@ -79,7 +79,7 @@ function ClusterActions(state: ClusterState) {
   );
 }
 
-function Recording({ members }: ClusterState) {
+function Recording(state: ClusterState) {
   const events = recording.value;
   if (events.length === 0) {
     return (
@@ -88,7 +88,6 @@ function Recording({ members }: ClusterState) {
       </p>
     );
   }
-  const names = members.map(({ name }) => name);
   const clear = async (): Promise<void> => {
     const question = { title: 'Clear the recording', verb: 'Clear', consequence: 'The recorded actions are lost.' };
     if (await askFirst(question)) recording.value = [];
@@ -109,7 +108,7 @@ function Recording({ members }: ClusterState) {
         )}
       </ol>
       <div class="row">
-        <CopyButton label="Copy the test" read={() => generateTest(language.value, events, names)} />
+        <CopyButton label="Copy the test" read={() => generateTest(language.value, events, state)} />
         <button type="button" onClick={() => void clear()}>
           Clear
         </button>

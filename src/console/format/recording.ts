@@ -1,8 +1,10 @@
 /** The recording of actions and their outcomes. An action is formatted as a line of test code, an outcome as prose. */
 
-import { posixQuote } from '../../base/escape.js';
+import { escapeJson, posixQuote } from '../../base/escape.js';
 import { plural } from '../../base/prose.js';
 import { type ActionName, type AnyBody, formatCommand, formatTypeScript } from '../../lab/actions.js';
+import type { ActionEvent, ClusterState } from '../../lab/responses.js';
+import { readQuorum } from './quorum.js';
 
 export type Language = 'Shell' | 'TypeScript' | 'Python';
 export const LANGUAGES: readonly Language[] = ['Shell', 'TypeScript', 'Python'];
@@ -14,31 +16,40 @@ export interface RecordedAction {
   readonly at: number;
   readonly action: ActionName;
   readonly body: AnyBody;
-  /** The leader and the members when the action started. */
-  readonly leader: string | null;
-  readonly members: readonly string[];
+  /** The state when the action began. */
+  readonly before: ClusterState;
   /** The member that it added. */
   readonly added?: string;
   /** The rule that it added. */
   readonly rule?: number;
+  /** The checkpoint that it took, restored or released. */
+  readonly checkpoint?: string;
 }
 
 /** A put from the console, or a delete if `value` is absent. */
 export interface Write {
   readonly kind: 'write';
   readonly at: number;
+  readonly before: ClusterState;
   readonly key: string;
   readonly value?: string;
+  /** Whether the deletion applies to all keys that start with `key`. */
+  readonly isPrefix?: boolean;
 }
 
-export interface NewLeader {
+interface NewLeader {
   readonly kind: 'leader';
   readonly at: number;
   readonly leader: string;
   readonly term: number;
 }
 
-export interface Expiry {
+interface LostQuorum {
+  readonly kind: 'no-quorum';
+  readonly at: number;
+}
+
+interface Expiry {
   readonly kind: 'expired';
   readonly at: number;
   readonly leases: number;
@@ -50,14 +61,54 @@ interface IncidentEffects {
   readonly summary: string;
 }
 
-type Outcome = NewLeader | Expiry | IncidentEffects;
+type Outcome = NewLeader | LostQuorum | Expiry | IncidentEffects;
 export type RecordedEvent = RecordedAction | Write | Outcome;
 
 export const isOutcome = (event: RecordedEvent): event is Outcome => event.kind !== 'action' && event.kind !== 'write';
 
-/** Appends an event. Outcomes that occur before the first action are not recorded. */
-export function appendEvent(recording: readonly RecordedEvent[], event: RecordedEvent): readonly RecordedEvent[] {
-  return recording.length === 0 && isOutcome(event) ? recording : [...recording, event];
+/** Appends an outcome, unless it occurs before the first action. */
+function appendOutcome(recording: readonly RecordedEvent[], outcome: Outcome): readonly RecordedEvent[] {
+  return recording.length === 0 ? recording : [...recording, outcome];
+}
+
+/** Returns the recording after the cluster has changed from `previous` to `next` at the time `at`. */
+export function recordState(
+  recording: readonly RecordedEvent[],
+  previous: ClusterState,
+  next: ClusterState,
+  at: number,
+): readonly RecordedEvent[] {
+  const before = readQuorum(previous);
+  const { electable, leader, term = 0 } = readQuorum(next);
+  if (electable.length === 0 && before.electable.length > 0) return appendOutcome(recording, { kind: 'no-quorum', at });
+  if (leader === undefined || leader === before.leader) return recording;
+  return appendOutcome(recording, { kind: 'leader', at, leader, term });
+}
+
+/** Returns the recording after an action has begun, completed or failed in `state`. */
+export function recordAction(
+  recording: readonly RecordedEvent[],
+  event: ActionEvent,
+  state: ClusterState,
+  at: number,
+): readonly RecordedEvent[] {
+  const { phase, id, verb: action, body, member, members: [affected] = [], rule, summary, expired } = event;
+  if (phase === 'begun') return [...recording, { kind: 'action', id, at, action, body, before: state }];
+  // IDs start again after a restart of the server.
+  const begun = recording.findLast(other => other.kind === 'action' && other.id === id);
+  if (phase === 'failed') return recording.filter(other => other !== begun);
+  const checkpoint = event.checkpoint ?? (body.checkpoint as string | undefined);
+  const results = {
+    ...(action === 'add' && member !== undefined && { added: member }),
+    ...(rule !== undefined && { rule }),
+    ...(checkpoint !== undefined && { checkpoint }),
+    // By default, this incident chooses its member by the clients' watches.
+    ...(action === 'incident' && body.name === 'isolate-member' && { body: { ...body, member: affected } }),
+  };
+  const updated = recording.map(other => (other === begun ? { ...other, ...results } : other));
+  if (summary !== undefined) return appendOutcome(updated, { kind: 'incident', at, summary });
+  if (expired === undefined) return updated;
+  return appendOutcome(updated, { kind: 'expired', at, leases: event.expiredCount ?? expired.length });
 }
 
 /** Formats an action as a line of code. */
@@ -69,20 +120,28 @@ export function formatActionLine(language: Language, action: ActionName, body: A
 }
 
 /** Formats a recorded action or write as a line of code. */
-export function formatEventLine(language: Language, event: RecordedAction | Write): string {
+export function formatEventLine(
+  language: Language,
+  event: Pick<RecordedAction, 'kind' | 'action' | 'body'> | Write,
+): string {
   if (event.kind === 'action') return formatActionLine(language, event.action, event.body);
-  const { key, value } = event;
+  const { key, value, isPrefix = false } = event;
+  const texts = value === undefined ? [key] : [key, value];
   if (language === 'Shell') {
-    return value === undefined ? `kvorum del ${posixQuote(key)}` : `kvorum put ${posixQuote(key)} ${posixQuote(value)}`;
+    const command = value !== undefined ? 'put' : isPrefix ? 'del --prefix' : 'del';
+    const separator = texts.some(text => text.startsWith('-')) ? ' --' : '';
+    return `kvorum ${command}${separator} ${texts.map(posixQuote).join(' ')}`;
   }
-  const args = [key, ...(value === undefined ? [] : [value])].map(text => JSON.stringify(text)).join(', ');
+  const args = texts.map(text => escapeJson(JSON.stringify(text))).join(', ');
   const name = value === undefined ? 'delete' : 'put';
-  return language === 'TypeScript' ? `await client.${name}(${args});` : `${name}(${args})`;
+  if (language === 'Python') return `${isPrefix ? 'delete_folder' : name}(${args})`;
+  return `await client.${name}(${isPrefix ? `{ prefix: ${args} }` : args});`;
 }
 
 /** Describes an outcome, such as `m2 leads term 3, 1.3 s later`. */
 export function describeOutcome(recording: readonly RecordedEvent[], event: Outcome): string {
   if (event.kind === 'incident') return event.summary;
+  if (event.kind === 'no-quorum') return 'the quorum is lost';
   if (event.kind === 'expired') return `${plural(event.leases, 'lease')} expired`;
   const cause = findCause(recording, event);
   const later = cause === undefined ? '' : `, ${((event.at - cause.at) / 1000).toFixed(1)} s later`;
@@ -90,7 +149,7 @@ export function describeOutcome(recording: readonly RecordedEvent[], event: Outc
 }
 
 /** Returns the last action before `event`. */
-export function findCause(recording: readonly RecordedEvent[], event: RecordedEvent): RecordedAction | undefined {
+function findCause(recording: readonly RecordedEvent[], event: RecordedEvent): RecordedAction | undefined {
   return recording
     .slice(0, recording.indexOf(event))
     .findLast((other): other is RecordedAction => other.kind === 'action');

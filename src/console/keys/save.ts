@@ -4,7 +4,7 @@ import type { KeyName } from '../../lab/responses.js';
 import { encodeBase64 } from '../format/bytes.js';
 import { toGatewayKey } from '../format/names.js';
 import { request } from '../lab/api.js';
-import { record } from '../lab/store.js';
+import { recordWrite } from '../lab/store.js';
 
 /**
  * Puts `text`, or deletes the key if `text` is undefined. Returns false if the key's mod revision is not `revision`,
@@ -21,7 +21,7 @@ export async function save(name: KeyName, revision: number, text: string | undef
     success: [write],
   });
   if (succeeded && name.key !== undefined) {
-    record({ kind: 'write', at: Date.now(), key: name.key, ...(text === undefined ? {} : { value: text }) });
+    recordWrite({ key: name.key, ...(text === undefined ? {} : { value: text }) });
   }
   return succeeded;
 }

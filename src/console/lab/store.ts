@@ -1,8 +1,8 @@
 /** The console's state, as signals. A component that reads a signal renders again when it changes. */
 import { computed, signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import type { ActionEvent, ClusterState, LabEvents, MetricsSample, WriteSample } from '../../lab/responses.js';
-import { appendEvent, type RecordedEvent } from '../format/recording.js';
+import type { ClusterState, LabEvents, MetricsSample, WriteSample } from '../../lab/responses.js';
+import { type RecordedEvent, recordAction, recordState, type Write } from '../format/recording.js';
 import { needsLogIn, request } from './api.js';
 
 /** The number of write samples, one per second, within which a healthy member receives an entry. */
@@ -68,9 +68,10 @@ export async function runAction(action: ActionName, body: AnyBody = {}): Promise
   }
 }
 
-/** Appends an event to the recording. */
-export function record(event: RecordedEvent): void {
-  recording.value = appendEvent(recording.value, event);
+/** Appends a write of the console to the recording. */
+export function recordWrite(write: Pick<Write, 'key' | 'value' | 'isPrefix'>): void {
+  if (state.value === null) return;
+  recording.value = [...recording.value, { kind: 'write', at: Date.now(), before: state.value, ...write }];
 }
 
 function mark(text: string, at = Date.now()): void {
@@ -81,13 +82,11 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
   state(next) {
     const before = state.value;
     state.value = next;
-    if (before === null || next.leader === before.leader) return;
+    if (before === null) return;
+    recording.value = recordState(recording.value, before, next, Date.now());
+    if (next.leader === before.leader) return;
     const term = next.members.find(({ name }) => name === next.leader)?.term;
-    if (next.leader === null || term === undefined) mark('no leader');
-    else {
-      mark(`${next.leader} leads term ${term}`);
-      record({ kind: 'leader', at: Date.now(), leader: next.leader, term });
-    }
+    mark(term === undefined ? 'no leader' : `${next.leader} leads term ${term}`);
   },
   raft({ type, member, for: candidate }) {
     if (type !== 'vote' || candidate === undefined || member === candidate) return;
@@ -97,25 +96,10 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
       votes.value = votes.value.filter(other => other !== vote);
     }, VOTE_ANIMATION_MS);
   },
-  lab({ phase, id, at = Date.now(), verb: action, body, expired, expiredCount, member, rule, summary }: ActionEvent) {
-    if (phase === 'begun') {
-      const { leader = null, members = [] } = state.value ?? {};
-      record({ kind: 'action', id, at, action, body, leader, members: members.map(({ name }) => name) });
-      mark(formatCommand(action, body).replace('kvorum lab ', ''), at);
-    }
-    // IDs start again after a restart of the server.
-    const begun = recording.value.findLast(event => event.kind === 'action' && event.id === id);
-    if (phase === 'failed') {
-      recording.value = recording.value.filter(event => event !== begun);
-    }
-    if (phase === 'done' && action === 'add' && member !== undefined) {
-      recording.value = recording.value.map(event => (event === begun ? { ...event, added: member } : event));
-    }
-    if (phase === 'done' && rule !== undefined) {
-      recording.value = recording.value.map(event => (event === begun ? { ...event, rule } : event));
-    }
-    if (summary !== undefined) record({ kind: 'incident', at, summary });
-    if (expired !== undefined) record({ kind: 'expired', at, leases: expiredCount ?? expired.length });
+  lab(event) {
+    const { phase, at = Date.now(), verb, body } = event;
+    if (state.value !== null) recording.value = recordAction(recording.value, event, state.value, at);
+    if (phase === 'begun') mark(formatCommand(verb, body).replace('kvorum lab ', ''), at);
   },
   writes(sample) {
     writes.value = [...writes.value.slice(1 - SAMPLES_MAX), sample];

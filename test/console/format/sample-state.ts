@@ -1,4 +1,6 @@
-/** Sample cluster states for the tests of pure functions. */
+/** Sample cluster states and recorded actions for the tests of pure functions. */
+import type { RecordedAction } from '../../../src/console/format/recording.js';
+import type { ActionName, AnyBody } from '../../../src/lab/actions.js';
 import type { ClusterState, LinkState, MemberState } from '../../../src/lab/responses.js';
 
 const NAMES = ['m1', 'm2', 'm3'];
@@ -66,4 +68,20 @@ export function sampleState(
     proxies: [],
     rules: [],
   };
+}
+
+/** Returns a completed action of a recording, which began in the state `before`. */
+export function sampleAction(
+  action: ActionName,
+  body: AnyBody = {},
+  before = sampleState(),
+  results: Pick<RecordedAction, 'added' | 'rule' | 'checkpoint'> = {},
+): RecordedAction {
+  return { kind: 'action', id: 1, at: 0, action, body, before, ...results };
+}
+
+/** Returns the state after m1 has been killed, and m2 elected. */
+export function sampleFailover(): ClusterState {
+  const following = { term: 3, leader: 'm2' };
+  return sampleState({ m1: { state: 'down', role: null }, m2: { ...following, role: 'leader' }, m3: following });
 }
