@@ -1,4 +1,4 @@
-/** The Keys view: previews, the search, copying, and the import and export of key files. */
+/** The Keys view: previews, the search, copying, folders, and the import and export of key files. */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -93,4 +93,80 @@ test('the Keys view exports a prefix, and imports a file after it has shown the 
   await apply('3 changes');
   await page.getByText('Imported: 0 new, 1 changed, 2 deleted, 0 unchanged.').waitFor();
   assert.deepEqual(await readAll(), original);
+
+  await client.put('app/a', '{"a":1}');
+  await choose(Buffer.from(`app/a: '{"a":'`));
+  await page.getByRole('list', { name: 'Changes' }).getByText('update app/a is no longer valid JSON').waitFor();
+  await page.getByRole('button', { name: 'Apply 1 change' }).click();
+  const dialog = page.getByRole('dialog', { name: 'Import and replace valid JSON with invalid JSON in 1 key?' });
+  await dialog.getByRole('button', { name: 'Import' }).click();
+  await page.getByText('Imported: 0 new, 1 changed').waitFor();
+  assert.equal((await client.get('app/a'))?.value, '{"a":');
+});
+
+test('every folder has a visible name, and its deletion removes exactly the keys that were confirmed', async t => {
+  const { cluster, lab } = await startTestLab(t, { members: 1, bcryptCost: 4 });
+  const client = cluster.client();
+  const toBytes = (key: string) => Buffer.from(key, 'latin1');
+  const readKeys = async () =>
+    (await client.getAll({ prefix: '' })).kvs.map(({ keyBytes }) => Buffer.from(keyBytes).toString('latin1'));
+  const others = ['\n/a', ' /a', '//a', '/app', '/app.', '/app0', 'gr\xc3\xbcn/a', '\xef\xbb\xbf/a', '\xff0'];
+  for (const key of [...others, '/app/', '/app/deep/a', '\xff/\xfe/a']) await client.put(toBytes(key), '');
+  const opened = await openConsole(t, lab.url);
+  if (opened === undefined) return;
+  const { page, show } = opened;
+  const open = (name: string) => page.getByRole('link', { name, exact: true }).click();
+  const askToDelete = async (title: string, answer: string, meanwhile?: () => Promise<unknown>): Promise<void> => {
+    await page.getByRole('button', { name: 'Delete folder' }).click();
+    const dialog = page.getByRole('dialog', { name: title, exact: true });
+    await dialog.waitFor();
+    await meanwhile?.();
+    await dialog.getByRole('button', { name: answer }).click();
+  };
+
+  await show('keys');
+  await page.getByRole('link', { name: '/ 6 keys' }).waitFor();
+  assert.deepEqual(await page.locator('.folder b').allInnerTexts(), [
+    '"\\n/"',
+    '" /"',
+    '/',
+    'grün/',
+    '"\\ufeff/"',
+    '"\\xff/"',
+  ]);
+  assert.equal(await page.getByRole('button', { name: 'Delete folder' }).count(), 0, 'the root is no folder');
+  await open('"\\xff/" 1 key');
+  await open('"\\xfe/" 1 key');
+  await page.getByRole('link', { name: 'a', exact: true }).waitFor();
+  await open('"\\xff/"');
+  await page.getByRole('link', { name: '"\\xfe/" 1 key' }).waitFor();
+  await askToDelete('Delete 1 key in "\\xff/"?', 'Delete');
+  await page.getByText('Deleted 1 key.').waitFor();
+
+  await open('all');
+  await open('/ 6 keys');
+  await open('app/ 2 keys');
+  await page.getByRole('link', { name: 'deep/ 1 key' }).waitFor();
+  await askToDelete('Delete 2 keys in /app/?', 'Cancel');
+  await askToDelete('Delete 2 keys in /app/?', 'Delete', () => client.put('/app/unseen', ''));
+  await page.getByRole('alert').getByText('Not deleted: keys were added').waitFor();
+  await askToDelete('Delete 3 keys in /app/?', 'Delete', () => client.put('/app/unseen', 'changed'));
+  await page.getByText('Deleted 3 keys.').waitFor();
+  assert.deepEqual(await readKeys(), others);
+  await show('');
+  await page.getByText('kvorum del --prefix /app/').waitFor();
+
+  await client.role.add('reader');
+  await client.role.grantPermission('reader', { prefix: '/' }, 'read');
+  for (const name of ['root', 'ann']) await client.user.add(name, 'word');
+  await client.user.grantRole('root', 'root');
+  await client.user.grantRole('ann', 'reader');
+  await client.auth.enable();
+  await show('keys?prefix=//');
+  await page.getByRole('textbox', { name: 'User' }).fill('ann');
+  await page.getByLabel('Password').fill('word');
+  await page.getByRole('button', { name: 'Log in' }).click();
+  await askToDelete('Delete 1 key in //?', 'Delete');
+  await page.getByRole('alert').getByText('Not deleted: etcdserver: permission denied').waitFor();
+  assert.deepEqual(await readKeys(), others);
 });

@@ -20,7 +20,7 @@ after(async () => {
 
 const findValue = (page: Page, text: string) => page.locator('pre').getByText(text, { exact: true });
 
-test('the Keys view edits a key, shows its history and does not overwrite a concurrent change', async t => {
+test('the Keys view edits a key, warns of invalid JSON, shows its history and keeps a concurrent change', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
   const { revision } = await client.put('config/flags', '{"shards":3,"banner":null}');
@@ -32,6 +32,11 @@ test('the Keys view edits a key, shows its history and does not overwrite a conc
   await page.getByRole('button', { name: 'Edit' }).click();
   const field = page.getByRole('textbox', { name: 'Value of config/flags' });
   assert.equal(await field.inputValue(), '{\n  "shards": 3,\n  "banner": null\n}');
+  await field.fill('{"shards": 4,}');
+  await page.getByRole('button', { name: 'Save' }).click();
+  const warning = page.getByRole('dialog', { name: 'Save invalid JSON?' });
+  await warning.getByRole('button', { name: 'Cancel' }).click();
+  assert.equal(await field.inputValue(), '{"shards": 4,}', 'the edit stays');
   await field.fill('{\n  "shards": 4,\n  "banner": null\n}');
   await page.getByRole('button', { name: 'Save' }).click();
   await page.getByRole('button', { name: 'version 2', pressed: true }).waitFor();
@@ -51,6 +56,7 @@ test('the Keys view edits a key, shows its history and does not overwrite a conc
   await client.put('config/flags', 'mine');
   await field.fill('yours');
   await page.getByRole('button', { name: 'Save' }).click();
+  await warning.getByRole('button', { name: 'Save anyway' }).click();
   await page.getByText('Not saved: the key was modified').waitFor();
   assert.equal((await client.get('config/flags'))?.value, 'mine');
   assert.deepEqual(complaints, []);
@@ -74,7 +80,7 @@ test('the Keys view follows puts and deletes, and asks before it deletes a key',
   await page.getByRole('button', { name: 'Show the latest revision' }).click();
   await findValue(page, 'third').waitFor();
 
-  await page.getByRole('button', { name: 'Delete' }).click();
+  await page.getByRole('button', { name: 'Delete', exact: true }).click();
   await page.getByRole('dialog', { name: 'Delete live/a?' }).getByRole('button', { name: 'Delete' }).click();
   await page.getByText('No key starts with').waitFor();
   assert.deepEqual(complaints, []);

@@ -1,11 +1,45 @@
-/** Key names, which the lab sends as text or in base64. */
+/** The names of keys and folders, which the lab sends as text or in base64. */
+import { utf8Decode } from '../../base/bytes.js';
+import { escapeCodePoint, quote } from '../../base/escape.js';
+import { readField } from '../../base/json-bytes.js';
 import type { KeyName } from '../../lab/responses.js';
 import { decodeBase64, encodeBase64, escapeBytes } from './bytes.js';
 
-/** Formats a key for display. */
-export const formatKey = ({ key, key64 }: KeyName): string => formatField(key, key64);
+const SLASH = 0x2f;
+/** What `quote` leaves although a page does not show it: blank characters, a mark without a base, repeated spaces. */
+const BLANK = /[\p{Default_Ignorable_Code_Point}\u2800]|(?<=^")\p{M}+| (?= )|(?<= ) /gu;
 
-/** Formats a field that was sent as text, or in base64 because it is not UTF-8. */
+/**
+ * Formats a key or folder for display. A name with anything invisible is quoted and escaped as in Go, so that different
+ * names look different.
+ */
+export function formatName(bytes: Uint8Array): string {
+  const text = utf8Decode(bytes);
+  // Most names are simple, and `quote` is slow for a long one.
+  if (text !== undefined && /^[!#-~]*$/.test(text)) return text;
+  const quoted = quote(bytes).replace(BLANK, blank =>
+    blank === ' ' ? '\\x20' : [...blank].map(escapeCodePoint).join(''),
+  );
+  const isPlain = text !== undefined && !/^[" ]| $/.test(text) && quoted === `"${text.replace(/["\\]/g, '\\$&')}"`;
+  return isPlain ? text : quoted;
+}
+
+/** Formats a key for display. */
+export const formatKey = ({ key, key64 }: KeyName): string => formatName(readField(key, key64));
+
+/** Formats the last segment of a key or folder for display. A folder's name includes its slash. */
+export function formatBaseName(path: Uint8Array): string {
+  return formatName(path.subarray(path.subarray(0, -1).lastIndexOf(SLASH) + 1));
+}
+
+export const isFolder = (prefix: Uint8Array): boolean => prefix.at(-1) === SLASH;
+
+/** Returns the folders that contain the keys with `prefix`, outermost first. */
+export function listFolders(prefix: Uint8Array): Uint8Array[] {
+  return [...prefix].flatMap((byte, at) => (byte === SLASH ? [prefix.subarray(0, at + 1)] : []));
+}
+
+/** Returns a field as text, or escaped if it was sent in base64 because it is not UTF-8. */
 export const formatField = (text: string | undefined, base64: string | undefined): string =>
   text ?? escapeBytes(decodeBase64(base64 ?? ''));
 

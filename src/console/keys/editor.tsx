@@ -1,7 +1,9 @@
 /** The value editor. It saves only if the key has not been modified since it was read. */
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { breaksJson } from '../../base/json-text.js';
 import type { KeyName } from '../../lab/responses.js';
+import { askFirst } from '../components/confirm.js';
 import { formatKey } from '../format/names.js';
 import { toEditorText, toStoredText } from '../format/values.js';
 import { save } from './save.js';
@@ -27,8 +29,12 @@ export function Editor({ name, onCancel, onSaved, ...props }: EditorProps) {
   useEffect(() => field.current?.focus(), []);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
+    const edited = toStoredText(field.current?.value ?? text, stored);
+    const consequence = `The value of ${formatKey(name)} is valid JSON now. Programs that parse it may fail.`;
+    const question = { title: 'Save invalid JSON', verb: 'Save anyway', consequence };
+    if (breaksJson(stored, edited) && !(await askFirst(question))) return;
     try {
-      if (await save(name, revision, toStoredText(field.current?.value ?? text, stored))) onSaved();
+      if (await save(name, revision, edited)) onSaved();
       else errorMessage.value = 'Not saved: the key was modified after you opened it. Cancel to see the current value.';
     } catch (error) {
       errorMessage.value = `Not saved: ${(error as Error).message}`;

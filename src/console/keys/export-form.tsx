@@ -16,7 +16,7 @@ export function ExportForm({ prefix, prefixQuery, listLink }: Scope) {
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const format = selected.value.toLowerCase();
-    const name = `${prefix.match(/\w+/g)?.join('-') ?? 'keys'}.${format}`;
+    const name = `${prefixQuery.prefix?.match(/\w+/g)?.join('-') ?? 'keys'}.${format}`;
     isBusy.value = true;
     outcome.value = '';
     try {

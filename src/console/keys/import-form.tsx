@@ -1,7 +1,7 @@
 /** The form that imports a key file. It shows the changes first, and the lab then makes exactly those or none. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { plural } from '../../base/prose.js';
+import { formatList, plural } from '../../base/prose.js';
 import { IMPORT_BYTES_MAX } from '../../lab/queries.js';
 import type { ImportReport } from '../../lab/responses.js';
 import { formatSize } from '../../lab/space.js';
@@ -58,10 +58,14 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
       progress.value = { step: 'failed', message: (error as Error).message };
     }
   };
-  const apply = async ({ deleted, plan }: ImportReport): Promise<void> => {
+  const apply = async ({ deleted, brokenJson = 0, plan }: ImportReport): Promise<void> => {
+    const losses = [
+      ...(deleted > 0 ? [`delete ${plural(deleted, 'key')}`] : []),
+      ...(brokenJson > 0 ? [`replace valid JSON with invalid JSON in ${plural(brokenJson, 'key')}`] : []),
+    ];
     const consequence = 'Their earlier revisions remain readable until the next compaction.';
-    const question = { title: `Import and delete ${plural(deleted, 'key')}`, verb: 'Import', consequence };
-    if (deleted > 0 && !(await askFirst(question))) return;
+    const question = { title: formatList(['Import', ...losses]), verb: 'Import', consequence };
+    if (losses.length > 0 && !(await askFirst(question))) return;
     await run('importing', { plan });
     onImported();
   };
@@ -143,6 +147,7 @@ function Changes(report: ImportReport) {
       {changes.map(change => (
         <li key={formatKey(change)} data-kind={change.kind}>
           <span>{change.kind}</span> <code>{formatKey(change)}</code>
+          {change.breaksJson === true && <strong> is no longer valid JSON</strong>}
         </li>
       ))}
       {unlisted > 0 && <li>and {formatCount(unlisted)} more</li>}

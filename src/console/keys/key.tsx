@@ -8,7 +8,7 @@ import { showObject } from '../components/decoder.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { diffLines } from '../format/diff.js';
-import { formatKey, toKeyQuery } from '../format/names.js';
+import { formatField, formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { formatValue, type ValueFormat } from '../format/values.js';
 import { request } from '../lab/api.js';
@@ -123,7 +123,7 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
           <code>{formatKey(name)}</code>
         </h2>
         <div class="row">
-          <CopyButton label="Copy key" read={() => formatKey(name)} />
+          <CopyButton label="Copy key" read={() => formatField(name.key, name.key64)} />
           <a class="button" href={listLink}>
             Close
           </a>

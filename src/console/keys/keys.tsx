@@ -4,14 +4,16 @@
  * The route holds the prefix and the search. Typing, opening a folder and following a link all change the route.
  */
 import { useEffect } from 'preact/hooks';
+import { readField } from '../../base/json-bytes.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { LogIn } from '../components/log-in.js';
 import { linkTo, replaceRoute, route } from '../components/route.js';
-import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
+import { formatField, formatKey, formatName, isFolder, parseKeyQuery, toKeyQuery } from '../format/names.js';
 import { needsLogIn, user } from '../lab/api.js';
 import { useRefresh } from '../lab/refresh.js';
 import { CreateKeyForm } from './create-form.js';
+import { DeleteFolder } from './delete-folder.js';
 import { ExportForm } from './export-form.js';
 import { ImportForm } from './import-form.js';
 import { Key } from './key.js';
@@ -26,7 +28,9 @@ export function Keys(state: ClusterState) {
   const { query } = route.value;
   const { prefix64, search = '' } = query;
   const prefixQuery: Query = prefix64 === undefined ? { prefix: query.prefix ?? '' } : { prefix64 };
-  const prefix = formatField(prefixQuery.prefix, prefix64);
+  const prefixText = formatField(prefixQuery.prefix, prefix64);
+  const prefixBytes = readField(prefixQuery.prefix, prefix64);
+  const prefix = formatName(prefixBytes);
   const searchQuery = search === '' ? {} : { search };
   const listQuery = { ...prefixQuery, ...searchQuery };
   const openKey = parseKeyQuery(query);
@@ -50,7 +54,7 @@ export function Keys(state: ClusterState) {
   const scope = { prefix, prefixQuery, listLink };
   const panel =
     form === 'new' ? (
-      <CreateKeyForm prefix={prefix} onSaved={refresh} />
+      <CreateKeyForm prefix={prefixText} onSaved={refresh} />
     ) : form === 'import' ? (
       <ImportForm key={prefix} {...scope} onImported={refresh} />
     ) : form === 'export' ? (
@@ -78,7 +82,7 @@ export function Keys(state: ClusterState) {
           <Filter
             label="Prefix"
             placeholder="Prefix, such as users/0001"
-            value={prefix}
+            value={prefixText}
             onInput={text => filter({ prefix: text, ...searchQuery })}
           />
           <Filter
@@ -88,7 +92,10 @@ export function Keys(state: ClusterState) {
             onInput={text => filter({ ...prefixQuery, ...(text !== '' && { search: text }) })}
           />
         </div>
-        <Breadcrumbs prefix={prefix} />
+        <Breadcrumbs prefix={prefixBytes} />
+        {isFolder(prefixBytes) && search === '' && (
+          <DeleteFolder key={prefix} folder={prefixBytes} onDeleted={refresh} />
+        )}
         {loadError.value === null ? <Items /> : <p role="alert">{loadError.value.message}</p>}
       </section>
       {panel}

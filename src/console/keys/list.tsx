@@ -1,29 +1,28 @@
 /** The keys of a folder or a search, each with a preview of its value, its lease and its size. */
 
+import { encodeField, readField } from '../../base/json-bytes.js';
 import { plural } from '../../base/prose.js';
 import type { Folder, KeyItem } from '../../lab/responses.js';
 import { formatSize } from '../../lab/space.js';
 import { linkTo, route } from '../components/route.js';
 import { PAGE_ITEMS } from '../components/table.js';
-import { formatField, formatKey, parseKeyQuery, toKeyQuery } from '../format/names.js';
+import { formatBaseName, formatKey, formatName, listFolders, parseKeyQuery, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
 import { formatPreview } from '../format/values.js';
 import { findCursor, loadNextPage, page, type Query } from './pages.js';
 
+const linkToFolder = (folder: Uint8Array): string => linkTo('keys', encodeField('prefix', folder) as Query);
+
 /** Breadcrumb links to the parent folders. */
-export function Breadcrumbs({ prefix }: { prefix: string }) {
-  const parts = prefix.split('/').slice(0, -1);
+export function Breadcrumbs({ prefix }: { prefix: Uint8Array }) {
   return (
     <nav class="crumbs" aria-label="Folders">
       <a href={linkTo('keys')}>all</a>
-      {parts.map((part, at) => {
-        const above = `${parts.slice(0, at + 1).join('/')}/`;
-        return (
-          <a key={above} href={linkTo('keys', { prefix: above })}>
-            {part === '' ? '/' : part}
-          </a>
-        );
-      })}
+      {listFolders(prefix).map(folder => (
+        <a key={folder.length} href={linkToFolder(folder)}>
+          {formatBaseName(folder)}
+        </a>
+      ))}
       <span>{describeCount()}</span>
     </nav>
   );
@@ -43,7 +42,7 @@ export function Items() {
   const { search } = query;
   const hasMore = findCursor(page.value) !== undefined;
   if (items.length === 0 && !hasMore) {
-    const prefix = formatField(query.prefix, query.prefix64);
+    const prefix = formatName(readField(query.prefix, query.prefix64));
     if (count > 0) return <p class="empty">No key or value contains “{search}”.</p>;
     if (prefix !== '') return <p class="empty">No key starts with “{prefix}”. Shorten the prefix.</p>;
     return (
@@ -56,7 +55,7 @@ export function Items() {
     <ul class="items">
       {items.map(item =>
         'count' in item ? (
-          <FolderRow key={`${item.prefix ?? item.prefix64}`} {...item} />
+          <FolderRow key={formatName(readField(item.prefix, item.prefix64))} {...item} />
         ) : (
           <KeyRow key={formatKey(item)} item={item} query={query} />
         ),
@@ -72,15 +71,13 @@ export function Items() {
   );
 }
 
-/** Returns the last path segment of a key or folder. */
-const baseName = (name: string): string => name.slice(name.lastIndexOf('/', name.length - 2) + 1);
-
 function FolderRow({ prefix, prefix64, count: keys }: Folder) {
+  const folder = readField(prefix, prefix64);
   return (
     <li>
-      <a class="folder" href={linkTo('keys', prefix64 === undefined ? { prefix: prefix ?? '' } : { prefix64 })}>
+      <a class="folder" href={linkToFolder(folder)}>
         <code>
-          <b>{baseName(formatField(prefix, prefix64))}</b>
+          <b>{formatBaseName(folder)}</b>
         </code>
         <span>{plural(keys, 'key')}</span>
       </a>
@@ -98,7 +95,7 @@ function KeyRow({ item, query }: { item: KeyItem; query: Query }) {
         href={linkTo('keys', { ...query, ...toKeyQuery(item) })}
         aria-current={openKey !== undefined && formatKey(openKey) === name ? 'true' : undefined}
       >
-        <code>{query.search === undefined ? baseName(name) : name}</code>
+        <code>{query.search === undefined ? formatBaseName(readField(item.key, item.key64)) : name}</code>
       </a>
       <code class="preview">{formatPreview(item)}</code>
       {lease !== undefined && (
