@@ -79,7 +79,7 @@ test('kvorum/client loads no server code, no package and no addon', async () => 
   assert.deepEqual(listSourceFolders(loaded), ['base', 'client', 'runtime', 'wire']);
 });
 
-test('a cluster and its fixtures do not load the code of Kubernetes, the simulator, the lab or a registry', async () => {
+test('a cluster and its fixtures do not load the code of Kubernetes, the simulator or unused options', async () => {
   const loaded = await listLoadedFiles(`require('kvorum/testing');
     require('kvorum').startCluster({ members: 1, logLevel: 'silent' }).then(cluster => cluster.close());`);
   const folders = listSourceFolders(loaded);
@@ -88,7 +88,7 @@ test('a cluster and its fixtures do not load the code of Kubernetes, the simulat
     folders.filter(name => ['kubernetes', 'simulator', 'member', 'cli', 'lab'].includes(name)),
     [],
   );
-  assert.ok(!listSources(loaded).includes('src/host/metrics/families.ts'));
+  assert.doesNotMatch(listSources(loaded).join(), /host\/(metrics\/families|application-log)/);
 });
 
 test('the library, the simulator and Kubernetes share one copy of each module', async () => {

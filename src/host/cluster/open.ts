@@ -7,7 +7,6 @@
  */
 
 import { explainFileError, StartError } from '../../base/start-error.js';
-import { openApplicationLog } from '../application-log.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
@@ -176,8 +175,10 @@ async function resolveSettings(
 ) {
   try {
     const resolved = resolveOptions(withRestoredMemberCount(options, baseDirectory), baseDirectory);
-    const { log } = resolved;
-    return { resolved, log: parent?.log.share() ?? ('logger' in log ? openApplicationLog(log) : openLog(log)) };
+    if (parent !== undefined) return { resolved, log: parent.log.share() };
+    if (!('logger' in resolved.log)) return { resolved, log: openLog(resolved.log) };
+    const { openApplicationLog } = await import('../application-log.js');
+    return { resolved, log: openApplicationLog(resolved.log) };
   } catch (error) {
     await threads.abandon();
     throw error;

@@ -92,9 +92,13 @@ export function histogramFamily(name: string, help: string, collect: (sink: Hist
   return { name, help, type: 'histogram', collect, text };
 }
 
+const formattedBounds = new WeakMap<readonly number[], readonly string[]>();
+
 /** Returns the values of the label `le`, one for each bucket. */
-export function formatBounds(bounds: readonly number[]): string[] {
-  return [...bounds.map(goNumber), '+Inf'];
+export function formatBounds(bounds: readonly number[]): readonly string[] {
+  const formatted = formattedBounds.get(bounds) ?? [...bounds.map(goNumber), '+Inf'];
+  formattedBounds.set(bounds, formatted);
+  return formatted;
 }
 
 /** Formats a number like Go's %g with the fewest digits, as etcd writes `le`. */
