@@ -84,6 +84,15 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
     },
   ],
   '0.4.0': [INCOMPLETE_SNAPSHOT],
+  '0.5.0': [
+    {
+      file: 'test/host/lab/system-incidents.test.ts',
+      kind: 'internal detail',
+      reason: "the test mocks the release's own copy of a private class, which the package's cluster does not use",
+      from: "t.mock.method(Checkpoints.prototype, 'findBackup', async () => void cluster.heal());",
+      to: 'void Checkpoints; queueMicrotask(() => cluster.heal());',
+    },
+  ],
 };
 
 /** Edits the tests in the unpacked release `root`, and returns the adjustments. */
