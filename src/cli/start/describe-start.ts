@@ -7,8 +7,9 @@ import { peekDescription } from '../../host/data/description.js';
  * the user's text.
  */
 export function describeStart({ dataDir, from, fromSnapshot, initialKeys }: ClusterOptions): string {
-  const isNew = dataDir === undefined || peekDescription(dataDir) === undefined;
-  const loaded = [isNew && from, fromSnapshot, !skipsInitialKeys(dataDir) && initialKeys];
+  const copiesServer = from !== undefined && (dataDir === undefined || peekDescription(dataDir) === undefined);
+  const loadsKeys = initialKeys !== undefined && !skipsInitialKeys(dataDir);
+  const loaded = [copiesServer && from, fromSnapshot, loadsKeys && initialKeys];
   const sources = loaded.filter(source => typeof source === 'string');
   return `the cluster to start${sources.length === 0 ? '' : ` with the data of ${sources.join(' and ')}`}`;
 }
