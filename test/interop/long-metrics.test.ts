@@ -34,6 +34,10 @@ const UNCOMPARED_SERIES: readonly (readonly [series: RegExp, reason: string])[] 
   [/^etcd_debugging_store_/, 'there is no v2 store'],
   [/^etcd_mvcc_(range|txn)_total|^etcd_server_range_duration/, 'etcd also counts its internal reads'],
   [/^etcd_server_proposals_(applied|committed)/, 'kvorum rejects a MemberUpdate with invalid URLs without an entry'],
+  [
+    /^etcd_debugging_lease_renewed_total/,
+    "etcd's Lock starts and cancels a keep-alive, which sometimes renews the lease",
+  ],
   [/client_grpc_sent_bytes/, 'responses contain IDs, URLs and sizes'],
   [/op="(unknown|AuthStatus)"/, 'etcd has no label for AuthStatus'],
   [/learner_promote_failures/, "the label is the client's error, and in etcd an internal one"],
@@ -67,6 +71,17 @@ async function runProgram(t: TestContext, endpoint: string): Promise<void> {
   await withDeadline(watch.next(), 'the event');
   for (const path of ['health', 'livez', 'readyz']) await (await fetch(`http://${endpoint}/${path}`)).text();
   await ask(grpc, 'Alarm', { action: 1, memberID: 8n, alarm: 2 });
+}
+
+/** Renews a lease twice and an unknown lease once. Returns the server's count of renewals. */
+async function countRenewals(t: TestContext, endpoint: string): Promise<number | undefined> {
+  const grpc = await GrpcClient.connect(endpoint);
+  t.after(() => grpc.close());
+  await ask(grpc, 'LeaseGrant', { ID: LEASE, TTL: 3600n });
+  for (const ID of [LEASE, LEASE + 1n, LEASE]) await ask(grpc, 'LeaseKeepAlive', { ID });
+  await ask(grpc, 'LeaseRevoke', { ID: LEASE });
+  const name = 'etcd_debugging_lease_renewed_total';
+  return (await scrape(`http://${endpoint}`)).families.get(name)?.series.get(name);
 }
 
 /** Returns the compared values of a family, by series with sorted labels. */
@@ -105,6 +120,8 @@ test('/metrics has the names, labels and values of etcd after the same requests'
   const subjects = await startSubjects(['etcd', 'kvorum'], { members: 1, flags });
   t.after(() => Promise.all(subjects.map(subject => subject.stop())));
   const [etcd, kvorum] = subjects.map(({ endpoints }) => endpoints[0]) as [string, string];
+  // Before the first Lock call, etcd's count of renewals depends only on the requests.
+  assert.deepEqual([await countRenewals(t, etcd), await countRenewals(t, kvorum)], [2, 2]);
   await Promise.all([runProgram(t, etcd), runProgram(t, kvorum)]);
   const compare = async () => [...findDifferences(await scrape(`http://${etcd}`), await scrape(`http://${kvorum}`))];
   // kvorum updates its gauges within a tick.
