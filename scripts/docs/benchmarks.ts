@@ -16,8 +16,9 @@ import { describeBusyMachine } from '../../src/cli/bench/busy.js';
 import type { GroupResult } from '../../src/cli/bench/compare/run.js';
 import { compareSides, type Figure } from '../../src/cli/bench/figures.js';
 import { count, milliseconds } from '../../src/cli/bench/numbers.js';
+import { listCaveats } from '../../src/cli/bench/report/caveats.js';
 import type { MatrixReport } from '../../src/cli/bench/report/report.js';
-import { listCaveats, listProblems } from '../../src/cli/bench/report/summary.js';
+import { listProblems } from '../../src/cli/bench/report/summary.js';
 import { createComparisonTable, type Table } from '../../src/cli/bench/report/tables.js';
 import { formatMarkdownTable } from '../../src/cli/bench/report/text.js';
 

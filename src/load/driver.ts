@@ -50,6 +50,8 @@ export interface PhaseResult {
   readonly started: number;
   /** The number of requests that were due at a fixed rate, but found no free slot before the end. */
   readonly unsent: number;
+  /** At a fixed rate, the number of requests that were late or unsent because the limit in flight was reached. */
+  readonly heldBack?: number;
   readonly latencyMs: LatencySummary;
   readonly histogram: readonly LatencyBucket[];
   readonly errors: readonly LoadError[];
@@ -71,7 +73,9 @@ const UNSENT_GROUPS = 1_000;
 
 export class Driver {
   /** The maximum number of requests in flight. */
-  readonly outstanding: number;
+  outstanding: number;
+  /** `outstanding` may be lowered to this number before the first phase, if the server limits its streams. */
+  readonly minOutstanding: number;
   readonly #failure = createDeferred();
   #schedule = new Schedule(0, { requests: 0 });
   #recorder = new Recorder(performance.now());
@@ -82,11 +86,15 @@ export class Driver {
   #stoppedMs: number | undefined = 0;
   #inFlight = 0;
   #tickMs = 0;
+  /** The last tick at which a request was due and every slot was taken. */
+  #fullMs: number | undefined;
+  #heldBack = 0;
   /** The last time at which a request ended, or none was in flight. */
   #activeMs = 0;
 
-  constructor(outstanding: number) {
+  constructor(outstanding: number, minOutstanding = outstanding) {
     this.outstanding = outstanding;
+    this.minOutstanding = minOutstanding;
   }
 
   get recorder(): Recorder {
@@ -105,6 +113,7 @@ export class Driver {
     const startMs = this.#schedule.start(nowMs);
     // A request that was already due at the previous tick has waited for a slot until then, not for the generator.
     this.#lag.record(Math.max(0, nowMs - Math.max(startMs, this.#tickMs)));
+    if (this.#fullMs !== undefined && startMs <= this.#fullMs) this.#heldBack++;
     return startMs;
   }
 
@@ -145,10 +154,13 @@ export class Driver {
     const ended = createDeferred();
     [this.#schedule, this.#recorder, this.#ended, this.#stoppedMs] = [schedule, recorder, ended, undefined];
     this.#lag.reset();
+    this.#fullMs = undefined;
+    this.#heldBack = 0;
     const loopBefore = performance.eventLoopUtilization();
     const tick = (nowMs: number): void => {
       load.pump(nowMs);
       this.#tickMs = nowMs;
+      if (this.#inFlight >= this.outstanding && schedule.pending(nowMs) > 0) this.#fullMs = nowMs;
       if (phase.signal?.aborted === true || phase.isDone?.(recorder.timeline(nowMs)) === true) schedule.stop(nowMs);
       if (this.#inFlight > 0 && nowMs - this.#activeMs > RESPONSE_TIMEOUT_MS) {
         load.expire(GrpcCode.DeadlineExceeded, `no response for ${RESPONSE_TIMEOUT_MS / 1000} s`);
@@ -165,7 +177,9 @@ export class Driver {
       this.#stoppedMs ??= performance.now();
     }
     phase.signal?.throwIfAborted();
-    return this.#summarize(performance.eventLoopUtilization(loopBefore).utilization);
+    const result = this.#summarize(performance.eventLoopUtilization(loopBefore).utilization);
+    if (phase.rate === undefined) return result;
+    return { ...result, heldBack: this.#fullMs === undefined ? 0 : this.#heldBack + result.unsent };
   }
 
   #check(nowMs: number): void {

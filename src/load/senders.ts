@@ -14,6 +14,9 @@ export interface Sender extends PooledConnection {
 /** Creates a connection, which must call `refill` after each socket read. */
 type SenderFactory = (context: ConnectionContext, refill: (nowMs: number) => void) => Sender;
 
+/** The most connections that are opened for more than the driver's `minOutstanding` requests. */
+const OPTIONAL_CONNECTIONS_MAX = 200;
+
 export class Senders implements Load {
   readonly #driver: Driver;
   readonly #pool: ConnectionPool<Sender>;
@@ -30,7 +33,7 @@ export class Senders implements Load {
 
   /**
    * Opens `connections` connections: by default one per endpoint, or more if the server's stream limit requires it.
-   * Rejects if the given number is too small for that limit.
+   * Rejects if the given number is too small for that limit and the driver's `minOutstanding`.
    */
   static async open(
     driver: Driver,
@@ -39,15 +42,20 @@ export class Senders implements Load {
     create: SenderFactory,
   ): Promise<Senders> {
     const senders = new Senders(driver, access, create);
-    const [pool, { outstanding }] = [senders.#pool, driver];
+    const pool = senders.#pool;
+    const { outstanding, minOutstanding } = driver;
     await pool.grow(Math.min(connections ?? access.endpoints.length, outstanding));
     const callsMax = Math.max(1, Math.min(...pool.slots.map(sender => sender?.callsMax ?? Infinity)));
-    const needed = Math.ceil(outstanding / callsMax);
+    const needed = Math.ceil(minOutstanding / callsMax);
     if (needed > pool.slots.length && connections !== undefined) {
       pool.close();
-      throw new Error(`the server allows ${callsMax} calls on a connection: ${outstanding} need ${needed} connections`);
+      throw new Error(
+        `the server allows ${callsMax} calls on a connection: ${minOutstanding} need ${needed} connections`,
+      );
     }
-    await pool.grow(needed);
+    const wanted = Math.min(Math.ceil(outstanding / callsMax), connections ?? OPTIONAL_CONNECTIONS_MAX);
+    await pool.grow(Math.max(needed, wanted));
+    driver.outstanding = Math.min(outstanding, pool.slots.length * callsMax);
     return senders;
   }
 

@@ -11,7 +11,10 @@ import { findShortfalls, isGeneratorLimited } from '../../src/cli/bench/method.j
 import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
 import { median } from '../../src/cli/bench/numbers.js';
 import { createProgram } from '../../src/cli/bench/programs.js';
+import { labelSides } from '../../src/cli/bench/report/report.js';
+import { labelEndpoints } from '../../src/cli/bench/side-names.js';
 import { SpaceBudget } from '../../src/cli/bench/space.js';
+import type { ClusterInfo } from '../../src/cli/bench/target.js';
 import { assessFsync, parseMetrics } from '../../src/cli/connect/server-metrics.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { keyOf, requestTemplate } from '../../src/load/request-templates.js';
@@ -180,6 +183,15 @@ test('bench rejects invalid arguments and names the remedy', () => {
     ['put', '--max-p99', '5'],
     ['put', '--total', '1.5'],
     ['put', '--pairs', '0'],
+    ['put', '--members', '0'],
+    ['put', '--members', '8'],
+    ['put', '--val-size', '100,'],
+    ['put', '--val-size', '100,1572864'],
+    ['lease-keepalive', '--val-size', '1,2'],
+    ['range', 'key', '--val-size', '1,2'],
+    ['compare', '--vs', 'etcd', '--val-size', '1,2'],
+    ['matrix', '--vs', 'etcd', '--baseline', 'old.json'],
+    ['--tolerance', '10'],
     ['range', '--target', 'in-process'],
     ['compare'],
     ['compare', 'call', '--vs', 'etcd'],
@@ -198,6 +210,9 @@ test('bench rejects flags that contradict each other or have no cluster to apply
   for (const args of [
     ['--running', '--target', 'embedded'],
     ['--running', '--tls'],
+    ['--running', '--members', '3'],
+    ['--endpoints', '127.0.0.1:1', '--unsafe-no-fsync'],
+    ['put', '--vs', temporaryDirectory(t), '--members', '1'],
     ['--user', 'root:secret'],
     ['put', '--compact'],
   ]) {
@@ -205,6 +220,38 @@ test('bench rejects flags that contradict each other or have no cluster to apply
   }
   const empty = runSubcommand(benchCommand, '--data-dir', temporaryDirectory(t));
   await assert.rejects(empty, { code: 'KVORUM_CLUSTER_NOT_RUNNING' });
+});
+
+test('by default, a fixed rate may have as many requests in flight as it needs, within 32 MiB', () => {
+  const listClients = (...args: string[]) => {
+    const { values, words } = parseArguments(args, benchOptions);
+    return createProgram(values, words)
+      .cells.map(({ clients }) => clients)
+      .join();
+  };
+  const rate = ['--rate', '10000'];
+  assert.deepEqual(
+    [
+      ['put'],
+      ['put', '--rate', '10'],
+      ['range', ...rate],
+      ['put', ...rate, '--clients', '7'],
+      ['put', '--rate', '1e9'],
+    ].map(args => listClients(...args)),
+    ['100', '100', '20000', '7', '100000'],
+  );
+  assert.equal(listClients('put', ...rate, '--val-size', '32768,1048576'), '1024,100');
+  assert.equal(listClients(), '4000,100,1000,4000');
+  assert.equal(listClients('--max-p99', '5000'), '50000,100,1000,4000');
+});
+
+test('a side has a short name, and two equal names get numbers', () => {
+  const lists = [['https://db.test:2379/', 'https://other.test:2379'], ['127.0.0.1:1'], ['unix:///run/kvorum/m1.sock']];
+  assert.deepEqual(lists.map(labelEndpoints), ['db.test:2379', '127.0.0.1:1', 'm1.sock']);
+  const label = (...clusters: object[]) =>
+    labelSides({ clusters: clusters as ClusterInfo[], cells: [], warmUps: [] }).clusters.map(({ name }) => name);
+  assert.deepEqual(label({ name: 'embedded' }, { name: 'a:1,b:2', label: 'a:1' }), ['embedded', 'a:1']);
+  assert.deepEqual(label({ name: 'a/data', label: 'data' }, { name: 'b/data', label: 'data' }), ['data 1', 'data 2']);
 });
 
 test('bench compare selects calls by default, and with all every group whose rows are not part of another', () => {
@@ -242,6 +289,11 @@ test('the conditions of the group go name a given flag that its client does not 
   assert.doesNotMatch(createGroup('go').conditions, /--/);
   assert.match(createGroup('go', '--rate', '100').conditions, /--rate/);
   assert.match(createGroup('go', '--sequential-keys').conditions, /--sequential-keys/);
+});
+
+test('a cluster of one member has no row through followers', () => {
+  const countRows = (members: string) => createGroup('lease', '--members', members).cells.length;
+  assert.deepEqual([countRows('1'), countRows('2')], [2, 3]);
 });
 
 test('the group cold measures 1,000 puts, or the time of --seconds', () => {

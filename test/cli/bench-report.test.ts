@@ -3,104 +3,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { parseArguments } from '../../src/cli/args/parse.js';
-import { toThroughput } from '../../src/cli/bench/figures.js';
-import { benchOptions } from '../../src/cli/bench/flags.js';
 import { LiveView } from '../../src/cli/bench/live.js';
-import type { Outcome } from '../../src/cli/bench/measure.js';
-import { createProgram } from '../../src/cli/bench/programs.js';
-import { formatSvg } from '../../src/cli/bench/report/charts.js';
-import { formatHtml } from '../../src/cli/bench/report/html.js';
-import { createReport, exitCodeOf } from '../../src/cli/bench/report/report.js';
-import { summarize } from '../../src/cli/bench/report/summary.js';
-import { formatSummary } from '../../src/cli/bench/report/text.js';
-import { createPaint } from '../../src/cli/terminal/style.js';
+import type { Resources } from '../../src/cli/bench/resources.js';
 import { Recorder } from '../../src/load/recorder.js';
 import { Schedule } from '../../src/load/schedule.js';
 import { packageRoot } from '../support/package-root.js';
+import { OUTCOME, render } from './bench-outputs.js';
 import { imitateTerminal } from './terminal.js';
-
-const OUTCOME: Outcome = {
-  target: '<a>',
-  clients: 1,
-  connections: 1,
-  fromMs: 0,
-  seconds: 0.2,
-  requests: 2_000,
-  started: 2_000,
-  unsent: 0,
-  perSecond: 10_000,
-  latencyMs: { mean: 1.5, p50: 1.25, p90: 2, p99: 12.5, p999: 100, max: 250 },
-  histogram: [
-    { upToMs: 2, count: 1_500 },
-    { upToMs: 5, count: 500 },
-  ],
-  errors: [],
-  failed: {},
-  gaps: [],
-  timeline: { intervalMs: 100, succeeded: [1_000, 1_000], failed: [0, 0], p50Ms: [1, 1], p99Ms: [2, 2] },
-  generator: { utilization: 0.3, lagMs: 1 },
-  isCutShort: false,
-};
-const MACHINE = { cpus: 2, cpuModel: 'CPU', memoryBytes: 2 ** 33, platform: 'linux x64', load: [0.1, 1.5] } as const;
-
-/** Returns all outputs of a run whose outcomes differ from OUTCOME by `change`. */
-function render(
-  args: string[],
-  change: (cell: number, pair: number, side: number) => Partial<Outcome>,
-  hasFsync = true,
-  fsyncMs = 0.2,
-  otherLoad = [0],
-) {
-  const { values, words } = parseArguments(args, benchOptions);
-  const program = createProgram(values, words);
-  const names = values.vs === undefined ? ['<a>'] : ['<a>', '<b>'];
-  const cluster = {
-    endpoints: [],
-    isStartedForRun: true,
-    hasTls: false,
-    isInMemory: false,
-    members: 3,
-    history: [],
-    commands: [['server', '<a>']] as const,
-  };
-  const cells = program.cells.map(({ row, clients, plan }, at) => ({
-    row,
-    clients,
-    pairs: Array.from({ length: program.pairs }, (_, pair) =>
-      names.map((target, side) => ({
-        ...OUTCOME,
-        target,
-        clients,
-        rate: plan.ratePerSecond,
-        ...change(at, pair, side),
-      })),
-    ),
-  }));
-  const clusters = names.map(name => ({ ...cluster, name, fsync: { isOn: hasFsync, meanMs: fsyncMs } }));
-  const group = {
-    name: 'calls',
-    sides: names,
-    commands: [],
-    conditions: '',
-    seconds: 1,
-    figures: cells.flatMap((program.mode === 'compare' && program.groups[0]?.toFigures) || toThroughput),
-    failures: [],
-  };
-  const results = {
-    cells,
-    clusters,
-    warmUps: names.map(() => []),
-    ...(program.mode === 'compare' && { groups: [group] }),
-  };
-  const report = createReport(program, results, { ...MACHINE, otherLoad }, []);
-  const summary = summarize(program, report);
-  // The embedded font can contain any word.
-  const html = formatHtml(report, summary).replace(/url\(data:font\/woff2;base64,[\w+/=]+\)/, 'FONT');
-  const svg = formatSvg(report, summary);
-  assert.doesNotMatch(html + svg, /NaN|Infinity|undefined|<a>|<b>/);
-  return { text: formatSummary(summary, createPaint(false, {})), code: exitCodeOf(report), html, svg };
-}
 
 test("the HTML report has the console's tokens and font, and replaces every color of its charts with one of them", () => {
   const tokens = readFileSync(join(packageRoot, 'src', 'console', 'tokens.css'), 'utf8');
@@ -120,7 +29,7 @@ test('the summary of a reached goal has the criteria, percentiles, maximum and c
     text
       .replace(/ {2}version .*\n/, '')
       .split('\n')
-      .slice(0, 15),
+      .slice(0, 16),
     [
       'Reached: 10,000 durable writes/s, p99 12.5 ms',
       '',
@@ -128,6 +37,7 @@ test('the summary of a reached goal has the criteria, percentiles, maximum and c
       '  achieved  9,996 writes/s: 2,000 acknowledged, 0 failed',
       '  latency   p50 1.25 ms, p99 12.5 ms, p99.9 100 ms, max 250 ms',
       '  maximum   50,000 writes/s with 1,000 in flight, p99 12.5 ms',
+      '  limit     unknown: nothing that the run has measured was saturated',
       '  criteria  99% of the offered rate, no failed write, p99 at most 100 ms',
       '  data      256-byte values, 16-byte keys',
       '  cluster   <a>: 3 members, started for the run, fsync on (mean 0.20 ms)',
@@ -143,7 +53,7 @@ test('the summary of a reached goal has the criteria, percentiles, maximum and c
 });
 
 test('the summary does not call writes durable without fsync, and names a saturated generator', () => {
-  const { text } = render([], () => ({ generator: { utilization: 0.99, lagMs: 0 } }), false);
+  const { text } = render([], () => ({ generator: { utilization: 0.99, lagMs: 0 } }), { hasFsync: false });
   assert.match(text, /^Reached: 10,000 writes\/s without fsync,/);
   assert.match(text, /maximum {3}at least /);
   assert.match(text, /The load generator was busy or late/);
@@ -235,7 +145,7 @@ test('the progress line shows a bar, the current rate, errors and latencies', t 
 });
 
 test('the summary explains a slow fsync, and how to measure without it', () => {
-  const outputs = (fsyncMs: number) => render([], () => ({}), true, fsyncMs);
+  const outputs = (fsyncMs: number) => render([], () => ({}), { fsyncMs });
   const { text, html } = outputs(18);
   for (const output of [text, html])
     assert.match(output.replace(/\s+/g, ' '), /fsync takes 18.*macOS.*--unsafe-no-fsync/);
@@ -271,11 +181,114 @@ test('a comparison prints no latency and no ratio for a side that does not susta
 
 test('every report begins with a warning if the machine was busy', () => {
   for (const args of [[], ['put'], ['compare', '--vs', 'etcd'], ['matrix', '--vs', 'etcd']]) {
-    const outputs = (otherLoad: number[]) => render(args, () => ({ serverMicros: 1 }), true, 0.2, otherLoad);
+    const outputs = (otherLoad: number[]) => render(args, () => ({ serverMicros: 1 }), { otherLoad });
     const { text, html, svg } = outputs([0, 0.5]);
     assert.match(text.replace(/\s+/g, ' '), /^The machine was busy, .* 50% of the CPUs in 1 of 2 samples\./);
     assert.match(html, /<\/header>\n<section class="warning">The machine was busy/);
     assert.match(svg, /the machine was busy/);
     assert.doesNotMatch(Object.values(outputs([0, 0.1])).join(), /was busy/);
   }
+});
+
+test('the note on a slow disk is left out if the fsyncs may have waited for a CPU', () => {
+  const hasNote = (change: (cell: number) => Resources, otherLoad = [0]) =>
+    /mostly measure the disk/.test(
+      render([], cell => ({ resources: change(cell) }), { fsyncMs: 8, otherLoad }).text.replace(/\s+/g, ' '),
+    );
+  const idle = { ownLoad: 0.4, otherLoad: 0, meanFsyncMs: 8 };
+  assert.equal(
+    hasNote(() => idle),
+    true,
+  );
+  assert.equal(
+    hasNote(() => idle, [0.9]),
+    false,
+  );
+  for (const shortage of [{ otherLoad: 0.6 }, { ownLoad: 0.95 }, { throttled: 0.5 }]) {
+    assert.equal(
+      hasNote(() => ({ ...idle, ...shortage })),
+      false,
+      JSON.stringify(shortage),
+    );
+  }
+  assert.equal(
+    hasNote(cell => (cell === 0 ? { ...idle, meanFsyncMs: 0.3 } : idle)),
+    false,
+  );
+});
+
+test('a goal whose backlog is steady is reached although the last response lowers the throughput', () => {
+  const late = { perSecond: 45.5, seconds: 4.4, started: 200, requests: 200 };
+  const outputs = (isBacklogSteady: boolean) => render(['--rate', '50'], () => ({ ...late, isBacklogSteady }));
+  assert.deepEqual([outputs(true).code, outputs(false).code], [0, 1]);
+  assert.match(outputs(true).text.replace(/\s+/g, ' '), /backlog steady, .* includes 400 ms of waiting/);
+});
+
+test('the report says so if --clients has held back a fixed rate', () => {
+  const hasNote = (args: string[], heldBack: number) =>
+    /raise --clients/.test(render(args, cell => (cell === 0 ? { heldBack } : {})).text.replace(/\s+/g, ' '));
+  const put = ['put', '--rate', '10000', '--clients', '100'];
+  assert.deepEqual([hasNote(put, 20), hasNote(put, 21)], [false, true]);
+  assert.deepEqual([hasNote(['--clients', '100'], 1_000), hasNote([], 1_000)], [true, false]);
+});
+
+test('a throughput ratio is the same in the terminal, the HTML, the chart and the JSON for any number of pairs', () => {
+  const own = [28_800, 41_400, 9_000, 70_000, 33_000, 12_000];
+  const other = [10_000, 10_000, 11_000, 9_000, 16_000, 2_000];
+  for (let pairs = 1; pairs <= own.length; pairs++) {
+    const outputs = (...words: string[]) =>
+      render([...words, '--vs', 'etcd', '--clients', '100', '--pairs', String(pairs)], (_, pair, side) => ({
+        perSecond: (side === 0 ? own : other)[pair]!,
+      }));
+    const put = outputs('put');
+    const { perSecond, spread } = put.report.ratios[0]!;
+    const [first, second] = put.report.outcomes;
+    assert.deepEqual([spread.median, first!.perSecond / second!.perSecond], [perSecond, perSecond]);
+    const ratio = perSecond.toFixed(2);
+    const listRatios = (text: string) => text.match(/\d\.\d\d(?=x the throughput| \(\d)/g);
+    assert.deepEqual([put.text, put.html, put.svg].map(listRatios), [[ratio, ratio], [ratio, ratio, ratio], [ratio]]);
+    const check = outputs();
+    assert.equal(check.report.ratios[1]?.perSecond, perSecond);
+    assert.equal(/^\| 100 in flight(?:[^|]*\|){3} (\S+)/m.exec(check.text)?.[1], ratio);
+    assert.ok(check.html.includes(`/s</td><td>${ratio}</td>`));
+  }
+});
+
+test('the check and a put show the stages of a write and the limit of the maximum, also if the goal is reached', () => {
+  const stagesMs = { queue: 0.1, propose: 0.2, persist: 0.3, commit: 0.4, apply: 0.05, reply: 0.15, rest: 0.3 };
+  for (const args of [[], ['put']]) {
+    const { text, html, code, report } = render(args, () => ({ stagesMs, resources: { ownLoad: 0.97 } }));
+    assert.equal(code, 0);
+    assert.match(
+      text,
+      /queue +propose +persist +commit +apply +reply +rest +total\n.* 0\.10 +0\.20 +0\.30 +0\.40 .* 1\.50\n/,
+    );
+    assert.match(html, /<th>persist<\/th>[\s\S]*<td>0\.40<\/td>/);
+    for (const output of [text, html]) assert.match(output, /used 97% of the CPUs/);
+    assert.equal((report.verdicts?.[0]?.limit ?? report.limits?.[0])?.kind, 'cpus');
+  }
+  assert.doesNotMatch(render([], () => ({})).text, /persist/);
+});
+
+test('the check has a verdict for each value size, and fails if the first side misses one', () => {
+  const args = ['--val-size', '100,4000', '--clients', '10', '--vs', 'etcd'];
+  const missing = (missed: number) =>
+    render(args, (cell, _, side) => (cell === 1 && side === missed ? { perSecond: 1 } : {}));
+  assert.deepEqual([missing(0).code, missing(1).code], [1, 0]);
+  assert.deepEqual(missing(0).text.match(/^(Reached|Not reached) by .* B\b/gm), [
+    'Reached by <a>: 10,000 durable writes/s of 100 B',
+    'Reached by <b>: 10,000 durable writes/s of 100 B',
+    'Not reached by <a>: 10,000 durable writes/s of 4,000 B',
+    'Reached by <b>: 10,000 durable writes/s of 4,000 B',
+  ]);
+});
+
+test('an operation has a row for each value size and number of clients, and a chart by size', () => {
+  const { text, html } = render(['put', '--val-size', '100,4000', '--clients', '1,10'], () => ({}));
+  assert.deepEqual(
+    text.match(/^ *[\d,]+ +\d+(?= +<a>)/gm)?.map(row => row.trim().replace(/ +/, ' ')),
+    ['100 1', '100 10', '4,000 1', '4,000 10'],
+  );
+  assert.equal(html.match(/<h2>Throughput and latency by number of clients, [\d,]+ B/g)?.length, 2);
+  assert.match(render(['put', '--val-size', '100,4000'], () => ({})).svg, /by value size/);
 });

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { CLOCK_TICK_MS, cpuMicros, elapsed } from '../../load/processes.js';
 import { readStolenTicks } from '../../runtime/proc.js';
 
-/** Cumulative CPU times. */
+/** Cumulative CPU times. Only the differences between two readings have a meaning. */
 export interface CpuTimes {
   /** Sums over all CPUs of the machine. */
   readonly busyMs: number;
@@ -38,12 +38,11 @@ async function measureOtherLoad(ownPids: readonly number[]): Promise<number> {
 /** Reads the CPU times. `clusterMicros` is the CPU time of the run's clusters outside this process. */
 export function readCpuTimes(clusterMicros: number | undefined): CpuTimes {
   const { user, system } = process.cpuUsage();
-  const sums = { busyMs: (readStolenTicks() ?? 0) * CLOCK_TICK_MS, idleMs: 0 };
-  for (const { times } of cpus()) {
-    sums.busyMs += times.user + times.nice + times.sys;
-    sums.idleMs += times.idle;
-  }
-  return { ...sums, selfMicros: user + system, clusterMicros };
+  const all = cpus();
+  const stolenMs = (readStolenTicks() ?? 0) * CLOCK_TICK_MS;
+  const busyMs = all.reduce((sum, { times }) => sum + times.user + times.nice + times.sys, stolenMs);
+  // Linux's idle time leaves out the wait for a disk, so a slow disk would look like busy CPUs.
+  return { busyMs, idleMs: all.length * performance.now() - busyMs, selfMicros: user + system, clusterMicros };
 }
 
 /** Returns the CPU time of this process and its clusters between two readings. */

@@ -1,14 +1,40 @@
-/** Explains a missed goal from what the run has measured. Pure. */
+/**
+ * Explains a missed goal, and the limit of a maximum, from what the run has measured. Pure.
+ *
+ * A cause is named only on evidence for it. A thread that waits for a CPU looks busy, and its fsyncs look slow, so neither
+ * is evidence while the CPUs are saturated, contended or throttled.
+ */
 import { BUSY_CPU_FRACTION } from './busy.js';
 import type { Outcome } from './measure.js';
-import { countErrors, type Goal, isGeneratorLimited, SATURATED_UTILIZATION } from './method.js';
-import { count, formatCpus, milliseconds } from './numbers.js';
+import {
+  countErrors,
+  type Goal,
+  isGeneratorLimited,
+  isHeldBack,
+  isSustained,
+  SATURATED_UTILIZATION,
+} from './method.js';
+import { count, formatCpus, milliseconds, percent } from './numbers.js';
 import { countNeededRequests } from './warm-up.js';
 
-export interface Cause {
-  readonly kind: 'quota' | 'errors' | 'other-programs' | 'cpus' | 'thread' | 'fsync' | 'warm-up' | 'unknown';
-  /** The measurement that points to this cause. */
+/** The resource that has limited a measurement. */
+export interface Limit {
+  readonly kind:
+    | 'quota'
+    | 'errors'
+    | 'other-programs'
+    | 'cpus'
+    | 'thread'
+    | 'clients'
+    | 'link'
+    | 'fsync'
+    | 'warm-up'
+    | 'unknown';
+  /** The measurement that points to it. */
   readonly evidence: string;
+}
+
+export interface Cause extends Limit {
   readonly nextStep: string;
 }
 
@@ -17,36 +43,76 @@ interface Miss {
   /** The measurement at the goal's rate. */
   readonly offered: Outcome;
   readonly warmUps: readonly Outcome[];
+  /** Whether other programs used the CPUs in the pauses of the run. */
+  readonly wasMachineBusy?: boolean;
 }
 
-/** A smaller share of the CPUs slows a run down only if they have no idle time. */
-const NOTICEABLE_CPU_FRACTION = 0.1;
+/** The share from which the CPUs or a thread count as saturated, and that of other programs from which they are named. */
+const OPEN_LOOP = { saturated: SATURATED_UTILIZATION, others: 0.1 };
+/** A closed loop takes the CPU time that it can get, but its threads also wait for each other's batches. */
+const CLOSED_LOOP = { saturated: 0.8, others: BUSY_CPU_FRACTION };
+/** From this use of the CPUs on, the bursts of other programs make the run's threads wait. */
+const CONTENDED_CPU_FRACTION = 0.8;
 /** Pauses in this share of the periods delay enough writes to decide the p99. */
 const THROTTLED_FRACTION = 0.05;
-/** A write may wait for this many fsyncs in a row: one in progress and its own, on the leader and on a follower. */
-const FSYNCS_PER_WRITE = 4;
+/** The p99 of writes under load, in fsyncs: each hop between members may wait for an fsync or a commit of the store. */
+const FSYNCS_AT_P99 = 10;
+/** A follower's write needs two round trips, and a round trip may be twice as long as its lower bound. */
+const ROUND_TRIP_BOUNDS_PER_WRITE = 4;
 
+const FASTER_CPUS = 'lower --rate, or use a machine with faster CPUs; more CPUs would not help';
+const FASTER_DISK = "put the data on a faster disk (TMPDIR selects that of the run's own cluster)";
 const UNKNOWN: Cause = {
   kind: 'unknown',
   evidence: 'unknown: nothing that the run has measured explains the miss',
   nextStep: 'repeat the run with --html report.html, which shows when the writes were slow',
 };
 
-/** Returns every cause for which there is evidence, or else that the cause is unknown. */
+/** Returns every cause for which there is evidence, the most likely one first, or else that the cause is unknown. */
 export function findCauses(miss: Miss): Cause[] {
-  const limits = isThrottled(miss.offered) ? [describeCpuQuota] : [findSaturation, findSlowFsync];
-  const finders = [findQuota, findErrors, findOtherPrograms, ...limits, findUnfinishedWarmUp];
-  const causes = finders.flatMap(find => find(miss) ?? []);
+  const { goal, offered } = miss;
+  const isSlow = !isSustained(goal.rate, offered) || offered.latencyMs.p99 > goal.maxP99Ms;
+  const found = [findQuota(offered), findErrors(offered), ...(isSlow ? listCausesOfSlowness(miss) : [])];
+  const causes = found.filter(cause => cause !== undefined);
   return causes.length > 0 ? causes : [UNKNOWN];
 }
 
-/** Returns whether a CPU quota has paused the measurement. Its pauses then count as the time of threads and fsyncs. */
-export function isThrottled({ resources }: Outcome): boolean {
-  return (resources?.throttled ?? 0) >= THROTTLED_FRACTION;
+function listCausesOfSlowness(miss: Miss): (Cause | undefined)[] {
+  const { goal, offered, wasMachineBusy = false } = miss;
+  const shortage = findCpuShortage(offered, wasMachineBusy);
+  const link = findSlowLink(offered, Math.min(offered.latencyMs.mean, goal.maxP99Ms));
+  if (shortage.length > 0) return [...shortage, link, findUnfinishedWarmUp(miss)];
+  const thread = findSaturatedThread(offered);
+  const clients = thread === undefined ? findTooFewClients(goal, offered) : undefined;
+  const isOverloaded = !isSustained(goal.rate, offered) && (thread ?? clients ?? link) === undefined;
+  const fsync = findSlowFsyncs(goal, offered) ?? (isOverloaded ? findBusyDisk(offered) : undefined);
+  // Each of these would also make a warm cluster on faster CPUs miss the goal.
+  const waits = [clients, link, fsync];
+  const warmUp = thread === undefined && waits.some(Boolean) ? undefined : findUnfinishedWarmUp(miss);
+  const stall = fsync === undefined ? findDiskStall(goal, offered) : undefined;
+  return [...waits, thread, stall, findOtherPrograms(offered, BUSY_CPU_FRACTION), warmUp];
 }
 
-function findQuota({ offered }: Miss): Cause | undefined {
-  if (!offered.isCutShort) return undefined;
+/** Returns the limit of a closed loop. `hasMostClients` is true if no other measurement had more writes in flight. */
+export function findLimit(maximum: Outcome, hasMostClients: boolean, wasMachineBusy = false): Limit {
+  const { kind, evidence } =
+    findQuota(maximum) ??
+    findErrors(maximum, maximum.requests / 100) ??
+    findCpuShortage(maximum, wasMachineBusy, CLOSED_LOOP)[0] ??
+    findSaturatedThread(maximum, CLOSED_LOOP) ??
+    findSlowLink(maximum, maximum.latencyMs.mean) ??
+    findBusyDisk(maximum) ??
+    describeUnsaturated(maximum, hasMostClients);
+  return { kind, evidence };
+}
+
+/** Returns whether threads have waited for a CPU, which then counts as the time of their fsyncs. */
+export function lacksCpus(outcome: Outcome): boolean {
+  return findCpuShortage(outcome, false).length > 0;
+}
+
+function findQuota({ isCutShort }: Outcome): Cause | undefined {
+  if (!isCutShort) return undefined;
   return {
     kind: 'quota',
     evidence: 'the store had no room for all writes',
@@ -54,8 +120,8 @@ function findQuota({ offered }: Miss): Cause | undefined {
   };
 }
 
-function findErrors({ offered }: Miss): Cause | undefined {
-  if (countErrors(offered) === 0) return undefined;
+function findErrors(outcome: Outcome, tolerated = 0): Cause | undefined {
+  if (countErrors(outcome) <= tolerated) return undefined;
   return {
     kind: 'errors',
     evidence: 'the cluster rejected writes, or a member was unavailable',
@@ -63,59 +129,119 @@ function findErrors({ offered }: Miss): Cause | undefined {
   };
 }
 
-function findOtherPrograms({ offered }: Miss): Cause | undefined {
-  const { ownLoad = 0, otherLoad = 0 } = offered.resources ?? {};
-  const threshold = ownLoad + otherLoad >= SATURATED_UTILIZATION ? NOTICEABLE_CPU_FRACTION : BUSY_CPU_FRACTION;
-  if (otherLoad < threshold) return undefined;
-  return {
-    kind: 'other-programs',
-    evidence: `other programs or virtual machines used ${percent(otherLoad)} of the CPUs`,
-    nextStep: 'repeat the run on an idle machine',
-  };
-}
-
-function describeCpuQuota({ offered }: Miss): Cause {
-  const { cpuQuota = 0, throttled = 0 } = offered.resources ?? {};
-  return {
+/** Returns the reasons why threads have waited for a CPU, if they have. */
+function findCpuShortage(outcome: Outcome, wasMachineBusy: boolean, thresholds = OPEN_LOOP): Cause[] {
+  const { ownLoad, otherLoad = 0, machineLoad = 0, cpuQuota = 0, throttled = 0 } = outcome.resources ?? {};
+  if (throttled >= THROTTLED_FRACTION) {
+    const evidence = `the CPU quota of ${formatCpus(cpuQuota)} throttled the run in ${percent(throttled)} of its periods`;
+    return [{ kind: 'cpus', evidence, nextStep: 'raise the CPU limit of the container or cgroup, or lower --rate' }];
+  }
+  const load = ownLoad === undefined ? machineLoad : ownLoad + otherLoad;
+  if (load < CONTENDED_CPU_FRACTION) return [];
+  const others = findOtherPrograms(outcome, thresholds.others);
+  if (others !== undefined) return [others];
+  if (ownLoad === undefined && wasMachineBusy) {
+    return [describeOtherPrograms(`the CPUs were ${percent(load)} busy, and other programs were using them`)];
+  }
+  if (load < thresholds.saturated) return [];
+  const rest = otherLoad < OPEN_LOOP.others ? '' : `, and other programs ${percent(otherLoad)}`;
+  const cpus: Cause = {
     kind: 'cpus',
-    evidence: `the CPU quota of ${formatCpus(cpuQuota)} throttled the run in ${percent(throttled)} of its periods`,
-    nextStep: 'raise the CPU limit of the container or cgroup, or lower --rate',
+    evidence:
+      ownLoad === undefined
+        ? `the CPUs of this machine were ${percent(load)} busy`
+        : `the cluster and the load generator used ${percent(ownLoad)} of the CPUs${rest}`,
+    nextStep: 'lower --rate, or use a machine with more or faster CPUs',
+  };
+  return isGeneratorSaturated(outcome) ? [describeGenerator(outcome), cpus] : [cpus];
+}
+
+function findOtherPrograms({ resources }: Outcome, threshold: number): Cause | undefined {
+  const { otherLoad = 0 } = resources ?? {};
+  if (otherLoad < threshold) return undefined;
+  return describeOtherPrograms(`other programs or virtual machines used ${percent(otherLoad)} of the CPUs`);
+}
+
+function describeOtherPrograms(evidence: string): Cause {
+  return { kind: 'other-programs', evidence, nextStep: 'repeat the run on an idle machine' };
+}
+
+function findSaturatedThread(outcome: Outcome, { saturated } = OPEN_LOOP): Cause | undefined {
+  const { mainThread = 0, memberThread = 0, memberSyncs = 0 } = outcome.resources ?? {};
+  if (isGeneratorSaturated(outcome)) return describeGenerator(outcome);
+  if (mainThread >= saturated) {
+    const evidence = `the main thread of the cluster was ${percent(mainThread)} busy`;
+    return { kind: 'thread', evidence, nextStep: FASTER_CPUS };
+  }
+  // A member that mostly waits for its disk is the evidence of findBusyDisk.
+  if (memberThread + memberSyncs >= saturated && memberThread > memberSyncs) {
+    const evidence = `a member's thread was ${percent(memberThread)} busy, plus ${percent(memberSyncs)} in fsyncs`;
+    return { kind: 'thread', evidence, nextStep: FASTER_CPUS };
+  }
+  return isGeneratorLimited(outcome) ? describeGenerator(outcome) : undefined;
+}
+
+/**
+ * A generator that never waits for a response is the limit, however busy the cluster is. The in-process client has no
+ * connection, and shares its thread with the server.
+ */
+function isGeneratorSaturated({ connections, generator }: Outcome): boolean {
+  return connections > 0 && generator.utilization >= SATURATED_UTILIZATION;
+}
+
+function describeGenerator({ generator: { utilization, lagMs }, rate }: Outcome): Cause {
+  const delay = rate === undefined ? '' : `, and its p99 delay was ${milliseconds(lagMs)}`;
+  return {
+    kind: 'thread',
+    evidence: `the load generator was ${percent(utilization)} busy${delay}`,
+    nextStep: FASTER_CPUS,
   };
 }
 
-function findSaturation(miss: Miss): Cause | undefined {
-  const { offered } = miss;
-  const { ownLoad = 0, mainThread = 0, memberThread = 0 } = offered.resources ?? {};
-  if (ownLoad >= SATURATED_UTILIZATION) {
-    return {
-      kind: 'cpus',
-      evidence: `the cluster and the load generator used ${percent(ownLoad)} of the CPUs`,
-      nextStep: 'lower --rate, or use a machine with more or faster CPUs',
-    };
-  }
-  // A thread also counts as busy while it waits for a CPU.
-  if (findOtherPrograms(miss) !== undefined) return undefined;
-  const nextStep = 'lower --rate, or use a machine with faster CPUs; more CPUs would not help';
-  const [name, busy] =
-    mainThread >= memberThread ? ['the main thread', mainThread] : ["a member's thread", memberThread];
-  if (busy >= SATURATED_UTILIZATION) {
-    return { kind: 'thread', evidence: `${name} of the cluster was ${percent(busy)} busy`, nextStep };
-  }
-  if (!isGeneratorLimited(offered)) return undefined;
-  const { utilization, lagMs } = offered.generator;
-  const evidence = `the load generator was ${percent(utilization)} busy, and its p99 delay was ${milliseconds(lagMs)}`;
-  return { kind: 'thread', evidence, nextStep };
+function findTooFewClients(goal: Goal, offered: Outcome): Cause | undefined {
+  if (!isHeldBack(offered, goal)) return undefined;
+  return {
+    kind: 'clients',
+    evidence: `the limit of ${count(offered.clients)} in flight held back the writes`,
+    nextStep: 'raise --clients, or leave it out',
+  };
 }
 
-function findSlowFsync({ goal, offered }: Miss): Cause | undefined {
-  const { meanFsyncMs = 0, longestSyncMs = 0 } = offered.resources ?? {};
-  if (meanFsyncMs * FSYNCS_PER_WRITE > goal.maxP99Ms) {
-    return {
-      kind: 'fsync',
-      evidence: `slow fsyncs: the mean was ${milliseconds(meanFsyncMs)}, and a write may wait for several`,
-      nextStep: "put the data on a faster disk (TMPDIR selects that of the run's own cluster), or raise --max-p99",
-    };
-  }
+/** Returns a link between members whose round trips can explain a latency of `latencyMs`. */
+function findSlowLink({ resources, stagesMs }: Outcome, latencyMs: number): Cause | undefined {
+  const { roundTripMs = 0 } = resources ?? {};
+  if (stagesMs === undefined || roundTripMs * ROUND_TRIP_BOUNDS_PER_WRITE < latencyMs) return undefined;
+  // A round trip also waits for a turn of each of the two members.
+  if (roundTripMs <= 2 * (stagesMs.queue + stagesMs.persist + stagesMs.reply)) return undefined;
+  return {
+    kind: 'link',
+    evidence: `a slow link: every round trip between two members took more than ${milliseconds(roundTripMs)}`,
+    nextStep: "remove the link's delay (kvorum lab heal does so for a fault of the lab), or raise --max-p99",
+  };
+}
+
+function findSlowFsyncs(goal: Goal, offered: Outcome): Cause | undefined {
+  const { meanFsyncMs = 0 } = offered.resources ?? {};
+  if (meanFsyncMs * FSYNCS_AT_P99 <= goal.maxP99Ms) return undefined;
+  return {
+    kind: 'fsync',
+    evidence: `slow fsyncs: the mean was ${milliseconds(meanFsyncMs)}, and a write may wait for several`,
+    nextStep: `${FASTER_DISK}, or raise --max-p99`,
+  };
+}
+
+function findBusyDisk({ resources }: Outcome): Cause | undefined {
+  const { memberSyncs = 0, meanFsyncMs = 0 } = resources ?? {};
+  if (memberSyncs < SATURATED_UTILIZATION / 2) return undefined;
+  return {
+    kind: 'fsync',
+    evidence: `the disk: a member spent ${percent(memberSyncs)} of its time in fsyncs (mean ${milliseconds(meanFsyncMs)})`,
+    nextStep: `${FASTER_DISK}, or lower --rate`,
+  };
+}
+
+function findDiskStall(goal: Goal, { resources }: Outcome): Cause | undefined {
+  const { longestSyncMs = 0 } = resources ?? {};
   // The bounds of the histograms double, so the sync may have taken twice as long.
   if (longestSyncMs * 2 <= goal.maxP99Ms) return undefined;
   return {
@@ -139,6 +265,13 @@ function findUnfinishedWarmUp({ goal, warmUps }: Miss): Cause | undefined {
   };
 }
 
-function percent(fraction: number): string {
-  return `${Math.min(100, Math.round(100 * fraction))}%`;
+function describeUnsaturated({ clients, resources }: Outcome, hasMostClients: boolean): Limit {
+  // Only the figures of the cluster's threads show that it had time to spare.
+  if (!hasMostClients || resources?.memberThread === undefined) {
+    return { kind: 'unknown', evidence: 'unknown: nothing that the run has measured was saturated' };
+  }
+  return {
+    kind: 'clients',
+    evidence: `the limit of ${count(clients)} in flight: no CPU, thread or disk was saturated`,
+  };
 }

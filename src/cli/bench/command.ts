@@ -16,23 +16,26 @@ import { type TrapSignals, trapNothing } from '../interruption.js';
 import { escapeLine } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { createPaint } from '../terminal/style.js';
+import { type Baseline, matchBaseline } from './baseline/compare.js';
+import { readEarlierReport } from './baseline/read.js';
 import { sampleOtherLoad } from './busy.js';
 import { runGroups } from './compare/run.js';
 import { moveTemporaryDirectoryToDisk } from './disk-directory.js';
 import { benchHelp, benchOptions, startsAllSides, type Values } from './flags.js';
 import { LiveView } from './live.js';
+import { describeMachine } from './machine.js';
 import { type BenchProgram, createProgram } from './programs.js';
 import { formatSvg } from './report/charts.js';
 import { checkOutputs, isFilePath, writeOutput } from './report/files.js';
 import { formatHtml } from './report/html.js';
-import { createReport, describeMachine, exitCodeOf, type Report } from './report/report.js';
+import { createReport, exitCodeOf, labelSides, type Report } from './report/report.js';
 import { summarize } from './report/summary.js';
 import { formatSummary } from './report/text.js';
 import { type Results, runProgram } from './runner.js';
 import { describeUnusedCluster, findSides, type Side } from './sides.js';
 import type { Target } from './target.js';
 
-/** Runs the command. The exit code is 1 if the goal was missed or, with an operation, if a request failed. */
+/** Runs the command, and resolves with the exit code of {@link exitCodeOf}. */
 export async function benchCommand(
   args: readonly string[],
   print: Printer,
@@ -43,18 +46,27 @@ export async function benchCommand(
   const program = createProgram(values, words);
   const { json, svg, html } = values;
   await checkOutputs({ json, svg, html });
-  const report = await run(program, values, print, trapSignals).catch((error: Error) => {
+  const baseline = readBaseline(program, values);
+  const { results, machine, notes } = await run(program, values, print, trapSignals).catch((error: Error) => {
     throw toStartError(error);
   });
-  const summary = summarize(program, report);
+  const report = createReport(program, results, machine, notes, baseline);
+  // The JSON report keeps the full names of the sides.
+  const labeled = { ...report, ...createReport(program, labelSides(results), machine, notes), at: report.at };
+  const summary = summarize(program, labeled);
   if (json !== '-' && html !== '-') print.out(formatSummary(summary, createPaint(process.stdout.isTTY === true)));
   if (json !== undefined) await writeJson(json, report, print);
-  if (svg !== undefined) await writeOutput('svg', svg, formatSvg(report, summary), print);
-  if (html !== undefined) await writeOutput('html', html, formatHtml(report, summary), print);
+  if (svg !== undefined) await writeOutput('svg', svg, formatSvg(labeled, summary), print);
+  if (html !== undefined) await writeOutput('html', html, formatHtml(labeled, summary), print);
   return exitCodeOf(report);
 }
 
-async function run(program: BenchProgram, values: Values, print: Printer, trapSignals: TrapSignals): Promise<Report> {
+function readBaseline(program: BenchProgram, { baseline: path, tolerance }: Values): Baseline | undefined {
+  if (path === undefined || !('plan' in program)) return undefined;
+  return matchBaseline(program, readEarlierReport(path), path, tolerance);
+}
+
+async function run(program: BenchProgram, values: Values, print: Printer, trapSignals: TrapSignals) {
   const sides = await findSides(values, process.env, program.mode === 'operation' ? program.plan : undefined);
   const needsDisk = program.mode === 'goal' && sides.some(side => typeof side === 'string');
   const moved = needsDisk ? moveTemporaryDirectoryToDisk() : undefined;
@@ -65,6 +77,8 @@ async function run(program: BenchProgram, values: Values, print: Printer, trapSi
     signal,
     pendingCleanups: new Set<Target>(),
     hasTls: values.tls === true,
+    members: values.members,
+    unsafeNoFsync: values['unsafe-no-fsync'],
     compacts: values.compact === true,
     // Polling would add a little load to the comparisons, whose reports have no timeline.
     monitors: 'plan' in program,
@@ -84,12 +98,11 @@ async function run(program: BenchProgram, values: Values, print: Printer, trapSi
   const view = new LiveView(print, program.mode === 'compare');
   const context = { sides, options, view, sampleMachine };
   const loadBefore = loadavg()[0] as number;
-  const toReport = (results: Results): Report =>
-    createReport(program, results, describeMachine(loadBefore, otherLoad), notes);
   // An interrupted comparison leaves the results of its completed groups.
   const save = async (results: Results): Promise<void> => {
     const path = values.json;
-    if (isFilePath(path)) await writeJson(path, toReport(results), print);
+    if (isFilePath(path))
+      await writeJson(path, createReport(program, results, describeMachine(loadBefore, otherLoad), notes), print);
   };
   const results = await (program.mode === 'compare'
     ? runGroups(program.groups, context, save)
@@ -100,7 +113,7 @@ async function run(program: BenchProgram, values: Values, print: Printer, trapSi
   if ('plan' in program && values.target === undefined && startsAllSides(values)) {
     notes.push(...[await describeUnusedCluster(process.env)].filter(note => note !== undefined));
   }
-  return toReport(results);
+  return { results, machine: describeMachine(loadBefore, otherLoad), notes };
 }
 
 function writeJson(path: string, report: Report, print: Printer): Promise<void> {

@@ -1,7 +1,10 @@
-/** The results of a comparison, and their ratios. A ratio is the quotient of the two values as they are printed. */
+/**
+ * The results of a comparison, and their ratios. A ratio is the quotient of the two values that are printed beside it:
+ * each side's median, or the values of the median pair.
+ */
 import { estimateMedian, MIN_PAIRS } from './confidence.js';
 import type { Outcome } from './measure.js';
-import type { Spread } from './method.js';
+import { findMedian, type Spread, spreadOf } from './method.js';
 import { median } from './numbers.js';
 
 /** A higher rate (`/s`) is better. For every other unit, a lower value is. */
@@ -24,11 +27,15 @@ export interface Figure {
   readonly p99Ms?: readonly (readonly number[])[];
   /** The sides that did not sustain the offered rate. Their values are neither shown nor compared. */
   readonly overloaded?: readonly number[];
+  /** Compares the pair with the median ratio, as the JSON report's `ratios` do, instead of each side's median. */
+  readonly usesMedianPair?: boolean;
 }
 
 interface Comparison {
   /** Each side's median, rounded as it is printed. */
   readonly values: readonly number[];
+  /** The p99 latencies that belong to `values`, if the figure has them. */
+  readonly p99Ms: readonly number[] | undefined;
   /** The first value divided by the second. NaN if they have no meaningful ratio. */
   readonly ratio: number;
   /** The median of the per-pair ratios, and its confidence interval. */
@@ -54,14 +61,27 @@ export function toThroughput(cell: { readonly row: string; readonly pairs: reado
 }
 
 export function compareSides(figure: Figure): Comparison {
-  const { unit, pairs, overloaded } = figure;
-  const values = [0, 1].map(side => round(median(pairs.map(pair => pair[side]!))));
-  const ratio = overloaded === undefined ? divide(values) : Number.NaN;
-  const spread = estimateMedian(listPairRatios(figure));
+  const { unit, pairs, usesMedianPair } = figure;
+  const compared = usesMedianPair ? compareMedianPair(figure) : compareMedians(figure);
+  const { ratio, spread } = compared;
   const favored = findFavoredSide(unit, ratio);
   const isDecided =
     pairs.length >= MIN_PAIRS && [spread.min, spread.max].every(end => findFavoredSide(unit, end) === favored);
-  return { values, ratio, spread, ahead: isDecided ? favored : undefined };
+  return { ...compared, ahead: isDecided ? favored : undefined };
+}
+
+function compareMedians(figure: Figure): Omit<Comparison, 'ahead'> {
+  const findMedians = (pairs: Figure['pairs']) => [0, 1].map(side => round(median(pairs.map(pair => pair[side]!))));
+  const values = findMedians(figure.pairs);
+  const ratio = figure.overloaded === undefined ? divide(values) : Number.NaN;
+  const p99Ms = figure.p99Ms && findMedians(figure.p99Ms);
+  return { values, p99Ms, ratio, spread: estimateMedian(listPairRatios(figure)) };
+}
+
+function compareMedianPair({ pairs, p99Ms }: Figure): Omit<Comparison, 'ahead'> {
+  const ratios = pairs.map(([first = 0, second = 0]) => first / second);
+  const at = findMedian([...ratios.keys()], each => ratios[each]!);
+  return { values: pairs[at]!.map(round), p99Ms: p99Ms?.[at], ratio: ratios[at]!, spread: spreadOf(ratios) };
 }
 
 function listPairRatios({ pairs, overloaded }: Figure): number[] {

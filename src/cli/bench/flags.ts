@@ -2,6 +2,7 @@
  * The flags of `kvorum bench`, and their conversion to a benchmark plan.
  */
 import { invalidOption } from '../../base/start-error.js';
+import { OPTIONS } from '../../host/config/schema.js';
 import { DEFAULT_KEY_BYTES } from '../../load/request-templates.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { type HelpText, helpFlags } from '../args/help.js';
@@ -9,6 +10,7 @@ import { oneOf, requireValue } from '../args/parse.js';
 import { targetFlags as clusterFlags } from '../connect/running-cluster.js';
 import { accessFlags } from '../connect/server.js';
 import { MIN_PAIRS } from './confidence.js';
+import { isRunningSide } from './side-names.js';
 
 /** The operations, named as in etcd's benchmark tool. */
 const BENCH_OPERATIONS = ['put', 'range', 'txn-put', 'txn-mixed', 'watch', 'watch-latency', 'lease-keepalive'] as const;
@@ -41,11 +43,19 @@ const targetFlags = {
   running: { kind: 'boolean', help: 'load the cluster that runs in this folder, instead of starting one' },
   'data-dir': { ...clusterFlags['data-dir'], help: 'load the cluster that runs in DIR' },
   endpoints: { ...clusterFlags.endpoints, help: 'load the cluster at these endpoints' },
-  compact: { kind: 'boolean', help: "discard that cluster's whole history and defragment it, before and after" },
+  members: {
+    kind: 'count',
+    min: OPTIONS.members.min,
+    max: OPTIONS.members.max,
+    defaultText: String(OPTIONS.members.default),
+    help: 'members of each cluster that the run starts',
+  },
+  'unsafe-no-fsync': { kind: 'boolean', help: 'disable fsync in each cluster that the run starts' },
+  compact: { kind: 'boolean', help: "discard a running cluster's whole history and defragment it, before and after" },
   vs: {
     kind: 'text',
-    placeholder: 'URL,…|ETCD',
-    help: 'second target to compare with: endpoints, or an etcd binary to start three members from',
+    placeholder: 'URL,…|DIR|ETCD',
+    help: "second target to compare with: endpoints, a running cluster's data directory, or an etcd binary",
   },
   pairs: {
     kind: 'count',
@@ -58,7 +68,7 @@ const otherTargetFlags = {
   target: {
     kind: 'text',
     placeholder: 'URL,…',
-    help: 'first target: embedded (default), in-process, processes, an etcd binary, or endpoints (OPERATION keeps keys)',
+    help: 'first target: embedded (default), in-process, processes, or a value of --vs (OPERATION keeps keys)',
   },
   tls: { kind: 'boolean', help: 'use TLS with the clusters that are started for the run' },
   cold: { kind: 'boolean', help: 'puts: use a new cluster for each run, without warm-up' },
@@ -77,7 +87,7 @@ const loadFlags = {
   clients: {
     kind: 'text',
     placeholder: 'N,N,…',
-    help: 'requests in flight, one run per number (default 100; with --svg 1,10,100,1000)',
+    help: 'requests in flight, one run per number (default 100, or as many as --rate needs; with --svg 1,10,100,1000)',
   },
   seconds: {
     kind: 'number',
@@ -102,7 +112,7 @@ const requestFlags = {
     default: DEFAULT_KEY_BYTES,
     help: `size of a key, at least ${DEFAULT_KEY_BYTES}`,
   },
-  'val-size': { kind: 'count', placeholder: 'BYTES', min: 1, default: 256, help: 'size of a value' },
+  'val-size': { kind: 'text', placeholder: 'BYTES,…', default: '256', help: 'size of a value, one run per number' },
   'key-space-size': { kind: 'count', min: 1, default: 100_000, help: 'number of keys' },
   'sequential-keys': { kind: 'boolean', help: 'use keys in sequential instead of random order' },
   consistency: {
@@ -129,6 +139,13 @@ const outputFlags = {
   json: { kind: 'text', placeholder: 'FILE', help: 'write all results as JSON; - is standard output' },
   html: { kind: 'text', placeholder: 'FILE', help: 'write a self-contained report with charts' },
   svg: { kind: 'text', placeholder: 'FILE', help: 'write the main chart: by number of clients, or over time' },
+  baseline: { kind: 'text', placeholder: 'FILE', help: 'compare the results with an earlier --json report' },
+  tolerance: {
+    kind: 'number',
+    min: 0,
+    placeholder: 'PERCENT',
+    help: "exit with 1 if a throughput or a p99 is this much worse than the baseline's",
+  },
   ...helpFlags,
 } as const satisfies FlagTable;
 
@@ -157,7 +174,7 @@ export const benchHelp: HelpText = {
     'matrix compares puts of several sizes.',
   examples: [
     'kvorum bench --running --html report.html',
-    'kvorum bench put --clients 1,100 --val-size 100000',
+    'kvorum bench put --clients 1,100 --val-size 256,100000',
     'kvorum bench compare --vs /usr/bin/etcd',
   ],
   groups: { Target: targetFlags, Load: loadFlags, Output: outputFlags },
@@ -180,6 +197,7 @@ export interface BenchPlan {
   readonly total: number | undefined;
   readonly ratePerSecond: number | undefined;
   readonly keyBytes: number;
+  /** In the plan of a whole run, the first of `valueSizes`. */
   readonly valueBytes: number;
   readonly keySpace: number;
   readonly keys: 'sequential' | 'random';
@@ -196,9 +214,11 @@ export interface BenchPlan {
   readonly leases: number;
   readonly json: string | undefined;
   readonly svg: string | undefined;
+  /** Every number of --val-size. */
+  readonly valueSizes: readonly number[];
 }
 
-const MAX_CLIENTS = 100_000;
+export const MAX_CLIENTS = 100_000;
 /** etcd's default --max-request-bytes. */
 const MAX_REQUEST_BYTES = 1.5 * 2 ** 20;
 /** Upper bound of the encoding overhead of one put in a transaction. */
@@ -215,6 +235,7 @@ export function createPlan(values: Values, words: readonly string[]): BenchPlan 
   }
   const isLatency = operation === 'watch-latency';
   const isCold = values.cold;
+  const valueSizes = [...new Set(parseCounts('--val-size', values['val-size']))];
   const plan: BenchPlan = {
     operation,
     target: values.target ?? values.endpoints ?? (values.running || values['data-dir'] ? 'running' : 'embedded'),
@@ -228,7 +249,7 @@ export function createPlan(values: Values, words: readonly string[]): BenchPlan 
     // Latency is measured on a lightly loaded cluster: etcd's tool sends 100 puts per second.
     ratePerSecond: values.rate ?? (isLatency ? 100 : undefined),
     keyBytes: values['key-size'],
-    valueBytes: values['val-size'],
+    valueBytes: valueSizes[0]!,
     keySpace: values['key-space-size'],
     keys: values['sequential-keys'] ? 'sequential' : 'random',
     isSerializable: values.consistency === 's',
@@ -243,14 +264,17 @@ export function createPlan(values: Values, words: readonly string[]): BenchPlan 
     leases: values.leases,
     json: values.json,
     svg: values.svg,
+    valueSizes,
   };
   if (plan.txnOps > plan.keySpace)
     throw invalidOption('--txn-ops must not exceed --key-space-size, because a transaction can put each key only once');
-  if (plan.txnOps * (plan.keyBytes + plan.valueBytes + OPERATION_OVERHEAD_BYTES) > MAX_REQUEST_BYTES) {
+  if (plan.txnOps * (plan.keyBytes + Math.max(...valueSizes) + OPERATION_OVERHEAD_BYTES) > MAX_REQUEST_BYTES) {
     throw invalidOption(
       `--val-size: a request must not exceed ${MAX_REQUEST_BYTES} bytes, including keys and all --txn-ops`,
     );
   }
+  if (operation === 'lease-keepalive' || key !== undefined)
+    rejectSizeList(values, `bench ${operation}${key === undefined ? '' : ' KEY'}`);
   if (operation !== 'put' && [plan.target, plan.vs].includes('in-process')) {
     throw invalidOption(`the in-process target supports only puts, got ${operation}`);
   }
@@ -268,20 +292,23 @@ export function createPlan(values: Values, words: readonly string[]): BenchPlan 
 function parseClients(values: Values, operation: BenchOperation): number[] {
   const isStream = operation === 'watch' || operation === 'watch-latency';
   const text = values.clients ?? (values.svg !== undefined && !isStream ? '1,10,100,1000' : isStream ? '1' : '100');
-  return text
-    .split(',')
-    .map(part => requireValue('--clients', { kind: 'count', min: 1, max: MAX_CLIENTS }, part.trim()));
+  return parseCounts('--clients', text, { max: MAX_CLIENTS });
 }
 
-/** Returns true if the value of --target or --vs is a list of endpoints. A path on Windows also has a colon. */
-export function isEndpointList(text: string): boolean {
-  return /^(https?:\/\/|unixs?:)|:\d+\/?(,|$)/.test(text);
+function parseCounts(flag: string, text: string, bounds: { readonly max?: number } = {}): number[] {
+  return text.split(',').map(part => requireValue(flag, { kind: 'count', min: 1, ...bounds }, part.trim()));
+}
+
+/** Throws StartError if --val-size has several numbers. */
+export function rejectSizeList({ 'val-size': sizes }: Values, command: string): void {
+  if (sizes.includes(','))
+    throw invalidOption(`${command} takes one --val-size, got ${sizes}; use bench put for several`);
 }
 
 /** Returns true if every cluster that the flags name is started for the run. */
 export function startsAllSides(values: Values): boolean {
-  const hasEndpoints = [values.target, values.vs].some(name => typeof name === 'string' && isEndpointList(name));
-  return !hasEndpoints && findSelector(values) === undefined;
+  const namesRunning = [values.target, values.vs].some(name => name !== undefined && isRunningSide(name));
+  return !namesRunning && findSelector(values) === undefined;
 }
 
 /** Returns the flag that names a running cluster as the first target, if one is set. */

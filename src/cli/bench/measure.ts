@@ -2,8 +2,10 @@
 import type { LoadProgress, Phase, PhaseResult } from '../../load/driver.js';
 import { cpuMicros, elapsed } from '../../load/processes.js';
 import { mergeErrors } from '../../load/recorder.js';
+import { isBacklogSteady } from './backlog.js';
 import type { BenchPlan } from './flags.js';
-import { type Resources, readUsage, toResources } from './resources.js';
+import { type Resources, readUsage, subtractUsage, toResources } from './resources.js';
+import { type Stages, toStages } from './stages.js';
 import type { Target } from './target.js';
 import { createWarmCondition } from './warm-up.js';
 import { estimateRequestBytes, openWorkload } from './workloads.js';
@@ -13,6 +15,8 @@ export interface Cell {
   /** The name in tables and charts. */
   readonly row: string;
   readonly clients: number;
+  /** Set if `clients` is a default, which may be lowered to this number for a server that limits its streams. */
+  readonly minClients?: number | undefined;
   readonly plan: BenchPlan;
   /** Leaves out the leader's endpoint. */
   readonly usesFollowers?: boolean;
@@ -24,7 +28,7 @@ export interface Cell {
   readonly endsWhenWarm?: boolean;
   /** The space that the measurement must leave for a later one. */
   readonly reservedBytes?: number;
-  /** Records the use of the CPUs, threads and disk. */
+  /** Records the use of the CPUs, threads and disk, and the stages of a write. */
   readonly recordsResources?: boolean;
 }
 
@@ -33,6 +37,8 @@ export interface Outcome extends PhaseResult {
   readonly clients: number;
   readonly connections: number;
   readonly hasTls?: boolean;
+  /** Missing in the reports of 0.5.0 and earlier. */
+  readonly valueBytes?: number | undefined;
   /** The offered requests per second. Undefined for a closed loop. */
   readonly rate?: number | undefined;
   /** The number of failed requests by gRPC status. Like `errors`, it includes those of the warm-up. */
@@ -43,15 +49,18 @@ export interface Outcome extends PhaseResult {
   readonly serverMicros?: number | undefined;
   /** Set for a cell that ends when the cluster is warm. False if it has reached a limit first. */
   readonly isWarm?: boolean;
+  /** Set at a fixed rate. True if the cluster has kept up, however long the last response took (backlog.ts). */
+  readonly isBacklogSteady?: boolean;
   readonly resources?: Resources;
+  readonly stagesMs?: Stages;
 }
 
 /** Calls `watch` after the warm-up. Rejects if the server's responses are wrong, but not if requests fail. */
 export async function measure(cell: Cell, target: Target, watch: (progress: LoadProgress) => void): Promise<Outcome> {
-  const { plan, clients } = cell;
+  const { plan, clients, minClients } = cell;
   const { endpoints } = target;
   const access = { ...target.access, endpoints: endpoints.slice(cell.usesFollowers && endpoints.length > 1 ? 1 : 0) };
-  const { driver, load, setupErrors } = await openWorkload(plan, target, access, clients);
+  const { driver, load, setupErrors } = await openWorkload(plan, target, access, clients, minClients);
   const requestBytes = estimateRequestBytes(plan);
   const rate = plan.ratePerSecond;
   const run = async (phase: Phase) => {
@@ -71,14 +80,15 @@ export async function measure(cell: Cell, target: Target, watch: (progress: Load
     const isWarm = cell.endsWhenWarm && rate !== undefined ? createWarmCondition(target, rate) : undefined;
     const result = await run({ ...extent, watch, isDone: isWarm ?? cell.isDone });
     const cpu = target.pids.length > 0 ? elapsed(cpuBefore, cpuMicros(target.pids)) : undefined;
-    const resources = usageBefore && toResources(usageBefore, await readUsage(target));
+    const usage = usageBefore && ([usageBefore, await readUsage(target)] as const);
+    const stagesMs = usage && result.requests > 0 && toStages(subtractUsage(...usage), result.latencyMs.mean);
     const errors = mergeErrors([...setupErrors, ...(warmUp?.errors ?? []), ...result.errors]);
     const failed: Record<string, number> = {};
     for (const { status, count } of errors) failed[status] = (failed[status] ?? 0) + count;
     const serverMicros = cpu === undefined || result.requests === 0 ? undefined : cpu / result.requests;
     return {
       target: target.name,
-      clients,
+      clients: minClients === undefined ? clients : driver.outstanding,
       connections: load.connections,
       rate,
       ...result,
@@ -87,7 +97,10 @@ export async function measure(cell: Cell, target: Target, watch: (progress: Load
       serverMicros,
       hasTls: access.tls !== undefined,
       ...(isWarm && { isWarm: isWarm(result.timeline) }),
-      ...(resources && { resources }),
+      valueBytes: plan.valueBytes,
+      ...(rate !== undefined && { isBacklogSteady: isBacklogSteady(rate, result) }),
+      ...(usage && { resources: toResources(...usage) }),
+      ...(stagesMs && { stagesMs }),
     };
   } finally {
     load.close();

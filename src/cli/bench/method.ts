@@ -2,10 +2,10 @@
 
 import { plural } from '../../base/prose.js';
 import type { PhaseResult } from '../../load/driver.js';
-import { count, median, milliseconds } from './numbers.js';
+import { count, milliseconds } from './numbers.js';
 
-/** The fraction of the offered rate that must be achieved. The last responses arrive after the schedule has ended. */
-const MIN_RATE_FRACTION = 0.99;
+/** The fraction of the offered rate that must be achieved. */
+export const MIN_RATE_FRACTION = 0.99;
 export const SATURATED_UTILIZATION = 0.9;
 /** A timer that is late by less than this is working normally. */
 const NORMAL_LAG_MS = 5;
@@ -15,6 +15,8 @@ export interface Goal {
   readonly rate: number;
   readonly maxP99Ms: number;
 }
+
+type RateResult = Pick<PhaseResult, 'perSecond'> & { readonly isBacklogSteady?: boolean };
 
 /** The median and the range of repeated measurements. */
 export interface Spread {
@@ -28,15 +30,20 @@ export function describeGoal({ maxP99Ms }: Goal): string {
   return `${MIN_RATE_FRACTION * 100}% of the offered rate, no failed write, p99 at most ${count(maxP99Ms)} ms`;
 }
 
+/** Returns true if the throughput, or else the backlog, shows that the cluster has kept up with a fixed rate. */
+export function isSustained(rate: number, { perSecond, isBacklogSteady = false }: RateResult): boolean {
+  return perSecond >= rate * MIN_RATE_FRACTION || isBacklogSteady;
+}
+
 /** Returns the reasons why a fixed-rate measurement misses the goal; none if it reaches it. */
 export function findShortfalls(
   { rate, maxP99Ms }: Goal,
-  result: Pick<PhaseResult, 'perSecond' | 'errors' | 'latencyMs'> & { readonly isCutShort: boolean },
+  result: RateResult & Pick<PhaseResult, 'errors' | 'latencyMs'> & { readonly isCutShort: boolean },
 ): string[] {
   const failed = countErrors(result);
   const { p99 } = result.latencyMs;
   return [
-    ...(result.perSecond < rate * MIN_RATE_FRACTION ? [`the rate was ${count(result.perSecond)}/s`] : []),
+    ...(isSustained(rate, result) ? [] : [`the rate was ${count(result.perSecond)}/s`]),
     ...(failed > 0 ? [`${plural(failed, 'write')} failed`] : []),
     ...(p99 > maxP99Ms ? [`p99 was ${milliseconds(p99)}`] : []),
     ...(result.isCutShort ? ['the run stopped early to stay below the storage quota'] : []),
@@ -49,6 +56,17 @@ export function isGeneratorLimited({ generator, latencyMs }: Pick<PhaseResult, '
   return generator.utilization >= SATURATED_UTILIZATION || isLate;
 }
 
+/** Returns true if the limit of requests in flight has delayed enough requests of a fixed rate to decide the p99. */
+export function isHeldBack(
+  result: Pick<PhaseResult, 'heldBack' | 'started' | 'unsent'> & { readonly clients: number },
+  goal?: Goal,
+): boolean {
+  const { heldBack = 0, started, unsent, clients } = result;
+  // By Little's law, a goal reaches a higher limit only if its latency is too high anyway.
+  const isLow = goal === undefined || clients < (goal.rate * goal.maxP99Ms) / 1_000;
+  return isLow && heldBack > (started + unsent) / 100;
+}
+
 export function countErrors({ errors }: Pick<PhaseResult, 'errors'>): number {
   return errors.reduce((sum, error) => sum + error.count, 0);
 }
@@ -59,8 +77,9 @@ export function orderSides(sides: number, turn: number): number[] {
   return turn % 2 === 0 ? order : order.reverse();
 }
 
+/** Returns the range of the ratios of pairs. The median is that of {@link findMedian}, so that one pair has it. */
 export function spreadOf(values: readonly number[]): Spread {
-  return { median: median(values), min: Math.min(...values), max: Math.max(...values) };
+  return { median: findMedian(values, value => value), min: Math.min(...values), max: Math.max(...values) };
 }
 
 /** Returns the item with the median value, or the lower of the middle two. */

@@ -20,3 +20,8 @@ export function median(values: readonly number[]): number {
 export function formatCpus(cpus: number): string {
   return `${Number(cpus.toFixed(3))} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
 }
+
+/** Formats a fraction like `85%`. Measured fractions can exceed 1 slightly. */
+export function percent(fraction: number): string {
+  return `${Math.min(100, Math.round(100 * fraction))}%`;
+}

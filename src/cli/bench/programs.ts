@@ -7,8 +7,10 @@ import {
   type BenchPlan,
   countPairs,
   createPlan,
+  MAX_CLIENTS,
   OPERATION_PAIRS,
   rejectFlags,
+  rejectSizeList,
   startsAllSides,
   type Values,
 } from './flags.js';
@@ -16,6 +18,7 @@ import type { Cell } from './measure.js';
 import { findMedian, type Goal } from './method.js';
 import { count } from './numbers.js';
 import type { Program } from './runner.js';
+import type { Target } from './target.js';
 import { countSuccesses, WARM_UP } from './warm-up.js';
 import { estimateRequestBytes } from './workloads.js';
 
@@ -30,62 +33,132 @@ export type BenchProgram = Program &
 /** Throws StartError if the arguments are invalid. */
 export function createProgram(values: Values, words: readonly string[]): BenchProgram {
   const [name, ...rest] = words;
+  if (values.tolerance !== undefined && values.baseline === undefined) {
+    throw invalidOption('--tolerance requires --baseline FILE, an earlier report of --json');
+  }
   if (name === undefined) return createGoalProgram(values);
   const isOperation = name !== 'compare' && name !== 'matrix';
   const plan = isOperation ? createPlan(values, words) : undefined;
   rejectFlags(values, ['max-p99'], `bench ${name}`);
-  if (plan === undefined) return name === 'compare' ? createComparison(values, rest) : createMatrix(values, rest);
-  const cells = plan.clients.map(clients => ({ row: `${name}, ${plural(clients, 'client')}`, clients, plan }));
-  return { mode: 'operation', plan, cells, pairs: countPairs(values, OPERATION_PAIRS) };
+  if (plan !== undefined) return createOperation(values, plan);
+  rejectFlags(values, ['baseline'], `bench ${name}`);
+  rejectSizeList(values, `bench ${name}`);
+  return name === 'compare' ? createComparison(values, rest) : createMatrix(values, rest);
+}
+
+const MAX_BYTES_IN_FLIGHT = 32 * 2 ** 20;
+/** By default, an open loop may have the requests of this many seconds in flight. An overloaded cluster must drain them. */
+const OPEN_LOOP_SECONDS = 2;
+
+function createOperation(values: Values, given: BenchPlan): BenchProgram {
+  const { operation, ratePerSecond, isCold } = given;
+  // --svg selects a list of clients, and the watches have their own limit.
+  const hasDefaultClients = (values.clients ?? values.svg) === undefined && !operation.startsWith('watch');
+  const isOpen = ratePerSecond !== undefined && hasDefaultClients;
+  const minClients = isOpen ? given.clients[0]! : undefined;
+  const plans = splitBySize(given).map(plan =>
+    minClients === undefined ? plan : { ...plan, clients: [countOpenLoopClients(plan, OPEN_LOOP_SECONDS, minClients)] },
+  );
+  // A scrape would warm up a cold cluster.
+  const recordsResources = (operation === 'put' || operation === 'txn-put') && !isCold;
+  const cells = plans.flatMap(plan =>
+    plan.clients.map((clients): Cell => {
+      const load = isOpen ? `${count(ratePerSecond)}/s offered` : plural(clients, 'client');
+      return { row: nameRow(`${operation}, ${load}`, plan), clients, minClients, plan, recordsResources };
+    }),
+  );
+  const pairs = countPairs(values, OPERATION_PAIRS);
+  return { mode: 'operation', plan: plans[0]!, cells, pairs, ...(recordsResources && { prepare: loadMetricsCode }) };
 }
 
 const GOAL = { rate: 10_000, maxP99Ms: 100, seconds: 10 } as const;
 /** The numbers of writes in flight at which the maximum is sought. */
 const MAXIMUM_CLIENTS = [100, 1_000, 4_000];
 /** The duration of each of those measurements, relative to that at the fixed rate. */
-const MAXIMUM_TIME_FRACTION = 0.4;
-const MAX_BYTES_IN_FLIGHT = 32 * 2 ** 20;
+const MAXIMUM_TIME_FRACTION = 0.35;
 
-/** Warm-up, then the goal's rate in an open loop, then closed loops. */
+/** Warm-up, then the goal's rate in an open loop, then closed loops. Each of the last two runs once per value size. */
 function createGoalProgram(values: Values): BenchProgram {
   rejectFlags(values, ['total', 'cold'], 'bench without an operation');
-  const given = createPlan({ ...values, rate: values.rate ?? GOAL.rate, seconds: values.seconds ?? GOAL.seconds }, [
-    'put',
-  ]);
-  const limit = Math.floor(MAX_BYTES_IN_FLIGHT / given.valueBytes);
-  const defaults = [...new Set(MAXIMUM_CLIENTS.map(clients => Math.min(clients, limit)))];
-  const plan = { ...given, warmup: 0, clients: values.clients === undefined ? defaults : given.clients };
-  const rate = plan.ratePerSecond as number;
-  const closed = (seconds: number): BenchPlan => ({ ...plan, seconds, ratePerSecond: undefined });
-  const offered: Cell = { row: `${count(rate)}/s offered`, clients: Math.max(...plan.clients), plan };
-  const goalBytes = Math.ceil(rate * plan.seconds) * estimateRequestBytes(plan);
-  const warmUp = { row: 'warm-up', reservedBytes: goalBytes };
-  const fixedWarmUp: Cell[] = [{ ...warmUp, clients: Math.min(...plan.clients), plan: closed(given.warmup) }];
-  const automaticWarmUp: Cell[] = [
-    {
-      ...warmUp,
-      clients: findMedian(plan.clients, clients => clients),
-      plan: closed(WARM_UP.closedSecondsMax),
-      isDone: timeline => countSuccesses(timeline) >= WARM_UP.closedRequests,
-    },
-    { ...offered, ...warmUp, plan: { ...plan, seconds: WARM_UP.openSecondsMax }, endsWhenWarm: true },
-  ];
-  const maximum = closed(plan.seconds * MAXIMUM_TIME_FRACTION);
+  const goal = { rate: values.rate ?? GOAL.rate, maxP99Ms: values['max-p99'] ?? GOAL.maxP99Ms };
+  const given = createPlan({ ...values, rate: goal.rate, seconds: values.seconds ?? GOAL.seconds }, ['put']);
+  const plans = splitBySize(given).map((plan): BenchPlan => {
+    const defaults = new Set(MAXIMUM_CLIENTS.map(clients => Math.min(clients, countMaxClients(plan))));
+    return { ...plan, warmup: 0, clients: values.clients === undefined ? [...defaults] : plan.clients };
+  });
+  const offered = plans.map((plan): Cell => {
+    const row = nameRow(`${count(goal.rate)}/s offered`, plan);
+    const most = Math.max(...plan.clients);
+    if (values.clients !== undefined) return { row, clients: most, plan };
+    return { row, clients: countOpenLoopClients(plan, goal.maxP99Ms / 1_000, most), minClients: most, plan };
+  });
+  const maximums = plans.flatMap(plan =>
+    plan.clients.map(clients => ({
+      row: nameRow(`${count(clients)} in flight`, plan),
+      clients,
+      plan: toClosedLoop(plan, plan.seconds * MAXIMUM_TIME_FRACTION),
+    })),
+  );
+  const writes = Math.ceil(goal.rate * given.seconds);
+  const goalBytes = plans.reduce((sum, plan) => sum + writes * estimateRequestBytes(plan), 0);
   return {
     mode: 'goal',
-    plan,
-    goal: { rate, maxP99Ms: values['max-p99'] ?? GOAL.maxP99Ms },
-    // The first scrape loads code, which must not disturb the goal's phase.
-    prepare: async target => void (await target.scrape()),
-    warmUps: values.warmup === undefined ? automaticWarmUp : values.warmup > 0 ? fixedWarmUp : [],
-    cells: [
-      { ...offered, recordsResources: true },
-      ...plan.clients.map(clients => ({ row: `${count(clients)} in flight`, clients, plan: maximum })),
-    ],
+    plan: plans[0]!,
+    goal,
+    prepare: loadMetricsCode,
+    warmUps: listWarmUps(offered[0]!, values.warmup).map(cell => ({
+      ...cell,
+      row: 'warm-up',
+      reservedBytes: goalBytes,
+    })),
+    cells: [...offered, ...maximums].map(cell => ({ ...cell, recordsResources: true })),
     pairs: countPairs(values),
     // The other phases need space too.
     requiredBytes: 2 * goalBytes,
   };
+}
+
+/** `seconds` is the value of --warmup. */
+function listWarmUps(offered: Cell, seconds: number | undefined): Omit<Cell, 'row'>[] {
+  const { plan } = offered;
+  if (seconds === 0) return [];
+  if (seconds !== undefined) return [{ clients: Math.min(...plan.clients), plan: toClosedLoop(plan, seconds) }];
+  return [
+    {
+      clients: findMedian(plan.clients, clients => clients),
+      plan: toClosedLoop(plan, WARM_UP.closedSecondsMax),
+      isDone: timeline => countSuccesses(timeline) >= WARM_UP.closedRequests,
+    },
+    { ...offered, plan: { ...plan, seconds: WARM_UP.openSecondsMax }, endsWhenWarm: true },
+  ];
+}
+
+function toClosedLoop(plan: BenchPlan, seconds: number): BenchPlan {
+  return { ...plan, seconds, ratePerSecond: undefined };
+}
+
+/** Returns a plan for each value size. */
+function splitBySize(plan: BenchPlan): BenchPlan[] {
+  return plan.valueSizes.map(valueBytes => ({ ...plan, valueBytes }));
+}
+
+function nameRow(load: string, { valueBytes, valueSizes }: BenchPlan): string {
+  return valueSizes.length > 1 ? `${load}, ${count(valueBytes)} B` : load;
+}
+
+/** Returns the requests in flight that the plan's rate needs at a latency of `seconds`, and at least `min`. */
+function countOpenLoopClients(plan: BenchPlan, seconds: number, min: number): number {
+  return Math.max(min, Math.min(Math.ceil(plan.ratePerSecond! * seconds), countMaxClients(plan)));
+}
+
+function countMaxClients({ operation, valueBytes, txnOps }: BenchPlan): number {
+  const requestBytes = valueBytes * (operation.startsWith('txn') ? txnOps : 1);
+  return Math.min(MAX_CLIENTS, Math.floor(MAX_BYTES_IN_FLIGHT / requestBytes));
+}
+
+/** The first scrape loads code, which must not disturb a measurement. */
+async function loadMetricsCode(target: Target): Promise<void> {
+  await target.scrape();
 }
 
 function createComparison(values: Values, names: readonly string[]): BenchProgram {
@@ -107,7 +180,9 @@ function createMatrix(values: Values, rest: readonly string[]): BenchProgram {
   if (rest.length > 0) throw invalidOption('bench matrix takes only flags; see kvorum bench --help');
   requireSecondSide(values, 'matrix');
   if (!startsAllSides(values)) {
-    throw invalidOption('bench matrix restarts both clusters repeatedly, so --vs must be a binary, not endpoints');
+    throw invalidOption(
+      'bench matrix restarts both clusters repeatedly, so --vs must be a binary, not endpoints or a directory',
+    );
   }
   const cells = MATRIX_ROWS.flatMap(({ name, valueBytes, clients, isCold = false }) =>
     clients.map(calls => {

@@ -12,6 +12,8 @@ export interface Resources {
   readonly ownLoad?: number | undefined;
   /** The fraction of all CPUs that other processes and other virtual machines used. */
   readonly otherLoad?: number | undefined;
+  /** The fraction of all CPUs that was in use. It is also known if the cluster's processes are not. */
+  readonly machineLoad?: number | undefined;
   /** The mean duration of the WAL's fsync, on the member where it was highest. */
   readonly meanFsyncMs?: number | undefined;
   /** A lower bound of the longest fsync of a WAL or commit of a store. */
@@ -20,6 +22,10 @@ export interface Resources {
   readonly mainThread?: number | undefined;
   /** The same for the thread of a member, without its fsyncs and commits. */
   readonly memberThread?: number | undefined;
+  /** The highest fraction of the time that a member spent in fsyncs of its WAL and commits of its store. */
+  readonly memberSyncs?: number | undefined;
+  /** A lower bound of all round-trip times between two members, on the link where it was highest. */
+  readonly roundTripMs?: number | undefined;
   /** The CPU quota of the run's container, as a number of CPUs. */
   readonly cpuQuota?: number | undefined;
   /** The fraction of the scheduler's periods in which that quota has paused the container. */
@@ -31,7 +37,7 @@ export interface Usage {
   readonly atMs: number;
   readonly cpus: number;
   readonly quota?: CpuQuota | undefined;
-  /** Undefined if the cluster's processes are unknown, because their CPU time would count as that of other programs. */
+  /** `clusterMicros` is undefined if the cluster's processes are unknown. */
   readonly cpuTimes: CpuTimes | undefined;
   readonly members: readonly Metrics[];
 }
@@ -39,6 +45,8 @@ export interface Usage {
 const FSYNC = 'etcd_disk_wal_fsync_duration_seconds';
 const COMMIT = 'etcd_disk_backend_commit_duration_seconds';
 const BUSY = 'kvorum_thread_busy_seconds_total';
+const MIN_ROUND_TRIPS = 2;
+const ROUND_TRIP_BUCKET = /^etcd_network_peer_round_trip_time_seconds_bucket\{(To="\w+"),le="([\d.e-]+)"\}$/;
 
 export async function readUsage(target: Target): Promise<Usage> {
   const members = await target.scrape();
@@ -46,7 +54,7 @@ export async function readUsage(target: Target): Promise<Usage> {
   // Either each member has a process, or all share one.
   const reported = members.slice(0, pids.length).reduce((sum, each) => sum + (readCpuMicros(each) ?? Number.NaN), 0);
   const clusterMicros = cpuMicros(pids) ?? reported;
-  const cpuTimes = target.pids.length > 0 && !Number.isNaN(clusterMicros) ? readCpuTimes(clusterMicros) : undefined;
+  const cpuTimes = readCpuTimes(target.pids.length > 0 && !Number.isNaN(clusterMicros) ? clusterMicros : undefined);
   const quota = readCpuQuota();
   return { atMs: performance.now(), cpus: countUsableCpus(quota), quota, cpuTimes, members };
 }
@@ -60,16 +68,19 @@ export function readCpuMicros(metrics: Metrics): number | undefined {
 /** Returns the use between two readings. Pure. */
 export function toResources(before: Usage, after: Usage): Resources {
   const seconds = (after.atMs - before.atMs) / 1_000;
-  const members = after.members.map((metrics, at) => subtractMetrics(metrics, before.members[at] ?? new Map()));
+  const members = subtractUsage(before, after);
   const findHighest = (value: (increase: (name: string) => number, metrics: Metrics) => number) => {
     const values = members.map(metrics => value(name => metrics.get(name) ?? Number.NaN, metrics));
     const known = values.filter(Number.isFinite);
     return known.length === 0 ? undefined : Math.max(...known);
   };
   const [first, last] = [before.cpuTimes, after.cpuTimes];
+  // Without the cluster's CPU time, the cluster would count as another program.
+  const knowsCluster = first?.clusterMicros !== undefined && last?.clusterMicros !== undefined;
   return {
-    ownLoad: first && last && calculateOwnMs(first, last) / 1_000 / seconds / after.cpus,
-    otherLoad: first && last && calculateOtherLoad(first, last),
+    ownLoad: knowsCluster ? calculateOwnMs(first, last) / 1_000 / seconds / after.cpus : undefined,
+    otherLoad: knowsCluster ? calculateOtherLoad(first, last) : undefined,
+    machineLoad: first && last && calculateMachineLoad(first, last),
     meanFsyncMs: findHighest(of => (1_000 * of(`${FSYNC}_sum`)) / of(`${FSYNC}_count`)),
     longestSyncMs: findHighest(
       (_, all) => 1_000 * Math.max(findExceededBound(all, FSYNC), findExceededBound(all, COMMIT)),
@@ -78,9 +89,35 @@ export function toResources(before: Usage, after: Usage): Resources {
     memberThread: findHighest(
       of => (of(`${BUSY}{thread="member"}`) - of(`${FSYNC}_sum`) - of(`${COMMIT}_sum`)) / seconds,
     ),
+    memberSyncs: findHighest(of => (of(`${FSYNC}_sum`) + of(`${COMMIT}_sum`)) / seconds),
+    roundTripMs: findHighest((_, all) => 1_000 * findRoundTripBound(all)),
     cpuQuota: after.quota?.cpus,
     throttled: before.quota && after.quota && calculateThrottling(before.quota, after.quota),
   };
+}
+
+/** Returns the increase of each member's metrics between two readings. */
+export function subtractUsage(before: Usage, after: Usage): Metrics[] {
+  return after.members.map((metrics, at) => subtractMetrics(metrics, before.members[at] ?? new Map()));
+}
+
+/** Some sandboxes report no CPU times. */
+function calculateMachineLoad(before: CpuTimes, after: CpuTimes): number | undefined {
+  const busyMs = after.busyMs - before.busyMs;
+  return busyMs > 0 ? busyMs / (busyMs + after.idleMs - before.idleMs) : undefined;
+}
+
+/**
+ * Returns the highest bucket bound that all round trips to one peer have exceeded, or -Infinity for none. A mean would
+ * also measure the peer's fsyncs and its wait for a CPU, which delay only some responses.
+ */
+function findRoundTripBound(metrics: Metrics): number {
+  const bounds = [...metrics].flatMap(([series, samplesBelow]) => {
+    const [, peer, bound] = ROUND_TRIP_BUCKET.exec(series) ?? [];
+    const samples = metrics.get(`etcd_network_peer_round_trip_time_seconds_count{${peer}}`) ?? 0;
+    return samples >= MIN_ROUND_TRIPS && samplesBelow === 0 ? [Number(bound)] : [];
+  });
+  return Math.max(...bounds);
 }
 
 function calculateThrottling(before: CpuQuota, after: CpuQuota): number {

@@ -123,7 +123,7 @@ export async function runProgram(program: Program, context: RunContext): Promise
   ];
   const failed = new Set<Step>();
   const begin = (pair: number, target: Target, row: string): void =>
-    view.begin([program.pairs > 1 ? `${pair + 1}/${program.pairs}` : '', target.name, row]);
+    view.begin([program.pairs > 1 ? `${pair + 1}/${program.pairs}` : '', target.label ?? target.name, row]);
   const measurePair = async (step: Step, pair: number, provide: ProvideTarget): Promise<void> => {
     const onSide = async <Result>(run: (target: Target) => Promise<Result>): Promise<Result[]> => {
       const results: Result[] = [];

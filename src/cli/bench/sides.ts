@@ -5,13 +5,18 @@
 import { invalidOption } from '../../base/start-error.js';
 import { variableOf } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
-import { findRunningCluster, findTarget } from '../connect/running-cluster.js';
+import { findRunningCluster, findTarget, listEndpoints, requireRunningCluster } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, readServer, type Server } from '../connect/server.js';
-import { type BenchPlan, findSelector, isEndpointList, isSet, startsAllSides, type Values } from './flags.js';
+import { withRecordedTls } from '../connect/tls.js';
+import { type BenchPlan, findSelector, isSet, startsAllSides, type Values } from './flags.js';
+import { isEndpointList, isRunningSide, labelDirectory, labelEndpoints } from './side-names.js';
 
 /** A cluster that is already running. */
 export interface UserSide {
+  /** The name in the JSON report. */
   readonly name: string;
+  /** A shorter name for people. */
+  readonly label?: string;
   readonly server: Server;
   /** The process of the cluster in a data directory. Undefined if endpoints were given. */
   readonly pid?: number | undefined;
@@ -37,21 +42,34 @@ export async function findSides(
   // A run that only reads a given range needs no prefix, and no permission for one.
   const usesNoPrefix = operation?.range !== undefined || (operation !== undefined && values.target !== undefined);
   const keepsKeys = usesNoPrefix && !values.compact;
-  const sides = names.map((name, at): Side => {
+  // The certificates of a data directory do not apply to another cluster.
+  const { tls: _, ...credentials } = access;
+  const given = found?.cluster === undefined ? access : credentials;
+  const openSide = async (name: string, at: number): Promise<Side> => {
     if (found !== undefined && at === 0) {
       const { server, cluster } = found;
-      return { name: cluster ? 'running' : server.endpoints.join(','), server, pid: cluster?.pid, keepsKeys };
+      if (cluster === undefined) {
+        return { name: server.endpoints.join(','), label: labelEndpoints(server.endpoints), server, keepsKeys };
+      }
+      const label = values['data-dir'] === undefined ? 'running' : labelDirectory(cluster.dataDir);
+      return { name: 'running', label, server, pid: cluster.pid, keepsKeys };
     }
-    if (!isEndpointList(name)) return name;
-    // The certificates of a data directory do not apply to another cluster.
-    return { name, server: toServer(name, access, found?.cluster === undefined ? access.tls : undefined), keepsKeys };
-  });
+    if (!isRunningSide(name)) return name;
+    if (isEndpointList(name)) {
+      const server = toServer(name, given);
+      return { name, label: labelEndpoints(server.endpoints), server, keepsKeys };
+    }
+    const cluster = await requireRunningCluster(name, undefined, 'its endpoints');
+    const server = withRecordedTls({ ...given, endpoints: listEndpoints(cluster) }, cluster.tls);
+    return { name, label: labelDirectory(name), server, pid: cluster.pid, keepsKeys };
+  };
+  const sides = await Promise.all(names.map(openSide));
   for (const side of sides) if (typeof side !== 'string') connectTo(side.server).close();
   return sides;
 }
 
 /** Without TLS flags, --target and --vs do not verify certificates. An endpoint without a scheme is cleartext. */
-function toServer(list: string, { tls: _, ...credentials }: Server, tls: Server['tls']): Server {
+function toServer(list: string, { tls, ...credentials }: Server): Server {
   const endpoints = list.split(',').map(text => (/^(\w+:\/\/|unixs?:)/.test(text) ? text : `http://${text}`));
   const isSecure = endpoints.some(endpoint => /^(https|unixs):/.test(endpoint));
   return { ...credentials, endpoints, ...(isSecure && { tls: tls ?? { insecureSkipVerify: true } }) };
@@ -73,6 +91,11 @@ function checkSideFlags(values: Values, environment: NodeJS.ProcessEnv): void {
   }
   if (values.tls && !startsAllSides(values)) {
     throw invalidOption('--tls applies to clusters that are started for the run; for others, use https:// endpoints');
+  }
+  const startFlag = (['members', 'unsafe-no-fsync'] as const).find(flag => isSet(values, flag));
+  if (startFlag !== undefined && !startsAllSides(values)) {
+    const cause = `--${startFlag} applies to clusters that are started for the run, not to one that is already running`;
+    throw invalidOption(`${cause}; give the flag to kvorum start or etcd instead`);
   }
 }
 

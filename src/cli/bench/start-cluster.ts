@@ -1,6 +1,6 @@
 /**
- * Starts a cluster of three members for a run: kvorum in a separate process, three processes of etcd or of
- * `kvorum-etcd`, or kvorum in this process for the in-process client. All sync their data to a temporary directory.
+ * Starts a cluster for a run: kvorum in a separate process, a process of etcd or of `kvorum-etcd` for each member, or
+ * kvorum in this process for the in-process client. All keep their data in a temporary directory.
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -10,6 +10,7 @@ import type { EtcdClient } from '../../client/client.js';
 import { connect, type TlsOptions } from '../../client/connect.js';
 import { bundledPath } from '../../host/bundled.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
+import { OPTIONS } from '../../host/config/schema.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { freePorts } from '../../host/endpoint/ports.js';
 import { autoTls } from '../../host/tls/auto.js';
@@ -42,7 +43,18 @@ export interface StartedCluster {
   close(): Promise<void>;
 }
 
+export interface StartOptions {
+  readonly hasTls?: boolean;
+  /** The number of members; three by default. */
+  readonly members?: number | undefined;
+  readonly unsafeNoFsync?: boolean;
+  /** Additional flags for each server. */
+  readonly flags?: readonly string[];
+}
+
 interface Setup {
+  readonly members: number;
+  readonly unsafeNoFsync: boolean;
   readonly workspace: Workspace;
   readonly scheme: 'http' | 'https';
   /** Flags for every server. */
@@ -61,7 +73,6 @@ interface Ready {
 
 export const MAIN_PATH = bundledPath('src/cli/main.js');
 const ETCD_COMMAND_PATH = bundledPath('src/cli/kvorum-etcd.js');
-const MEMBERS = 3;
 /** A few seconds of large values exceed etcd's default quota of 2 GiB. */
 const QUOTA_BYTES = 8 * 2 ** 30;
 const QUOTA_FLAGS = ['--quota-backend-bytes', String(QUOTA_BYTES)];
@@ -77,15 +88,9 @@ const KVORUM_SIDES = new Map([
   ['processes', startProcesses],
 ]);
 
-/**
- * Starts `embedded`, `in-process`, `processes` or an etcd binary. `flags` are added to the command line of each server.
- * Rejects with StartError.
- */
-export async function startOwnCluster(
-  side: string,
-  hasTls: boolean,
-  flags: readonly string[] = [],
-): Promise<StartedCluster> {
+/** Starts `embedded`, `in-process`, `processes` or an etcd binary. Rejects with StartError. */
+export async function startOwnCluster(side: string, options: StartOptions): Promise<StartedCluster> {
+  const { hasTls = false, members = OPTIONS.members.default, unsafeNoFsync = false } = options;
   const start = KVORUM_SIDES.get(side);
   const name = start === undefined ? `etcd ${await readEtcdVersion(side)}` : side;
   const workspace = new Workspace('bench');
@@ -94,7 +99,8 @@ export async function startOwnCluster(
     const files = hasTls && start !== startInProcess ? await autoTls(workspace.directory, [], 1) : undefined;
     const tlsFlags = files ? ['--cert-file', files.server.certFile, '--key-file', files.server.keyFile] : [];
     const tls = files && { ca: files.client.ca };
-    const setup: Setup = { workspace, scheme: files ? 'https' : 'http', flags: [...tlsFlags, ...flags], tls };
+    const flags = [...tlsFlags, ...(unsafeNoFsync ? ['--unsafe-no-fsync'] : []), ...(options.flags ?? [])];
+    const setup: Setup = { members, unsafeNoFsync, workspace, scheme: files ? 'https' : 'http', flags, tls };
     const starting = start?.(setup) ?? startEtcd(side, setup);
     const { endpoints, httpEndpoints, pids, commands, cluster } = await reportWait(
       `the cluster of ${name} to start`,
@@ -133,11 +139,21 @@ export function runMeasured(workspace: Workspace, command: Command, options: Run
   return workspace.run(command, { ...options, env, hasOwnSession: false });
 }
 
-async function startKvorum({ workspace, scheme, flags }: Setup): Promise<Ready> {
-  const urls = Array.from({ length: MEMBERS }, () => `${scheme}://127.0.0.1:0`).join(',');
+async function startKvorum({ members: length, workspace, scheme, flags }: Setup): Promise<Ready> {
+  const urls = Array.from({ length }, () => `${scheme}://127.0.0.1:0`).join(',');
   const locationFlags = ['--data-dir', join(workspace.directory, 'data'), '--listen-client-urls', urls, ...flags];
   const { execArgv, env } = inheritedOptions();
-  const args = [...execArgv, MAIN_PATH, 'start', ...locationFlags, ...QUOTA_FLAGS, '--log-format', 'json'];
+  const args = [
+    ...execArgv,
+    MAIN_PATH,
+    'start',
+    '--members',
+    String(length),
+    ...locationFlags,
+    ...QUOTA_FLAGS,
+    '--log-format',
+    'json',
+  ];
   const command: Command = [process.execPath, ...args];
   const server = runMeasured(workspace, command, { env });
   const line = await server.waitForLine(/ready to serve client requests/);
@@ -145,12 +161,13 @@ async function startKvorum({ workspace, scheme, flags }: Setup): Promise<Ready> 
   return { endpoints: members.map(({ endpoint }) => endpoint), pids: [server.pid as number], commands: [command] };
 }
 
-async function startInProcess({ workspace }: Setup): Promise<Ready> {
+async function startInProcess({ members, unsafeNoFsync, workspace }: Setup): Promise<Ready> {
   const { Cluster } = await import('../../host/cluster/cluster.js');
   const cluster = await Cluster.start({
-    members: MEMBERS,
+    members,
+    unsafeNoFsync,
     dataDir: join(workspace.directory, 'data'),
-    ports: Array.from({ length: MEMBERS }, () => 0),
+    ports: Array.from({ length: members }, () => 0),
     quotaBackendBytes: QUOTA_BYTES,
     logLevel: 'silent',
   });
@@ -176,8 +193,8 @@ async function startMembers(
   hasHttpPorts: boolean,
 ): Promise<Ready> {
   const { workspace, scheme, flags, tls } = setup;
-  const ports = await freePorts(3 * MEMBERS);
-  const members = Array.from({ length: MEMBERS }, (_, at) => ({
+  const ports = await freePorts(3 * setup.members);
+  const members = Array.from({ length: setup.members }, (_, at) => ({
     name: `m${at + 1}`,
     clientUrl: `${scheme}://127.0.0.1:${ports[3 * at]}`,
     httpUrl: `${scheme}://127.0.0.1:${ports[3 * at + 1]}`,
@@ -233,5 +250,7 @@ function readOutput(program: string, flag: string): Promise<string> {
 async function readEtcdVersion(program: string): Promise<string> {
   const version = /^etcd Version: (\S+)/.exec(await readOutput(program, '--version'))?.[1];
   if (version !== undefined) return version;
-  throw invalidOption(`${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary`);
+  throw invalidOption(
+    `${program} is neither an endpoint, like http://127.0.0.1:2379, nor an etcd binary, nor the data directory of a cluster`,
+  );
 }

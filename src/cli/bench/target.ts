@@ -23,13 +23,10 @@ import { RunLeases } from './leases.js';
 import { type MemberHistory, type MonitoredMember, monitorMembers } from './monitor.js';
 import type { Side, UserSide } from './sides.js';
 import { SpaceBudget } from './space.js';
-import { type StartedCluster, startOwnCluster } from './start-cluster.js';
+import { type StartedCluster, type StartOptions, startOwnCluster } from './start-cluster.js';
 
-export interface TargetOptions {
-  /** Starts the run's own clusters with TLS. */
-  readonly hasTls?: boolean;
-  /** Additional flags for the servers that the run starts. */
-  readonly flags?: readonly string[];
+/** The inherited options apply to the clusters that the run starts. */
+export interface TargetOptions extends StartOptions {
   /** Compacts and defragments the user's clusters before and after the run. */
   readonly compacts?: boolean;
   /** Polls the members during the run. */
@@ -58,6 +55,8 @@ export interface ClusterInfo {
   readonly commands: readonly Command[];
   /** Whether the data are on a file system such as tmpfs. Undefined if the cluster has not reported it. */
   readonly isInMemory: boolean | undefined;
+  /** The name in every output but JSON, if it differs from `name`. */
+  readonly label?: string | undefined;
 }
 
 interface Probe extends MonitoredMember {
@@ -65,7 +64,7 @@ interface Probe extends MonitoredMember {
 }
 
 const CALL_OPTIONS = { timeoutMs: 10_000 } as const;
-const SCRAPE_TIMEOUT_MS = 1_000;
+const SCRAPE_TIMEOUT_MS = 3_000;
 const CLEANUP_ATTEMPTS = 3;
 const DEFAULT_QUOTA_BYTES = 2 * 2 ** 30;
 /** Base 36. With `bench/`, a slash and five digits for the index, a key keeps its default size. */
@@ -73,6 +72,7 @@ const RUN_ID_DIGITS = 4;
 
 export class Target {
   readonly name: string;
+  readonly label: string | undefined;
   /** The IDs of the cluster's processes, if they are known. */
   readonly pids: readonly number[];
   readonly inProcessClient: EtcdClient | undefined;
@@ -83,8 +83,8 @@ export class Target {
   space = new SpaceBudget(0, -1, false);
   /** The number of the run's requests that have succeeded. */
   servedRequests = 0;
-  /** The shapes of the key spaces that have been written completely. */
-  readonly filled = new Set<string>();
+  /** The shape of the key space that was last written completely. Each shape overwrites the keys of the others. */
+  filled: string | undefined;
   readonly leases: RunLeases;
   /** The states of the members so far. Empty unless they are polled. */
   history: readonly MemberHistory[] = [];
@@ -99,6 +99,7 @@ export class Target {
 
   constructor(side: UserSide | StartedCluster, options: TargetOptions) {
     this.name = side.name;
+    this.label = 'server' in side ? side.label : undefined;
     this.signal = options.signal ?? new AbortController().signal;
     this.#side = side;
     this.#options = options;
@@ -183,10 +184,12 @@ export class Target {
       isStartedForRun: !('server' in this.#side),
       hasTls: createRoute(this.endpoints[0] as string, this.#server.tls).tls !== undefined,
       members: this.#members,
-      fsync: assessFsync(metrics, inMemory),
+      // With the flag, etcd reports no fsync at all.
+      fsync: this.#options.unsafeNoFsync ? { isOn: false, meanMs: 0 } : assessFsync(metrics, inMemory),
       history: this.history,
       commands: 'server' in this.#side ? [] : this.#side.commands,
       isInMemory: inMemory,
+      label: this.label,
     };
   }
 
@@ -302,7 +305,7 @@ export async function withTargets<Result>(
   try {
     for (const [at, side] of [...sides, ...tlsSides].entries()) {
       const hasTls = options.hasTls === true || at >= sides.length;
-      const opened = typeof side === 'string' ? await startOwnCluster(side, hasTls, options.flags) : side;
+      const opened = typeof side === 'string' ? await startOwnCluster(side, { ...options, hasTls }) : side;
       const target = new Target(opened, options);
       targets.push(target);
       await target.prepare();

@@ -46,6 +46,7 @@ export async function openWorkload(
   target: Target,
   access: ClusterAccess,
   clients: number,
+  minClients = clients,
 ): Promise<Workload> {
   const shape = { keyBytes: plan.keyBytes, valueBytes: plan.valueBytes, prefix: target.prefix };
   const connections = plan.connections ?? access.endpoints.length;
@@ -73,7 +74,7 @@ export async function openWorkload(
     throw invalidOption(`--key-space-size must be at most ${countKeys(shape)} with this --key-size; use longer keys`);
   }
   const setupErrors = plan.operation === 'range' && plan.range === undefined ? await fill(plan, target) : [];
-  const driver = new Driver(clients);
+  const driver = new Driver(clients, minClients);
   const nextKey = createKeyGenerator(plan.keys, plan.keySpace);
   const load = target.inProcessClient
     ? createClientLoad(driver, target.inProcessClient, () => keyOf(nextKey(), shape), plan.valueBytes)
@@ -107,11 +108,11 @@ function createMixer(readsPerWrite: number): () => number {
   };
 }
 
-/** Puts every key once, unless it has done so before. Returns the errors. */
+/** Puts every key once, unless the last call has done so. Returns the errors. */
 export async function fill({ keySpace, keyBytes, valueBytes }: BenchPlan, target: Target) {
   const shape = { keyBytes, valueBytes, prefix: target.prefix };
   const name = [keySpace, keyBytes, valueBytes].join();
-  if (target.filled.has(name)) return [];
+  if (target.filled === name) return [];
   const bytes = keySpace * estimatePutBytes(keyBytes + valueBytes);
   target.space.require(bytes);
   target.space.use(bytes);
@@ -123,7 +124,7 @@ export async function fill({ keySpace, keyBytes, valueBytes }: BenchPlan, target
     requests: keySpace,
     signal: target.signal,
   });
-  if (errors.length === 0) target.filled.add(name);
+  target.filled = errors.length === 0 ? name : undefined;
   return errors;
 }
 

@@ -179,7 +179,7 @@ export function hasEndpoints(given: ConnectionValues, environment: NodeJS.Proces
 }
 
 /** Whether a directory has, or is about to have, a whole cluster, and not one member of several processes. */
-function hasCluster(dataDir: string): boolean {
+export function hasCluster(dataDir: string): boolean {
   const file = readDescriptionFile(dataDir);
   if ('description' in file) return !hasRemoteMembers(file.description);
   return !('isMissing' in file && file.isMissing) || DirectoryLock.findHolder(dataDir) !== undefined;

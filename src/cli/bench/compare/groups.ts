@@ -44,7 +44,7 @@ const MAX_LIVE_BYTES = 64 * 2 ** 20;
 /** Returns the flags for values of this size, with a key space that bounds the size of the store. */
 export function createSizeFlags(valueBytes: number): Partial<Values> {
   const keys = Math.min(100_000, Math.floor(MAX_LIVE_BYTES / valueBytes));
-  return { 'val-size': valueBytes, 'key-space-size': keys };
+  return { 'val-size': String(valueBytes), 'key-space-size': keys };
 }
 
 const watchers = (keys: number, streams: number, perStream: number, conns: number): Partial<Values> => ({
@@ -73,8 +73,8 @@ const SCENARIOS = {
     ['keep-alives through followers, 100 in flight', 'lease-keepalive', 100, { streams: 2 }, true],
   ],
   processes: [
-    ['puts, one client, three processes', 'put', 1],
-    ['puts, 100 in flight, three processes', 'put', 100],
+    ['puts, one client', 'put', 1],
+    ['puts, 100 in flight', 'put', 100],
   ],
   sizes: [
     ['puts of 4 KB, 100 in flight', 'put', 100, createSizeFlags(4 * 1024)],
@@ -193,13 +193,20 @@ const GROUPS: Record<GroupName, (values: Values) => Partial<Group> & Pick<Group,
     };
   },
   watch: values => createLoads(values, SCENARIOS.watch),
-  lease: values => createLoads(values, SCENARIOS.lease),
+  lease(values) {
+    const { cells, ...rest } = createLoads(values, SCENARIOS.lease);
+    return { ...rest, cells: cells.filter(({ usesFollowers }) => !usesFollowers || values.members !== 1) };
+  },
   memory(values) {
     const { keySpace, seconds } = createTimedPlan(values, 1);
     const tasks = createMemoryTasks(keySpace * KEY_SPACE_FRACTION.memory, seconds);
     return { conditions: 'a new cluster for each measurement', tasks, findObstacle: requireLinux };
   },
-  processes: values => ({ ...createLoads(values, SCENARIOS.processes), target: 'processes' }),
+  processes(values) {
+    const { cells, ...rest } = createLoads(values, SCENARIOS.processes);
+    const processes = values.members === undefined ? 'three processes' : 'one process per member';
+    return { ...rest, cells: cells.map(cell => ({ ...cell, row: `${cell.row}, ${processes}` })), target: 'processes' };
+  },
   sizes: values => createLoads(values, SCENARIOS.sizes),
 };
 

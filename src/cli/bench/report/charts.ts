@@ -5,7 +5,7 @@ import { compareSides } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { spreadOf } from '../method.js';
 import { count } from '../numbers.js';
-import { type BenchReport, describeSide, type MatrixReport, type Report, ratioOf } from './report.js';
+import { type BenchReport, describeSide, describeSize, type MatrixReport, type Report, ratioOf } from './report.js';
 import type { Summary } from './summary.js';
 import {
   type Box,
@@ -39,15 +39,32 @@ export function listCharts(report: Report, { mode }: Summary): Chart[] {
   const histograms = outcomes.map(outcome =>
     drawHistogram(report, outcome, `with ${plural(outcome.clients, 'client')}`),
   );
-  const overview =
-    plan.clients.length > 1 ? [drawByClients(report, unit)] : clusters.length > 1 ? [drawRatios(report, false)] : [];
-  return [...overview, ...timelines, ...histograms];
+  return [...listOverviews(report, unit), ...timelines, ...histograms];
+}
+
+function listOverviews(report: BenchReport, unit: string): Chart[] {
+  const { plan, clusters, outcomes } = report;
+  if (plan.clients.length > 1) {
+    return plan.valueSizes.map(size => {
+      const own = outcomes.filter(({ valueBytes = plan.valueBytes }) => valueBytes === size);
+      const title = `number of clients${describeSize(report, size)}`;
+      return drawCurves({ ...report, outcomes: own }, unit, {
+        title,
+        label: 'clients',
+        read: ({ clients }) => clients,
+      });
+    });
+  }
+  if (plan.valueSizes.length === 1) return clusters.length > 1 ? [drawRatios(report, false)] : [];
+  return [drawCurves(report, unit, { title: 'value size', label: 'bytes', read: ({ valueBytes = 1 }) => valueBytes })];
 }
 
 /** Returns the main chart as an SVG document, with a title and the conditions of the run. */
 export function formatSvg(report: Report, summary: Summary): string {
   const { title, height, elements } = listCharts(report, summary)[0] as Chart;
-  const values = 'plan' in report ? `, ${report.plan.valueBytes}-byte values` : '';
+  const values = 'plan' in report ? `, ${listChartSizes(report).join('-byte and ')}-byte values` : '';
+  const members = [...new Set(report.clusters.flatMap(({ members }) => members ?? []))];
+  const size = members.every(number => number === 3) ? '' : `, members: ${members.join(' and ')}`;
   const fsync = report.clusters.some(cluster => cluster.fsync?.isOn === false) ? ', fsync off' : '';
   const heading = `kvorum bench ${summary.subject}${summary.warning === undefined ? '' : ' (the machine was busy)'}`;
   return drawChart({
@@ -58,14 +75,30 @@ export function formatSvg(report: Report, summary: Summary): string {
       '<g transform="translate(0 32)">',
       ...elements,
       '</g>',
-      text(70, height + 48, `kvorum ${report.kvorum}, Node ${report.node}, ${report.cpus} CPUs${fsync}${values}`),
+      text(
+        70,
+        height + 48,
+        `kvorum ${report.kvorum}, Node ${report.node}, ${report.cpus} CPUs${size}${fsync}${values}`,
+      ),
     ],
   });
 }
 
-function drawByClients({ outcomes, targets }: BenchReport, unit: string): Chart {
-  const clients = [...new Set(outcomes.map(outcome => outcome.clients))].sort((a, b) => a - b);
-  const [first, last] = [Math.log10(clients[0] ?? 1), Math.log10(clients.at(-1) ?? 1)];
+/** Returns the value sizes in the main chart. A chart by number of clients has only the first. */
+function listChartSizes({ plan, verdicts }: BenchReport): readonly number[] {
+  return verdicts === undefined && plan.clients.length > 1 ? [plan.valueBytes] : plan.valueSizes;
+}
+
+/** The setting on the horizontal axis of a chart. */
+interface Axis {
+  readonly title: string;
+  readonly label: string;
+  readonly read: (outcome: Outcome) => number;
+}
+
+function drawCurves({ outcomes, targets }: BenchReport, unit: string, axis: Axis): Chart {
+  const ticks = [...new Set(outcomes.map(axis.read))].sort((a, b) => a - b);
+  const [first, last] = [Math.log10(ticks[0] ?? 1), Math.log10(ticks.at(-1) ?? 1)];
   const panel = (left: number, title: string, values: readonly ((outcome: Outcome) => number)[], isLog: boolean) => {
     const box: Box = { left, top: 50, width: 340, height: 260 };
     const x = (n: number): number =>
@@ -75,20 +108,22 @@ function drawByClients({ outcomes, targets }: BenchReport, unit: string): Chart 
     const lines = SIDE_COLORS.slice(0, targets.length).flatMap((color, side) =>
       values.flatMap((value, at) => {
         const own = outcomes.filter((_, index) => index % targets.length === side);
-        const points = own.map((outcome): Point => [x(outcome.clients), y(value(outcome))]).sort(([a], [b]) => a - b);
+        const points = own
+          .map((outcome): Point => [x(axis.read(outcome)), y(value(outcome))])
+          .sort(([a], [b]) => a - b);
         return [polyline(points, color, at > 0), ...points.map(point => dot(point, color))];
       }),
     );
     return [
       text(left, box.top - 10, title),
       ...elements,
-      ...clients.map(n => text(x(n), 328, formatTick(n), { anchor: 'middle' })),
-      text(left + box.width / 2, 346, 'clients', { anchor: 'middle' }),
+      ...ticks.map(n => text(x(n), 328, formatTick(n), { anchor: 'middle' })),
+      text(left + box.width / 2, 346, axis.label, { anchor: 'middle' }),
       ...lines,
     ];
   };
   return {
-    title: 'Throughput and latency by number of clients',
+    title: `Throughput and latency by ${axis.title}`,
     height: 356,
     elements: [
       ...targets.map(({ name }, side) =>
@@ -105,7 +140,7 @@ function drawByClients({ outcomes, targets }: BenchReport, unit: string): Chart 
   };
 }
 
-function drawHistogram(report: Report, { histogram, target }: Outcome, condition: string): Chart {
+function drawHistogram(report: BenchReport, { histogram, target, valueBytes }: Outcome, condition: string): Chart {
   const box: Box = { left: 70, top: 24, width: WIDTH - 94, height: 140 };
   const counts = histogram.map(bucket => bucket.count);
   const { y, elements } = createYAxis(box, counts, false);
@@ -123,7 +158,7 @@ function drawHistogram(report: Report, { histogram, target }: Outcome, condition
     anchor: 'middle',
   });
   return {
-    title: `Latency ${condition}${describeSide(report, target)}`,
+    title: `Latency ${condition}${describeSize(report, valueBytes)}${describeSide(report, target)}`,
     height: 208,
     elements: [...elements, ...bars, label],
   };

@@ -37,7 +37,7 @@ const FORMATS = {
 } as const satisfies Record<string, Format>;
 
 /** The fields that follow those of the first release. A report from standard output has them, but no digest. */
-const LATER_KEYS = /,machine,clusters,warmUps,notes(,goal,verdicts|,memory|,groups)?$/;
+const LATER_KEYS = /,machine,clusters,warmUps,notes(,goal,verdicts|,limits|,memory|,groups)?(,baseline)?$/;
 
 type Flag = keyof typeof FORMATS;
 

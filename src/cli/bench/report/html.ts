@@ -2,15 +2,17 @@
 import { escapeHtml } from '../../../host/endpoint/browser-page.js';
 import { countErrors } from '../method.js';
 import { count } from '../numbers.js';
+import type { BaselineSummary } from './baseline.js';
 import { listCharts } from './charts.js';
-import { describeSide, type Report } from './report.js';
+import type { Report } from './report.js';
 import { formatStyle } from './style.js';
-import type { Fact, Summary, VerdictSummary } from './summary.js';
+import { STAGES_TITLE, type Summary, type VerdictSummary } from './summary.js';
 import { drawChart } from './svg.js';
-import { formatLatency, type Table } from './tables.js';
+import { type Fact, formatLatency, type Table } from './tables.js';
 
 export function formatHtml(report: Report, summary: Summary): string {
-  const { subject, warning, verdicts, tables, captions, conditions, events, errors, notes } = summary;
+  const { subject, warning, verdicts, tables, captions, stages, limits, baseline, conditions, events, errors, notes } =
+    summary;
   const title = escapeHtml(`kvorum bench ${subject}`.trim());
   const [main, ...otherCharts] = listCharts(report, summary).map(chart => section(chart.title, [drawChart(chart)]));
   return [
@@ -25,14 +27,15 @@ export function formatHtml(report: Report, summary: Summary): string {
     `<header><h1>${title}</h1><time>${escapeHtml(report.at.slice(0, 16).replace('T', ' '))} UTC</time></header>`,
     warning === undefined ? '' : `<section class="warning">${escapeHtml(warning)}</section>`,
     ...verdicts.map(formatVerdict),
+    baseline === undefined ? '' : formatBaseline(baseline),
     section('Results', [...tables.map(formatTable), ...captions.map(text => `<p>${escapeHtml(text)}</p>`)]),
+    section(STAGES_TITLE, stages.rows.length === 0 ? [] : [formatTable(stages)]),
+    section('Limit of the highest throughput', formatFacts(limits)),
     main,
     section('Events', formatFacts(events)),
     section('Errors', formatFacts(errors)),
     ...otherCharts,
-    ...verdicts.map(({ verdict, phases }) =>
-      section(`Phases${describeSide(report, verdict.target)}`, [formatTable(phases)]),
-    ),
+    ...verdicts.map(({ titleSuffix, phases }) => section(`Phases${titleSuffix}`, [formatTable(phases)])),
     section('Conditions', formatFacts(conditions)),
     section('Notes', notes.length === 0 ? [] : [`<ul>${notes.map(note => `<li>${escapeHtml(note)}`).join('')}</ul>`]),
     '</main>',
@@ -61,6 +64,12 @@ function formatVerdict({ verdict: { isReached, offered, maximum }, headline, fac
     ...formatFacts(facts),
     '</section>',
   ].join('\n');
+}
+
+function formatBaseline({ headline, isWithinTolerance, facts, table }: BaselineSummary): string {
+  const style = isWithinTolerance === undefined ? '' : ` class="verdict ${isWithinTolerance ? 'reached' : 'missed'}"`;
+  const content = [...formatFacts(facts), formatTable(table)].join('\n');
+  return `<section${style} tabindex="0"><h2>${escapeHtml(headline)}</h2>\n${content}</section>`;
 }
 
 function formatFacts(facts: readonly Fact[]): string[] {

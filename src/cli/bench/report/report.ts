@@ -1,43 +1,17 @@
 /** The JSON report, from which every other output is derived. Fields of released versions keep their names and order. */
-import { arch, availableParallelism, cpus, loadavg, totalmem } from 'node:os';
+import { cpus } from 'node:os';
 import { KVORUM_VERSION } from '../../../base/version.js';
-import { readCpuQuota, readMemory } from '../../../runtime/machine.js';
-import { platform } from '../../../runtime/platform.js';
-import { type Cause, findCauses } from '../causes.js';
+import { type Baseline, type BaselineResult, compareWithBaseline } from '../baseline/compare.js';
+import { describeBusyMachine } from '../busy.js';
 import type { GroupResult } from '../compare/run.js';
 import type { BenchPlan } from '../flags.js';
+import type { Machine } from '../machine.js';
 import type { Outcome } from '../measure.js';
-import { countErrors, describeGoal, findMedian, findShortfalls, type Goal, type Spread, spreadOf } from '../method.js';
+import { countErrors, findMedian, type Goal, type Spread, spreadOf } from '../method.js';
+import { count } from '../numbers.js';
 import type { BenchProgram } from '../programs.js';
-import type { MeasuredCell, Results } from '../runner.js';
-
-interface Machine {
-  readonly cpus: number;
-  readonly cpuModel: string;
-  readonly memoryBytes: number;
-  readonly platform: string;
-  /** The one-minute load average before and after the run. Windows has none, and reports 0. */
-  readonly load: readonly [number, number];
-  /** The fraction of all CPUs that other processes used: before the run, and then in its pauses. */
-  readonly otherLoad: readonly number[];
-  /** The limits of the run's container, if it has them. The quota is a number of CPUs. */
-  readonly cpuQuota?: number | undefined;
-  readonly memoryLimitBytes?: number | undefined;
-}
-
-export interface Verdict {
-  readonly target: string;
-  /** True if every measurement at the goal's rate met the criteria. */
-  readonly isReached: boolean;
-  readonly criteria: string;
-  readonly shortfalls: readonly string[];
-  /** The measurement at the goal's rate: of several, the one with the highest p99 that missed, or else the median. */
-  readonly offered: Outcome;
-  /** The closed-loop measurement with the highest median throughput. */
-  readonly maximum: Outcome;
-  /** The likely reasons for the shortfalls. Empty if the goal is reached. */
-  readonly causes: readonly Cause[];
-}
+import type { Results } from '../runner.js';
+import { listLimits, listVerdicts, type OperationLimit, type Verdict } from './verdicts.js';
 
 interface CommonReport extends Results {
   readonly kvorum: string;
@@ -59,10 +33,16 @@ export interface BenchReport extends CommonReport {
     readonly clients: number;
     readonly perSecond: number;
     readonly p99: number;
+    /** The throughput ratios of all pairs. Its median is `perSecond`. */
     readonly spread: Spread;
+    readonly valueBytes: number | undefined;
   }[];
   readonly goal?: Goal;
+  /** One for each value size and side, in that order. */
   readonly verdicts?: readonly Verdict[];
+  /** Set for an operation. Only a closed loop of writes has limits. */
+  readonly limits?: readonly OperationLimit[];
+  readonly baseline?: BaselineResult;
 }
 
 /** The report of `compare` and `matrix`. */
@@ -77,34 +57,23 @@ export interface MatrixReport extends CommonReport {
 
 export type Report = BenchReport | MatrixReport;
 
-export function describeMachine(loadBefore: number, otherLoad: readonly number[]): Machine {
-  const { limitBytes } = readMemory();
-  return {
-    cpus: availableParallelism(),
-    cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
-    memoryBytes: totalmem(),
-    platform: `${platform.name} ${arch()}`,
-    load: [loadBefore, loadavg()[0] as number],
-    otherLoad,
-    cpuQuota: readCpuQuota()?.cpus,
-    memoryLimitBytes: limitBytes < totalmem() ? limitBytes : undefined,
-  };
-}
+type RunResults = Results & Pick<MatrixReport, 'groups'>;
 
 export function createReport(
   program: BenchProgram,
-  results: Results & Pick<MatrixReport, 'groups'>,
+  results: RunResults,
   machine: Machine,
   notes: readonly string[],
+  baseline?: Baseline,
 ): Report {
   const head = { kvorum: KVORUM_VERSION, node: process.version, cpus: cpus().length, at: new Date().toISOString() };
   // Only the report of a single operation has always called kvorum `embedded`.
-  const { cells, clusters, warmUps } = program.mode === 'operation' ? results : renameEmbedded(results);
+  const { cells, clusters, warmUps, groups } =
+    program.mode === 'operation' ? results : renameSides(results, renameEmbedded);
   const tail = { cells, machine, clusters, warmUps, notes };
   if (program.mode === 'compare' || program.mode === 'matrix') {
     const failed = listOutcomes({ cells, warmUps: [] }).reduce((sum, outcome) => sum + countErrors(outcome), 0);
     const sides = clusters.map(({ name }) => name);
-    const groups = results.groups?.map(group => ({ ...group, sides: group.sides.map(rename) }));
     return { ...head, sides, load: machine.load, failed, ...tail, ...(groups && { groups }) };
   }
   const medians = cells.map(({ pairs }) => findMedian(pairs, ratioOf));
@@ -112,12 +81,28 @@ export function createReport(
     const [one, other] = medians[at] as Outcome[];
     if (one === undefined || other === undefined) return [];
     const p99 = one.latencyMs.p99 / other.latencyMs.p99;
-    return [{ clients, perSecond: ratioOf([one, other]), p99, spread: spreadOf(pairs.map(ratioOf)) }];
+    const spread = spreadOf(pairs.map(ratioOf));
+    return [{ clients, perSecond: spread.median, p99, spread, valueBytes: one.valueBytes }];
   });
   const targets = clusters.map(({ name, endpoints }) => ({ name, endpoints }));
-  const report = { ...head, plan: program.plan, targets, outcomes: medians.flat(), ratios, ...tail };
-  if (program.mode === 'operation') return report;
-  return { ...report, goal: program.goal, verdicts: clusters.map((_, side) => judge(program.goal, report, side)) };
+  const wasBusy = describeBusyMachine(machine.otherLoad) !== undefined;
+  const judgments =
+    program.mode === 'operation'
+      ? { limits: listLimits(tail, wasBusy) }
+      : { goal: program.goal, verdicts: listVerdicts(program.goal, tail, wasBusy) };
+  const report = { ...head, plan: program.plan, targets, outcomes: medians.flat(), ratios, ...tail, ...judgments };
+  return baseline === undefined ? report : { ...report, baseline: compareWithBaseline(report, baseline) };
+}
+
+/** Returns the results with the short names of the sides, for every output but JSON. Equal names get a number. */
+export function labelSides(results: RunResults): RunResults {
+  const labels = results.clusters.map(({ name, label = name }) => label);
+  const isAmbiguous = labels.length > new Set(labels).size;
+  return renameSides(results, (name, side) => {
+    // A group of `compare` may have another first side.
+    const label = results.clusters[side]?.label ?? name;
+    return isAmbiguous ? `${renameEmbedded(label)} ${side + 1}` : label;
+  });
 }
 
 /** Returns the first side's throughput, divided by that of the second side if there is one. */
@@ -142,37 +127,38 @@ export function describeSide({ clusters }: Results, name: string): string {
   return clusters.length > 1 ? `: ${name}` : '';
 }
 
-/** Returns 1 if the goal was missed or, in the other modes, if a measurement failed, had errors or is incomplete. */
+/** Returns the end of a name with a value size, or nothing if the run has only one. */
+export function describeSize({ plan }: BenchReport, valueBytes: number | undefined, separator = ', '): string {
+  return plan.valueSizes.length > 1 ? `${separator}${count(valueBytes ?? plan.valueBytes)} B` : '';
+}
+
+/**
+ * Returns 1 if the goal was missed or, in the other modes, if a measurement failed, had errors or is incomplete. Also
+ * returns 1 if a figure exceeds the tolerance of its baseline.
+ */
 export function exitCodeOf(report: Report): number {
-  if ('verdicts' in report && report.verdicts !== undefined) return report.verdicts[0]?.isReached ? 0 : 1;
+  if ('baseline' in report && report.baseline?.figures.some(({ exceedsTolerance }) => exceedsTolerance)) return 1;
+  if ('verdicts' in report && report.verdicts !== undefined) {
+    const ofFirstSide = report.verdicts.filter((_, at) => at % report.clusters.length === 0);
+    return ofFirstSide.every(({ isReached }) => isReached) ? 0 : 1;
+  }
   if ('groups' in report && report.groups?.some(({ failures }) => failures.length > 0)) return 1;
   const hasTotal = 'plan' in report && report.plan.total !== undefined;
   const isBad = (outcome: Outcome): boolean => countErrors(outcome) > 0 || (hasTotal && outcome.isCutShort);
   return listOutcomes(report).some(isBad) ? 1 : 0;
 }
 
-function judge(goal: Goal, { cells: [atRate, ...closed], warmUps }: Results, side: number): Verdict {
-  const outcomesOf = ({ pairs }: MeasuredCell): Outcome[] => pairs.map(pair => pair[side] as Outcome);
-  const runs = outcomesOf(atRate as MeasuredCell).sort((left, right) => right.latencyMs.p99 - left.latencyMs.p99);
-  const offered = runs.find(run => findShortfalls(goal, run).length > 0) ?? findMedian(runs, run => run.latencyMs.p99);
-  const medians = closed.map(cell => findMedian(outcomesOf(cell), ({ perSecond }) => perSecond));
-  const maximum = medians.reduce((best, outcome) => (outcome.perSecond > best.perSecond ? outcome : best));
-  const shortfalls = findShortfalls(goal, offered);
-  const criteria = describeGoal(goal);
-  const isReached = shortfalls.length === 0;
-  const causes = isReached ? [] : findCauses({ goal, offered, warmUps: warmUps[side] ?? [] });
-  return { target: offered.target, isReached, criteria, shortfalls, offered, maximum, causes };
-}
-
-function rename(name: string): string {
+function renameEmbedded(name: string): string {
   return name === 'embedded' ? 'kvorum' : name;
 }
 
-function renameEmbedded({ clusters, warmUps, cells }: Results): Results {
-  const renameAll = (outcomes: readonly Outcome[]) => outcomes.map(each => ({ ...each, target: rename(each.target) }));
+function renameSides(results: RunResults, rename: (name: string, side: number) => string): RunResults {
+  const { clusters, warmUps, cells, groups } = results;
+  const renameOutcome = (outcome: Outcome, side: number) => ({ ...outcome, target: rename(outcome.target, side) });
   return {
-    clusters: clusters.map(cluster => ({ ...cluster, name: rename(cluster.name) })),
-    warmUps: warmUps.map(renameAll),
-    cells: cells.map(cell => ({ ...cell, pairs: cell.pairs.map(renameAll) })),
+    clusters: clusters.map((cluster, side) => ({ ...cluster, name: rename(cluster.name, side) })),
+    warmUps: warmUps.map((outcomes, side) => outcomes.map(outcome => renameOutcome(outcome, side))),
+    cells: cells.map(cell => ({ ...cell, pairs: cell.pairs.map(pair => pair.map(renameOutcome)) })),
+    ...(groups && { groups: groups.map(group => ({ ...group, sides: group.sides.map(rename) })) }),
   };
 }

@@ -47,7 +47,7 @@ dd, li { overflow-wrap: anywhere; }
 ul { padding-left: 20px; }
 p { margin-top: 12px; white-space: pre-line; }
 table { width: 100%; border-collapse: collapse; }
-table + table { margin-top: 24px; }
+table + table, dl + table { margin-top: 24px; }
 th, td { padding: 5px 0 5px 16px; border-bottom: 1px solid var(--line); text-align: right; white-space: nowrap; }
 th { font-weight: 400; }
 tr > :first-child { padding-left: 0; }

@@ -1,39 +1,42 @@
 /** The statements of a report, which the terminal and the HTML page present in their own ways. */
 
 import { plural } from '../../../base/prose.js';
-import { shellQuote } from '../../../host/data/files.js';
 import { mergeErrors } from '../../../load/recorder.js';
-import { hasLoadAverage } from '../../../runtime/platform.js';
 import { escapeLine } from '../../terminal/escape.js';
 import { describeBusyMachine } from '../busy.js';
-import { isThrottled } from '../causes.js';
 import type { GroupResult } from '../compare/run.js';
 import { MIN_PAIRS } from '../confidence.js';
 import { toThroughput } from '../figures.js';
 import type { Outcome } from '../measure.js';
-import { countErrors, isGeneratorLimited } from '../method.js';
+import { countErrors, isGeneratorLimited, MIN_RATE_FRACTION } from '../method.js';
 import { listMemberEvents } from '../monitor.js';
-import { count, formatCpus, milliseconds } from '../numbers.js';
+import { count, milliseconds } from '../numbers.js';
 import type { BenchProgram } from '../programs.js';
 import type { ClusterInfo } from '../target.js';
-import { type BenchReport, listOutcomes, type Report, type Verdict } from './report.js';
+import { type BaselineSummary, summarizeBaseline } from './baseline.js';
+import { listCaveats } from './caveats.js';
+import { listConditions } from './conditions.js';
+import { type BenchReport, describeSide, describeSize, listOutcomes, type Report } from './report.js';
 import {
   createComparisonTable,
   createMatrixTables,
   createOperationTable,
   createPhaseTable,
+  createStageTable,
+  type Fact,
   formatLatency,
   formatSpread,
   type Table,
 } from './tables.js';
-
-export type Fact = readonly [label: string, text: string];
+import type { Verdict } from './verdicts.js';
 
 export interface VerdictSummary {
   readonly verdict: Verdict;
   readonly headline: string;
   readonly facts: readonly Fact[];
   readonly phases: Table;
+  /** The end of a title that tells this verdict from the others. Empty if it is the only one. */
+  readonly titleSuffix: string;
 }
 
 export interface Summary {
@@ -46,6 +49,11 @@ export interface Summary {
   readonly tables: readonly Table[];
   /** Sentences that belong directly below the tables. */
   readonly captions: readonly string[];
+  /** The time of a write by stage. It has no rows unless a side is kvorum and the load consists of writes. */
+  readonly stages: Table;
+  /** The limits of an operation's highest throughput. */
+  readonly limits: readonly Fact[];
+  readonly baseline: BaselineSummary | undefined;
   readonly conditions: readonly Fact[];
   /** Elections, members that were down, and gaps, with their time since the first request. */
   readonly events: readonly Fact[];
@@ -53,6 +61,8 @@ export interface Summary {
   readonly errors: readonly Fact[];
   readonly notes: readonly string[];
 }
+
+export const STAGES_TITLE = "Where a write's time goes (means in ms; rest is outside the member)";
 
 /** The number of gaps that are listed for each side. */
 const MAX_GAPS = 5;
@@ -67,6 +77,9 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   const common = {
     mode: program.mode,
     warning: describeBusyMachine(report.machine.otherLoad),
+    stages: createStageTable('plan' in report ? listShownOutcomes(report) : []),
+    limits: 'plan' in report ? listLimitFacts(report) : [],
+    baseline: 'plan' in report && report.baseline ? summarizeBaseline(report.baseline) : undefined,
     conditions: listConditions(program, report),
     events: listEvents(report),
     errors: listErrors(report),
@@ -82,16 +95,16 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   }
   if (!('plan' in report)) {
     const [before, after] = report.load.map(value => value.toFixed(1));
-    const caption = `medians of ${plural(program.pairs, 'pair')}; load ${before} to ${after} on ${report.cpus} CPUs`;
+    const caption = `the median of ${plural(program.pairs, 'pair')}; load ${before} to ${after} on ${report.cpus} CPUs`;
     return { ...common, subject: program.mode, verdicts: [], tables: createMatrixTables(report), captions: [caption] };
   }
   if (report.verdicts === undefined) {
-    const captions = report.ratios.map(({ clients, perSecond, p99, spread }) => {
-      if (!Number.isFinite(perSecond * p99))
-        return `${count(clients)} clients: no ratio, because a target had no success`;
+    const captions = report.ratios.map(({ clients, valueBytes, perSecond, p99, spread }) => {
+      const row = `${count(clients)} clients${describeSize(report, valueBytes)}`;
+      if (!Number.isFinite(perSecond * p99)) return `${row}: no ratio, because a target had no success`;
       const ratios = `${perSecond.toFixed(2)}x the throughput, ${p99.toFixed(2)}x the p99`;
       const pairs = `throughput ratio in ${plural(program.pairs, 'pair')}: ${formatSpread(spread)}`;
-      return `${count(clients)} clients: target 1 has ${ratios}\n  ${pairs}`;
+      return `${row}: target 1 has ${ratios}\n  ${pairs}`;
     });
     return {
       ...common,
@@ -101,11 +114,39 @@ export function summarize(program: BenchProgram, report: Report): Summary {
       captions,
     };
   }
-  const verdicts = report.verdicts.map((verdict, side) => summarizeVerdict(report, verdict, side));
   const sides = report.clusters.map(({ name }) => name);
-  const tables = sides.length > 1 ? [createComparisonTable('phase', sides, report.cells.map(toThroughput))] : [];
-  const captions = program.pairs > 1 ? [`medians of ${program.pairs} measurements; each must reach the goal`] : [];
-  return { ...common, subject: '', verdicts, tables, captions };
+  const verdicts = report.verdicts.map((verdict, at) => summarizeVerdict(report, verdict, at % sides.length));
+  const figures = report.cells.map(cell => ({ ...toThroughput(cell), usesMedianPair: true }));
+  const tables = sides.length > 1 ? [createComparisonTable('phase', sides, figures)] : [];
+  const captions = [
+    `medians of ${program.pairs} measurements; each must reach the goal`,
+    ...(sides.length > 1 ? ['the comparison shows the pair with the median ratio'] : []),
+  ];
+  return { ...common, subject: '', verdicts, tables, captions: program.pairs > 1 ? captions : [] };
+}
+
+/** Returns the outcomes of the verdicts, or else those of each row of an operation, with their names. */
+function listShownOutcomes(report: BenchReport): [string, Outcome][] {
+  const { verdicts, outcomes, cells, clusters } = report;
+  const name = (row: string, each: Outcome): [string, Outcome] => [describeSideFirst(report, each) + row, each];
+  if (verdicts === undefined) {
+    return outcomes.map((outcome, at) => name(cells[Math.floor(at / clusters.length)]!.row, outcome));
+  }
+  return verdicts.flatMap(({ offered, maximum }) => {
+    const size = describeSize(report, offered.valueBytes);
+    return [name(`offered${size}`, offered), name(`maximum${size}`, maximum)];
+  });
+}
+
+function listLimitFacts(report: BenchReport): Fact[] {
+  return (report.limits ?? []).map(limit => [
+    `${describeSideFirst(report, limit)}${plural(limit.clients, 'client')}${describeSize(report, limit.valueBytes)}`,
+    limit.evidence,
+  ]);
+}
+
+function describeSideFirst({ clusters }: Report, { target }: Pick<Outcome, 'target'>): string {
+  return clusters.length > 1 ? `${target}: ` : '';
 }
 
 /** Returns a sentence for each scenario of the group that was skipped or has failed. */
@@ -121,10 +162,10 @@ export function listProblems({
 }
 
 function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): VerdictSummary {
-  const { isReached, shortfalls, offered, maximum, criteria, causes } = verdict;
+  const { isReached, shortfalls, offered, maximum, criteria, causes, limit } = verdict;
   const cluster = report.clusters[side] as ClusterInfo;
   const rate = count(offered.rate ?? 0);
-  const writes = `${rate} ${describeWrites(cluster)}`;
+  const writes = `${rate} ${describeWrites(cluster)}${describeSize(report, offered.valueBytes, ' of ')}`;
   const subject = report.clusters.length > 1 ? ` by ${cluster.name}` : '';
   const percentiles = (['p50', 'p99', 'p999', 'max'] as const).map(
     statistic => `${statistic.replace('p999', 'p99.9')} ${formatLatency(offered, statistic)}`,
@@ -148,13 +189,24 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
         'achieved',
         `${count(offered.perSecond)} writes/s: ${count(offered.requests)} acknowledged, ${count(countErrors(offered))} failed${unsent}`,
       ],
+      ...describeBacklog(offered),
       ['latency', percentiles.join(', ')],
       ['maximum', `${atLeast}${best}, p99 ${formatLatency(maximum, 'p99')}`],
+      ['limit', limit.evidence],
       ...(otherErrors > 0 ? [['errors', `${plural(otherErrors, 'write')} failed in other phases`] as const] : []),
       ['criteria', criteria],
     ],
-    phases: createPhaseTable(report, side),
+    phases: createPhaseTable(report, side, offered),
+    titleSuffix: describeSide(report, cluster.name) + describeSize(report, offered.valueBytes),
   };
+}
+
+/** Explains a rate that counts as sustained although the throughput is lower. */
+function describeBacklog({ rate = 0, perSecond, seconds, started, unsent, isBacklogSteady }: Outcome): Fact[] {
+  if (!isBacklogSteady || perSecond >= rate * MIN_RATE_FRACTION) return [];
+  const waitMs = 1_000 * (seconds - (started + unsent) / rate);
+  const reason = `the figure above includes ${milliseconds(waitMs)} of waiting for the last response`;
+  return [['backlog', `steady, so the rate was sustained; ${reason}`]];
 }
 
 /** Writes are durable only on evidence of both fsync and a disk. */
@@ -162,49 +214,6 @@ function describeWrites({ fsync, isInMemory }: ClusterInfo): string {
   if (isInMemory) return 'writes/s in memory';
   if (fsync?.isOn === false) return 'writes/s without fsync';
   return fsync?.isOn && isInMemory === false ? 'durable writes/s' : 'writes/s';
-}
-
-function describeStorage({ fsync, isInMemory }: ClusterInfo): string {
-  if (isInMemory) return 'data IN MEMORY';
-  if (fsync === undefined) return 'fsync unknown';
-  if (!fsync.isOn) return 'fsync OFF';
-  return `fsync on (mean ${milliseconds(fsync.meanMs)})${isInMemory === undefined ? ', file system unknown' : ''}`;
-}
-
-function listConditions(program: BenchProgram, { clusters, machine, kvorum, node }: Report): Fact[] {
-  // The rows of these name their sizes and rates.
-  const isVaried = program.mode === 'matrix' || (program.mode === 'compare' && program.groups[0]?.name === 'sizes');
-  const plan = isVaried ? undefined : program.cells[0]?.plan;
-  const facts: Fact[] = [];
-  if (plan !== undefined && (plan.operation !== 'lease-keepalive' || program.mode === 'compare')) {
-    facts.push(['data', `${count(plan.valueBytes)}-byte values, ${plan.keyBytes}-byte keys`]);
-  }
-  if (program.mode !== 'goal' && plan?.ratePerSecond !== undefined) {
-    facts.push(['rate', `${count(plan.ratePerSecond)}/s offered; latency counts from when a request was due`]);
-  }
-  for (const cluster of clusters) {
-    const { name, members, isStartedForRun, hasTls, endpoints, commands } = cluster;
-    const parts = [
-      ...(members === undefined ? [] : [plural(members, 'member')]),
-      ...(isStartedForRun ? ['started for the run'] : name === 'running' ? [`at ${endpoints[0]}`] : []),
-      ...(hasTls ? ['TLS'] : []),
-      describeStorage(cluster),
-    ];
-    facts.push(['cluster', `${name}: ${parts.join(', ')}`]);
-    // The commands of the other members differ only in names and ports.
-    if (clusters.length > 1 && commands[0]) facts.push(['command', escapeLine(commands[0].map(shellQuote).join(' '))]);
-  }
-  const memory = `${count(machine.memoryBytes / 2 ** 30)} GiB`;
-  facts.push(['machine', `${plural(machine.cpus, 'CPU')} (${machine.cpuModel}), ${memory}, ${machine.platform}`]);
-  const limits = [
-    ...(machine.cpuQuota === undefined ? [] : [`CPU quota of ${formatCpus(machine.cpuQuota)}`]),
-    ...(machine.memoryLimitBytes === undefined ? [] : [`${count(machine.memoryLimitBytes / 2 ** 20)} MiB of memory`]),
-  ];
-  if (limits.length > 0) facts.push(['limits', limits.join(', ')]);
-  if (hasLoadAverage(machine.platform.split(' ')[0] as string)) {
-    facts.push(['load', `${machine.load[0].toFixed(1)} before the run, ${machine.load[1].toFixed(1)} after`]);
-  }
-  return [...facts, ['version', `kvorum ${kvorum}, Node.js ${node}`]];
 }
 
 function listEvents(report: Report): Fact[] {
@@ -236,47 +245,4 @@ function listErrors(report: Report): Fact[] {
       ],
     ),
   );
-}
-
-/** From this mean duration on, fsync outweighs everything else in the latency of a write. */
-const SLOW_FSYNC_MS = 5;
-
-/** Returns the reasons to distrust the results. */
-export function listCaveats(report: Report): string[] {
-  const notes: string[] = [];
-  const add = (affects: (outcome: Outcome) => boolean, text: string): void => {
-    const affected = listOutcomes({ ...report, warmUps: [] }).filter(affects);
-    const names = affected.map(({ row, target }) => (report.clusters.length > 1 ? `${row} on ${target}` : row));
-    if (names.length > 0) notes.push(`${text}: ${[...new Set(names)].join('; ')}.`);
-  };
-  for (const { name, fsync, isInMemory, isStartedForRun } of report.clusters) {
-    if (isInMemory) {
-      const remedy = `set ${isStartedForRun ? 'TMPDIR' : 'its --data-dir'} to a directory on a disk`;
-      notes.push(`The data of the cluster "${name}" are in memory, so its writes are not durable; ${remedy}.`);
-    }
-    if (isInMemory || fsync?.isOn !== false) continue;
-    const cause = 'it runs with --ephemeral or --unsafe-no-fsync, or on a file system that does not sync';
-    notes.push(`fsync is off in the cluster "${name}", so its writes are not durable: ${cause}.`);
-  }
-  const wasThrottled = listOutcomes(report).some(isThrottled);
-  for (const { name, fsync } of report.clusters) {
-    if (fsync?.isOn !== true || fsync.meanMs < SLOW_FSYNC_MS || wasThrottled) continue;
-    notes.push(
-      `An fsync takes ${milliseconds(fsync.meanMs)} in the cluster "${name}", and every write waits for one, so the ` +
-        'write results mostly measure the disk. That is normal on macOS, where each fsync flushes the cache of the ' +
-        'drive. To measure without it, start a cluster with --unsafe-no-fsync, with which a power cut can lose data, ' +
-        'and select it with --running or --endpoints.',
-    );
-  }
-  add(
-    // The in-process client shares its thread with the server.
-    outcome => outcome.connections > 0 && isGeneratorLimited(outcome),
-    'The load generator was busy or late, so it may have been the limit, not the cluster',
-  );
-  add(
-    ({ unsent }) => unsent > 0,
-    'The run ended behind its schedule; latencies include the wait of the unsent requests until then',
-  );
-  add(({ isCutShort }) => isCutShort, 'Stopped early, to stay below the storage quota');
-  return notes;
 }

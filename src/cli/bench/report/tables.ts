@@ -2,8 +2,9 @@
 import { compareSides, type Figure, formatRatio, formatValue } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, findMedian, type Spread, spreadOf } from '../method.js';
-import { count, median, milliseconds } from '../numbers.js';
+import { count, milliseconds } from '../numbers.js';
 import type { MeasuredCell } from '../runner.js';
+import { MEMBER_STAGES } from '../stages.js';
 import { type BenchReport, type MatrixReport, ratioOf } from './report.js';
 
 export interface Table {
@@ -12,6 +13,8 @@ export interface Table {
   /** The columns that hold text, not numbers. */
   readonly textColumns: readonly number[];
 }
+
+export type Fact = readonly [label: string, text: string];
 
 type Pairs = MeasuredCell['pairs'];
 
@@ -27,7 +30,9 @@ export function formatLatency({ histogram, latencyMs }: Outcome, statistic: keyo
 
 export function createOperationTable({ plan, outcomes }: BenchReport): Table {
   const unit = plan.operation.startsWith('watch') ? 'events/s' : 'calls/s';
+  const hasSizes = plan.valueSizes.length > 1;
   const rows = outcomes.map(outcome => [
+    ...(hasSizes ? [count(outcome.valueBytes ?? 0)] : []),
     count(outcome.clients),
     outcome.target,
     count(outcome.perSecond),
@@ -37,14 +42,29 @@ export function createOperationTable({ plan, outcomes }: BenchReport): Table {
       .join(', ') || '0',
   ]);
   return {
-    head: ['clients', 'target', unit, 'mean', 'p50', 'p90', 'p99', 'p99.9', 'max', 'errors'],
+    head: [
+      ...(hasSizes ? ['bytes'] : []),
+      'clients',
+      'target',
+      unit,
+      'mean',
+      'p50',
+      'p90',
+      'p99',
+      'p99.9',
+      'max',
+      'errors',
+    ],
     rows,
-    textColumns: [1],
+    textColumns: [hasSizes ? 2 : 1],
   };
 }
 
-/** Returns the phases of one side. Of several measurements it shows the median one, and the errors of all. */
-export function createPhaseTable({ warmUps, cells }: BenchReport, side: number): Table {
+/**
+ * Returns the phases of the side and value size of a verdict, whose measurement at the goal's rate is `offered`. Of
+ * several measurements of another phase it shows the median one. The errors are those of all.
+ */
+export function createPhaseTable({ warmUps, cells }: BenchReport, side: number, offered: Outcome): Table {
   const phases = [
     ...(warmUps[side] ?? []).map(outcome => ({
       row: outcome.rate === undefined ? 'warm-up' : 'warm-up at rate',
@@ -52,28 +72,45 @@ export function createPhaseTable({ warmUps, cells }: BenchReport, side: number):
     })),
     ...cells.map(({ row, pairs }) => ({ row, runs: pairs.map(pair => pair[side] as Outcome) })),
   ];
-  const rows = phases.map(({ row, runs }) => {
-    const outcome = findMedian(runs, ({ perSecond }) => perSecond);
-    return [
-      row,
-      `${outcome.seconds.toFixed(1)} s`,
-      count(outcome.perSecond),
-      ...(['p50', 'p99', 'p999'] as const).map(statistic => formatLatency(outcome, statistic)),
-      count(runs.reduce((sum, run) => sum + countErrors(run), 0)),
-    ];
-  });
+  const rows = phases
+    .filter(({ runs }) => runs[0]?.valueBytes === offered.valueBytes)
+    .map(({ row, runs }) => {
+      const outcome = runs.includes(offered) ? offered : findMedian(runs, ({ perSecond }) => perSecond);
+      return [
+        row,
+        `${outcome.seconds.toFixed(1)} s`,
+        count(outcome.perSecond),
+        ...(['p50', 'p99', 'p999'] as const).map(statistic => formatLatency(outcome, statistic)),
+        count(runs.reduce((sum, run) => sum + countErrors(run), 0)),
+      ];
+    });
   return { head: ['phase', 'time', 'writes/s', 'p50', 'p99', 'p99.9', 'errors'], rows, textColumns: [0] };
 }
 
-/** Returns each side's median, their quotient, its range, and the side that is ahead. */
-export function createComparisonTable(title: string, sides: readonly string[], figures: readonly Figure[]): Table {
+/** Returns the mean time of a write in each stage, for the outcomes that have stages. */
+export function createStageTable(phases: readonly (readonly [row: string, outcome: Outcome])[]): Table {
+  const stages = [...MEMBER_STAGES, 'rest'] as const;
+  const rows = phases.flatMap(([row, { stagesMs, latencyMs }]) => {
+    if (stagesMs === undefined) return [];
+    const times = [...stages.map(stage => stagesMs[stage]), latencyMs.mean];
+    return [[row, ...times.map(ms => milliseconds(ms).replace(' ms', ''))]];
+  });
+  return { head: ['phase', ...stages, 'total'], rows, textColumns: [0] };
+}
+
+/** Returns each side's value, their quotient, its range, and the side that is ahead or else the column `result`. */
+export function createComparisonTable(
+  title: string,
+  sides: readonly string[],
+  figures: readonly Figure[],
+  result?: { readonly head: string; readonly cells: readonly string[] },
+): Table {
   const hasP99 = figures.some(({ p99Ms }) => p99Ms !== undefined);
   const hasRange = figures.some(({ pairs }) => pairs.length > 1);
   const hasCounts = new Set(figures.map(({ pairs }) => pairs.length)).size > 1;
-  const rows = figures.map(figure => {
-    const { row, unit, pairs, p99Ms, overloaded } = figure;
-    const { values, ratio, spread, ahead } = compareSides(figure);
-    const p99 = sides.map((_, side) => p99Ms && formatValue(median(p99Ms.map(pair => pair[side]!))));
+  const rows = figures.map((figure, at) => {
+    const { row, unit, pairs, overloaded } = figure;
+    const { values, p99Ms, ratio, spread, ahead } = compareSides(figure);
     const isRanged = pairs.length > 1 && !Number.isNaN(spread.median);
     const verdict = ahead === undefined ? 'undecided' : sides[ahead]!.replace(/^(etcd) [\d.]+$/, '$1');
     return [
@@ -84,16 +121,16 @@ export function createComparisonTable(title: string, sides: readonly string[], f
       formatRatio(ratio),
       ...(hasCounts ? [String(pairs.length)] : []),
       ...(hasRange ? [isRanged ? `${formatRatio(spread.min)}–${formatRatio(spread.max)}` : '-'] : []),
-      overloaded === undefined ? verdict : '-',
-      ...(hasP99 ? [p99Ms === undefined ? '' : p99.join(' : ')] : []),
+      result?.cells[at] ?? (overloaded === undefined ? verdict : '-'),
+      ...(hasP99 ? [p99Ms?.map(formatValue).join(' : ') ?? ''] : []),
     ];
   });
   const pairColumns = [...(hasCounts ? ['pairs'] : []), ...(hasRange ? ['range'] : [])];
-  const head = [title, ...sides, 'ratio', ...pairColumns, 'ahead', ...(hasP99 ? ['p99, ms'] : [])];
+  const head = [title, ...sides, 'ratio', ...pairColumns, result?.head ?? 'ahead', ...(hasP99 ? ['p99, ms'] : [])];
   return { head, rows, textColumns: [0] };
 }
 
-/** Returns the throughput ratios, the puts per second, and the CPU time per put, by value size and puts in flight. */
+/** Returns the throughput ratios, and the throughput and CPU time of the median pairs, by value size and puts in flight. */
 export function createMatrixTables({ sides, cells }: MatrixReport): Table[] {
   const columns = [...new Set(cells.map(({ clients }) => clients))];
   const table = (title: string, format: (pairs: Pairs) => string): Table => ({
@@ -108,15 +145,13 @@ export function createMatrixTables({ sides, cells }: MatrixReport): Table[] {
     textColumns: [0],
   });
   const both = (value: (outcome: Outcome) => number) => (pairs: Pairs) =>
-    [0, 1].map(side => count(medianOf(pairs, side, value))).join(' : ');
+    findMedian(pairs, ratioOf)
+      .map(outcome => count(value(outcome)))
+      .join(' : ');
   const [rates, cpu] = [both(each => each.perSecond), both(each => each.serverMicros ?? Number.NaN)];
   return [
     table(`puts, ${sides.join(' : ')}`, pairs => formatSpread(spreadOf(pairs.map(ratioOf)))),
     table('puts per second', rates),
     table('CPU time per put, µs', cpu),
   ];
-}
-
-function medianOf(pairs: Pairs, side: number, value: (outcome: Outcome) => number): number {
-  return median(pairs.map(pair => value(pair[side] as Outcome)));
 }

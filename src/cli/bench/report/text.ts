@@ -3,14 +3,29 @@ import type { LatencyBucket } from '../../../load/histogram.js';
 import { wrapped } from '../../args/help.js';
 import { alignColumns, type Paint } from '../../terminal/style.js';
 import { count } from '../numbers.js';
-import type { Fact, Summary } from './summary.js';
-import type { Table } from './tables.js';
+import type { BaselineSummary } from './baseline.js';
+import { STAGES_TITLE, type Summary } from './summary.js';
+import type { Fact, Table } from './tables.js';
 
 const COLUMNS = 80;
 const BAR_CELLS = 40;
 
 export function formatSummary(summary: Summary, paint: Paint): string {
-  const { mode, subject, warning, verdicts, tables, captions, conditions, events, errors, notes } = summary;
+  const {
+    mode,
+    subject,
+    warning,
+    verdicts,
+    tables,
+    captions,
+    stages,
+    limits,
+    baseline,
+    conditions,
+    events,
+    errors,
+    notes,
+  } = summary;
   const isSingle = verdicts.length === 1;
   const blocks: (readonly string[])[] = [
     warning === undefined ? [] : wrapped(warning, COLUMNS).map(line => paint('yellow', line)),
@@ -18,11 +33,14 @@ export function formatSummary(summary: Summary, paint: Paint): string {
       wrapped(headline, COLUMNS).map(line => paint(verdict.isReached ? 'green' : 'red', line)),
       formatFacts(isSingle ? [...facts, ...conditions] : facts),
       titled('Latency at the offered rate', formatHistogram(verdict.offered.histogram)),
-      formatTable(phases).map(line => `  ${line}`),
+      indent(formatTable(phases)),
     ]),
     ...(mode === 'operation'
       ? [[subject, ...tables.flatMap(formatTable), ...captions]]
       : [...tables.map(formatMarkdownTable), captions]),
+    titled(STAGES_TITLE, stages.rows.length === 0 ? [] : indent(formatTable(stages))),
+    titled('Limit of the highest throughput', formatFacts(limits)),
+    ...(baseline === undefined ? [] : formatBaseline(baseline, paint)),
     isSingle ? [] : formatFacts(conditions),
     titled('Events', formatFacts(events)),
     titled('Errors', formatFacts(errors)),
@@ -30,6 +48,15 @@ export function formatSummary(summary: Summary, paint: Paint): string {
   ];
   const texts = blocks.filter(lines => lines.length > 0).map(lines => lines.join('\n'));
   return `${texts.join('\n\n')}\n`;
+}
+
+function formatBaseline({ headline, isWithinTolerance, facts, table }: BaselineSummary, paint: Paint): string[][] {
+  const title = isWithinTolerance === undefined ? headline : paint(isWithinTolerance ? 'green' : 'red', headline);
+  return [[title, ...formatFacts(facts)], formatMarkdownTable(table)];
+}
+
+function indent(lines: readonly string[]): string[] {
+  return lines.map(line => `  ${line}`);
 }
 
 function titled(title: string, lines: readonly string[]): string[] {

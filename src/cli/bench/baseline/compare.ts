@@ -1,0 +1,128 @@
+/**
+ * Compares a run with an earlier one. Pure.
+ *
+ * The rows are matched before the run, so that a baseline without a matching row wastes no measurement. Only the first
+ * side of each run counts. Of several measurements, each figure is the median.
+ */
+import { invalidOption } from '../../../base/start-error.js';
+import { escapeLine } from '../../terminal/escape.js';
+import { compareSides, type Unit } from '../figures.js';
+import type { Cell, Outcome } from '../measure.js';
+import { median } from '../numbers.js';
+import type { BenchProgram } from '../programs.js';
+import type { MeasuredCell } from '../runner.js';
+import { type Difference, listDifferences } from './differences.js';
+import type { ComparedReport } from './read.js';
+
+/** An earlier report whose rows have been matched with those of a run. */
+export interface Baseline {
+  readonly path: string;
+  readonly report: ComparedReport;
+  readonly tolerancePercent: number | undefined;
+  /** For each cell of the run, the earlier one that measured the same load. */
+  readonly matches: readonly (MeasuredCell | undefined)[];
+}
+
+interface BaselineFigure {
+  readonly row: string;
+  readonly statistic: 'throughput' | 'p50' | 'p99';
+  readonly unit: Unit;
+  /** Both values are rounded as they are printed. */
+  readonly value: number;
+  readonly earlier: number;
+  /** `value` divided by `earlier`. */
+  readonly ratio: number;
+  /** True for a throughput or a p99 that is worse by more than the tolerance. */
+  readonly exceedsTolerance: boolean;
+}
+
+/** The comparison in a report. */
+export interface BaselineResult
+  extends Pick<Baseline, 'path' | 'tolerancePercent'>,
+    Pick<ComparedReport, 'kvorum' | 'at'> {
+  readonly figures: readonly BaselineFigure[];
+  /** The rows of this run that have no earlier value. */
+  readonly unmatchedRows: readonly string[];
+  /** The conditions in which the two runs differ. */
+  readonly differences: readonly Difference[];
+}
+
+const STATISTICS = [
+  { statistic: 'throughput', unit: '/s', read: ({ perSecond }: Outcome) => perSecond },
+  { statistic: 'p50', unit: 'ms', read: ({ latencyMs }: Outcome) => latencyMs.p50 },
+  { statistic: 'p99', unit: 'ms', read: ({ latencyMs }: Outcome) => latencyMs.p99 },
+] as const;
+const LISTED_ROWS_MAX = 4;
+
+/** Finds the earlier cell for each cell of the program. Throws StartError if none has one. */
+export function matchBaseline(
+  program: Extract<BenchProgram, { plan: unknown }>,
+  report: ComparedReport,
+  path: string,
+  tolerancePercent: number | undefined,
+): Baseline {
+  const describeKind = (isCheck: boolean, operation: string) => (isCheck ? 'the check' : `bench ${operation}`);
+  const kind = describeKind(program.mode === 'goal', program.plan.operation);
+  const earlierKind = describeKind(report.goal !== undefined, escapeLine(report.plan.operation));
+  if (kind !== earlierKind) {
+    throw invalidOption(
+      `--baseline: ${path} is a report of ${earlierKind}, not of ${kind}; repeat the earlier command`,
+    );
+  }
+  // Nothing is worse than a row in which no request succeeded.
+  const candidates = report.cells.filter(cell => readMedian(cell, STATISTICS[0].read) > 0);
+  const readSize = ({ pairs }: MeasuredCell): number => pairs[0]![0]!.valueBytes ?? report.plan.valueBytes;
+  // With one size in each run, another size is a setting that differs, not another row.
+  const hasSizes = program.plan.valueSizes.length > 1 || new Set(report.cells.map(readSize)).size > 1;
+  const findMatch = ({ plan, clients }: Cell): MeasuredCell | undefined => {
+    const rate = plan.ratePerSecond;
+    const alike = candidates.filter(
+      cell => cell.pairs[0]![0]!.rate === rate && (!hasSizes || readSize(cell) === plan.valueBytes),
+    );
+    // At a fixed rate, the number of clients is only an upper limit.
+    const isOnlyRow =
+      rate !== undefined && alike.length === 1 && (program.mode === 'goal' || plan.clients.length === 1);
+    return isOnlyRow ? alike[0] : alike.find(cell => cell.clients === clients);
+  };
+  const matches = program.cells.map(findMatch);
+  if (matches.some(Boolean)) return { path, report, tolerancePercent, matches };
+  const rows = candidates.slice(0, LISTED_ROWS_MAX).map(({ row }) => `"${escapeLine(row)}"`);
+  throw invalidOption(
+    rows.length === 0
+      ? `--baseline: no request succeeded in ${path}; use another report`
+      : `--baseline: no row of ${path}, such as ${rows.join(', ')}, matches this run; ` +
+          'use the same --rate, --clients and --val-size',
+  );
+}
+
+export function compareWithBaseline(report: ComparedReport, baseline: Baseline): BaselineResult {
+  const { path, tolerancePercent, matches } = baseline;
+  const figures = report.cells.flatMap((cell, at) => {
+    const match = matches[at];
+    if (match === undefined) return [];
+    // Without a success there is no latency.
+    const statistics = readMedian(cell, STATISTICS[0].read) > 0 ? STATISTICS : STATISTICS.slice(0, 1);
+    return statistics.map(({ statistic, unit, read }): BaselineFigure => {
+      const { row } = cell;
+      const { values, ratio } = compareSides({ row, unit, pairs: [[readMedian(cell, read), readMedian(match, read)]] });
+      const [value = 0, earlier = 0] = values;
+      const loss = statistic === 'throughput' ? earlier - value : value - earlier;
+      const exceedsTolerance =
+        tolerancePercent !== undefined && statistic !== 'p50' && 100 * loss > tolerancePercent * earlier;
+      return { row, statistic, unit, value, earlier, ratio, exceedsTolerance };
+    });
+  });
+  return {
+    path,
+    kvorum: baseline.report.kvorum,
+    at: baseline.report.at,
+    tolerancePercent,
+    figures,
+    unmatchedRows: report.cells.filter((_, at) => matches[at] === undefined).map(({ row }) => row),
+    differences: listDifferences(report, baseline.report),
+  };
+}
+
+function readMedian({ pairs }: MeasuredCell, read: (outcome: Outcome) => number): number {
+  return median(pairs.map(([first]) => read(first!)));
+}

@@ -1,0 +1,80 @@
+/** Reads the file of `--baseline`: the `--json` report of the check or of an operation, from this or an earlier release. */
+import { readFileSync } from 'node:fs';
+import { invalidOption, StartError } from '../../../base/start-error.js';
+import { decodeText } from '../../../base/text-encoding.js';
+import { describeFileError } from '../../../host/data/files.js';
+import type { BenchPlan } from '../flags.js';
+import type { Machine } from '../machine.js';
+import type { Goal } from '../method.js';
+import type { Results } from '../runner.js';
+
+/** The fields of a report that a comparison reads. In a file, the optional ones are not validated. */
+export interface ComparedReport extends Pick<Results, 'cells'>, Partial<Omit<Results, 'cells'>> {
+  readonly kvorum: string;
+  readonly at: string;
+  readonly plan: BenchPlan;
+  readonly node?: string;
+  readonly cpus?: number;
+  readonly machine?: Machine;
+  readonly goal?: Goal;
+}
+
+const REMEDY = 'use a file that kvorum bench or kvorum bench OPERATION has written with --json';
+
+/** Throws StartError if the file cannot be read, or is no such report. */
+export function readEarlierReport(path: string): ComparedReport {
+  const report = parseJson(readFile(path));
+  if (isReport(report)) return report;
+  const isComparison = isObject(report) && 'kvorum' in report && 'sides' in report;
+  const cause = isComparison ? 'is a report of bench compare or bench matrix' : 'is not a report of kvorum bench';
+  throw invalidOption(`--baseline: ${path} ${cause}; ${REMEDY}`);
+}
+
+function readFile(path: string): Uint8Array {
+  if (path === '') throw invalidOption('--baseline must not be empty');
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw new StartError(
+      'KVORUM_FILE_ACCESS',
+      `--baseline: cannot read ${path}: ${describeFileError(error)}; ${REMEDY}`,
+    );
+  }
+}
+
+function parseJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(decodeText(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+function isReport(report: unknown): report is ComparedReport {
+  if (!isObject(report)) return false;
+  const { kvorum, at, plan, cells } = report;
+  const hasPlan = isObject(plan) && typeof plan.operation === 'string' && isAmount(plan.valueBytes);
+  return typeof kvorum === 'string' && typeof at === 'string' && hasPlan && isListOf(cells, isCell);
+}
+
+function isCell(cell: unknown): boolean {
+  if (!isObject(cell) || typeof cell.row !== 'string' || !isAmount(cell.clients)) return false;
+  return isListOf(cell.pairs, pair => isListOf(pair, isOutcome));
+}
+
+function isOutcome(outcome: unknown): boolean {
+  if (!isObject(outcome) || !isObject(outcome.latencyMs)) return false;
+  return [outcome.perSecond, outcome.latencyMs.p50, outcome.latencyMs.p99].every(isAmount);
+}
+
+function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
+  return Array.isArray(list) && list.length > 0 && list.every(isItem);
+}
+
+function isAmount(value: unknown): boolean {
+  return typeof value === 'number' && value >= 0 && value < Infinity;
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null;
+}

@@ -1,0 +1,75 @@
+/** Judges the measurements of a run: whether the goal was reached, and which resource has limited the maximum. Pure. */
+import { type Cause, findCauses, findLimit, type Limit } from '../causes.js';
+import type { Outcome } from '../measure.js';
+import { describeGoal, findMedian, findShortfalls, type Goal } from '../method.js';
+import type { Results } from '../runner.js';
+
+export interface Verdict {
+  readonly target: string;
+  /** True if every measurement at the goal's rate met the criteria. */
+  readonly isReached: boolean;
+  readonly criteria: string;
+  readonly shortfalls: readonly string[];
+  /** The measurement at the goal's rate: of several, the one with the highest p99 that missed, or else the median. */
+  readonly offered: Outcome;
+  /** The closed-loop measurement with the highest median throughput. */
+  readonly maximum: Outcome;
+  /** The likely reasons for the shortfalls, the most likely one first. Empty if the goal is reached. */
+  readonly causes: readonly Cause[];
+  /** The limit of `maximum`. */
+  readonly limit: Limit;
+}
+
+/** The limit of an operation's highest throughput. */
+export type OperationLimit = Limit & Pick<Outcome, 'target' | 'clients' | 'valueBytes'>;
+
+/** The measurements of one side and value size, by cell and pair. */
+type Series = readonly (readonly Outcome[])[];
+
+/** Returns a verdict for each value size and side, in that order. */
+export function listVerdicts(goal: Goal, results: Results, wasMachineBusy: boolean): Verdict[] {
+  return listSeries(results).map(([atRate = [], ...closed], at) => {
+    const runs = atRate.toSorted((left, right) => right.latencyMs.p99 - left.latencyMs.p99);
+    const offered =
+      runs.find(run => findShortfalls(goal, run).length > 0) ?? findMedian(runs, run => run.latencyMs.p99);
+    const shortfalls = findShortfalls(goal, offered);
+    const isReached = shortfalls.length === 0;
+    const warmUps = results.warmUps[at % results.clusters.length] ?? [];
+    const causes = isReached ? [] : findCauses({ goal, offered, warmUps, wasMachineBusy });
+    const { maximum, limit } = findMaximum(closed, wasMachineBusy);
+    return {
+      target: offered.target,
+      isReached,
+      criteria: describeGoal(goal),
+      shortfalls,
+      offered,
+      maximum,
+      causes,
+      limit,
+    };
+  });
+}
+
+/** Returns a limit for each value size and side of a closed loop whose resources were recorded. */
+export function listLimits(results: Results, wasMachineBusy: boolean): OperationLimit[] {
+  return listSeries(results).flatMap(series => {
+    const { maximum, limit } = findMaximum(series, wasMachineBusy);
+    const { target, clients, valueBytes, rate, resources } = maximum;
+    return rate === undefined && resources !== undefined ? [{ target, clients, valueBytes, ...limit }] : [];
+  });
+}
+
+function listSeries({ cells, clusters }: Results): Series[] {
+  const sizes = new Set(cells.map(({ pairs }) => pairs[0]![0]!.valueBytes));
+  return [...sizes].flatMap(size => {
+    const own = cells.filter(({ pairs }) => pairs[0]![0]!.valueBytes === size);
+    return clusters.map((_, side) => own.map(({ pairs }) => pairs.map(pair => pair[side]!)));
+  });
+}
+
+function findMaximum(closed: Series, wasMachineBusy: boolean): Pick<Verdict, 'maximum' | 'limit'> {
+  const medians = closed.map(runs => findMedian(runs, ({ perSecond }) => perSecond));
+  const maximum = medians.reduce((best, outcome) => (outcome.perSecond > best.perSecond ? outcome : best));
+  const hasMostClients = medians.every(({ clients }) => clients <= maximum.clients);
+  return { maximum, limit: findLimit(maximum, hasMostClients, wasMachineBusy) };
+}

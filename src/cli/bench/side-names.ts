@@ -1,0 +1,38 @@
+/** Tells apart the values of --target and --vs, and gives each side a short name for tables and charts. */
+import { statSync } from 'node:fs';
+import { basename, resolve } from 'node:path';
+import { hasCluster } from '../connect/running-cluster.js';
+import { escapeLine } from '../terminal/escape.js';
+
+const KVORUM_SIDES = ['embedded', 'in-process', 'processes'];
+
+/** Returns true if the value names a cluster that is already running. */
+export function isRunningSide(name: string): boolean {
+  return isEndpointList(name) || isDataDirectory(name);
+}
+
+/** Returns true if the value is a list of endpoints. A path on Windows also has a colon. */
+export function isEndpointList(name: string): boolean {
+  return /^(https?:\/\/|unixs?:)|:\d+\/?(,|$)/.test(name);
+}
+
+/** A folder with the name of a program on the PATH, such as a clone of etcd, counts only if it has a cluster. */
+function isDataDirectory(name: string): boolean {
+  try {
+    return (
+      !KVORUM_SIDES.includes(name) && statSync(name).isDirectory() && (basename(name) !== name || hasCluster(name))
+    );
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the address of the first endpoint, or the file name of its socket. */
+export function labelEndpoints([first = '']: readonly string[]): string {
+  return escapeLine(/^unixs?:/.test(first) ? basename(first) : first.replace(/^\w+:\/\/|\/$/g, ''));
+}
+
+/** Returns the last component of the path. */
+export function labelDirectory(path: string): string {
+  return escapeLine(basename(resolve(path)) || path);
+}
