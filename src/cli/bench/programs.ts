@@ -54,8 +54,7 @@ function createOperation(values: Values, given: BenchPlan): BenchProgram {
   const { operation, ratePerSecond, isCold } = given;
   // --svg selects a list of clients, and the watches have their own limit.
   const hasDefaultClients = (values.clients ?? values.svg) === undefined && !operation.startsWith('watch');
-  const isOpen = ratePerSecond !== undefined && hasDefaultClients;
-  const minClients = isOpen ? given.clients[0]! : undefined;
+  const minClients = ratePerSecond !== undefined && hasDefaultClients ? given.clients[0]! : undefined;
   const plans = splitBySize(given).map(plan =>
     minClients === undefined ? plan : { ...plan, clients: [countOpenLoopClients(plan, OPEN_LOOP_SECONDS, minClients)] },
   );
@@ -63,8 +62,8 @@ function createOperation(values: Values, given: BenchPlan): BenchProgram {
   const recordsResources = (operation === 'put' || operation === 'txn-put') && !isCold;
   const cells = plans.flatMap(plan =>
     plan.clients.map((clients): Cell => {
-      const load = isOpen ? `${count(ratePerSecond)}/s offered` : plural(clients, 'client');
-      return { row: nameRow(`${operation}, ${load}`, plan), clients, minClients, plan, recordsResources };
+      const row = nameRow(`${operation}, ${plural(clients, 'client')}`, plan);
+      return { row, clients, minClients, plan, recordsResources };
     }),
   );
   const pairs = countPairs(values, OPERATION_PAIRS);
