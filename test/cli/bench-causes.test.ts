@@ -64,6 +64,7 @@ for (const [resources, kinds] of [
   [{ otherLoad: 0.3, longestSyncMs: 256 }, 'other-programs'],
   [{ ownLoad: 0.2, otherLoad: 0.8, meanFsyncMs: 30 }, 'other-programs'],
   [{ ownLoad: 0.66, otherLoad: 0.19, longestSyncMs: 64 }, 'other-programs'],
+  [{ ownLoad: 0.85, memberThread: 0.5, memberSyncs: 0.44 }, 'cpus'],
   [{ ownLoad: 0.85, longestSyncMs: 64 }, 'fsync'],
   [{ ownLoad: 0.98, meanFsyncMs: 30 }, 'cpus'],
 ] as const) {

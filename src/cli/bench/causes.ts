@@ -51,7 +51,7 @@ interface Miss {
 const OPEN_LOOP = { saturated: SATURATED_UTILIZATION, others: 0.1 };
 /** A closed loop takes the CPU time that it can get, but its threads also wait for each other's batches. */
 const CLOSED_LOOP = { saturated: 0.8, others: BUSY_CPU_FRACTION };
-/** From this use of the CPUs on, the bursts of other programs make the run's threads wait. */
+/** From this use of the CPUs on, a burst of work makes other threads wait. */
 const CONTENDED_CPU_FRACTION = 0.8;
 /** Pauses in this share of the periods delay enough writes to decide the p99. */
 const THROTTLED_FRACTION = 0.05;
@@ -79,10 +79,12 @@ export function findCauses(miss: Miss): Cause[] {
 
 function listCausesOfSlowness(miss: Miss): (Cause | undefined)[] {
   const { goal, offered, wasMachineBusy = false } = miss;
-  const shortage = findCpuShortage(offered, wasMachineBusy);
+  const thread = findSaturatedThread(offered);
+  // On contended CPUs, a saturated thread is waiting for one.
+  const thresholds = thread === undefined ? OPEN_LOOP : { ...OPEN_LOOP, saturated: CONTENDED_CPU_FRACTION };
+  const shortage = findCpuShortage(offered, wasMachineBusy, thresholds);
   const link = findSlowLink(offered, Math.min(offered.latencyMs.mean, goal.maxP99Ms));
   if (shortage.length > 0) return [...shortage, link, findUnfinishedWarmUp(miss)];
-  const thread = findSaturatedThread(offered);
   const clients = thread === undefined ? findTooFewClients(goal, offered) : undefined;
   const isOverloaded = !isSustained(goal.rate, offered) && (thread ?? clients ?? link) === undefined;
   const fsync = findSlowFsyncs(goal, offered) ?? (isOverloaded ? findBusyDisk(offered) : undefined);
