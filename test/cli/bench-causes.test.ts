@@ -166,7 +166,8 @@ function createMetrics(fast: number, slow: number, busySeconds: number) {
 }
 
 function measureResources(before: Partial<Usage>, after: Partial<Usage>) {
-  const usage = { cpus: 2, cpuTimes: undefined, members: [] };
+  const cpuTimes = { busyMs: 0, idleMs: 0, selfMicros: 0, clusterMicros: undefined };
+  const usage = { cpus: 2, cpuTimes, members: [] };
   const resources = toResources({ ...usage, atMs: 0, ...before }, { ...usage, atMs: 10_000, ...after });
   const known = Object.entries(resources).filter(([, value]) => value !== undefined);
   return Object.fromEntries(known.map(([name, value]) => [name, Number(value.toFixed(2))]));

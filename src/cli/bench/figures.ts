@@ -32,7 +32,7 @@ export interface Figure {
 }
 
 interface Comparison {
-  /** Each side's median, rounded as it is printed. */
+  /** Each side's median, or the values of the median pair, rounded as it is printed. */
   readonly values: readonly number[];
   /** The p99 latencies that belong to `values`, if the figure has them. */
   readonly p99Ms: readonly number[] | undefined;

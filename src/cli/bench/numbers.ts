@@ -25,3 +25,8 @@ export function formatCpus(cpus: number): string {
 export function percent(fraction: number): string {
   return `${Math.min(100, Math.round(100 * fraction))}%`;
 }
+
+/** Formats the ISO time of a report like `2027-01-03 12:23 UTC`. */
+export function formatTime(at: string): string {
+  return `${at.slice(0, 16).replace('T', ' ')} UTC`;
+}

@@ -62,7 +62,7 @@ function createOperation(values: Values, given: BenchPlan): BenchProgram {
   const recordsResources = (operation === 'put' || operation === 'txn-put') && !isCold;
   const cells = plans.flatMap(plan =>
     plan.clients.map((clients): Cell => {
-      const row = nameRow(`${operation}, ${plural(clients, 'client')}`, plan);
+      const row = `${operation}, ${plural(clients, 'client')}${describeSize(plan)}`;
       return { row, clients, minClients, plan, recordsResources };
     }),
   );
@@ -86,14 +86,14 @@ function createGoalProgram(values: Values): BenchProgram {
     return { ...plan, warmup: 0, clients: values.clients === undefined ? [...defaults] : plan.clients };
   });
   const offered = plans.map((plan): Cell => {
-    const row = nameRow(`${count(goal.rate)}/s offered`, plan);
+    const row = `${count(goal.rate)}/s offered${describeSize(plan)}`;
     const most = Math.max(...plan.clients);
     if (values.clients !== undefined) return { row, clients: most, plan };
     return { row, clients: countOpenLoopClients(plan, goal.maxP99Ms / 1_000, most), minClients: most, plan };
   });
   const maximums = plans.flatMap(plan =>
     plan.clients.map(clients => ({
-      row: nameRow(`${count(clients)} in flight`, plan),
+      row: `${count(clients)} in flight${describeSize(plan)}`,
       clients,
       plan: toClosedLoop(plan, plan.seconds * MAXIMUM_TIME_FRACTION),
     })),
@@ -141,8 +141,9 @@ function splitBySize(plan: BenchPlan): BenchPlan[] {
   return plan.valueSizes.map(valueBytes => ({ ...plan, valueBytes }));
 }
 
-function nameRow(load: string, { valueBytes, valueSizes }: BenchPlan): string {
-  return valueSizes.length > 1 ? `${load}, ${count(valueBytes)} B` : load;
+/** Returns the end of a name with a value size, or nothing if the run has only one. */
+export function describeSize(plan: BenchPlan, valueBytes = plan.valueBytes, separator = ', '): string {
+  return plan.valueSizes.length > 1 ? `${separator}${count(valueBytes)} B` : '';
 }
 
 /** Returns the requests in flight that the plan's rate needs at a latency of `seconds`, and at least `min`. */

@@ -38,7 +38,7 @@ export interface Usage {
   readonly cpus: number;
   readonly quota?: CpuQuota | undefined;
   /** `clusterMicros` is undefined if the cluster's processes are unknown. */
-  readonly cpuTimes: CpuTimes | undefined;
+  readonly cpuTimes: CpuTimes;
   readonly members: readonly Metrics[];
 }
 
@@ -76,11 +76,11 @@ export function toResources(before: Usage, after: Usage): Resources {
   };
   const [first, last] = [before.cpuTimes, after.cpuTimes];
   // Without the cluster's CPU time, the cluster would count as another program.
-  const knowsCluster = first?.clusterMicros !== undefined && last?.clusterMicros !== undefined;
+  const knowsCluster = first.clusterMicros !== undefined && last.clusterMicros !== undefined;
   return {
     ownLoad: knowsCluster ? calculateOwnMs(first, last) / 1_000 / seconds / after.cpus : undefined,
     otherLoad: knowsCluster ? calculateOtherLoad(first, last) : undefined,
-    machineLoad: first && last && calculateMachineLoad(first, last),
+    machineLoad: calculateMachineLoad(first, last),
     meanFsyncMs: findHighest(of => (1_000 * of(`${FSYNC}_sum`)) / of(`${FSYNC}_count`)),
     longestSyncMs: findHighest(
       (_, all) => 1_000 * Math.max(findExceededBound(all, FSYNC), findExceededBound(all, COMMIT)),

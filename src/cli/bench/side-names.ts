@@ -3,8 +3,7 @@ import { statSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { hasCluster } from '../connect/running-cluster.js';
 import { escapeLine } from '../terminal/escape.js';
-
-const KVORUM_SIDES = ['embedded', 'in-process', 'processes'];
+import { KVORUM_SIDES } from './start-cluster.js';
 
 /** Returns true if the value names a cluster that is already running. */
 export function isRunningSide(name: string): boolean {
@@ -19,9 +18,7 @@ export function isEndpointList(name: string): boolean {
 /** A folder with the name of a program on the PATH, such as a clone of etcd, counts only if it has a cluster. */
 function isDataDirectory(name: string): boolean {
   try {
-    return (
-      !KVORUM_SIDES.includes(name) && statSync(name).isDirectory() && (basename(name) !== name || hasCluster(name))
-    );
+    return !KVORUM_SIDES.has(name) && statSync(name).isDirectory() && (basename(name) !== name || hasCluster(name));
   } catch {
     return false;
   }

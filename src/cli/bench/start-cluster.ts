@@ -82,7 +82,8 @@ const ETCD_LOG_FLAGS = ['--logger', 'zap', '--log-level', 'error'];
 const HTTP_URLS_FLAG = '--listen-client-http-urls';
 const START = { timeoutMs: 120_000, pollMs: 50 } as const;
 
-const KVORUM_SIDES = new Map([
+/** The kinds of kvorum cluster that a run can start, by their value of --target. */
+export const KVORUM_SIDES = new Map([
   ['embedded', startKvorum],
   ['in-process', startInProcess],
   ['processes', startProcesses],

@@ -69,7 +69,7 @@ export function matchBaseline(
       `--baseline: ${path} is a report of ${earlierKind}, not of ${kind}; repeat the earlier command`,
     );
   }
-  // Nothing is worse than a row in which no request succeeded.
+  // A row in which no request succeeded would let every throughput pass.
   const candidates = report.cells.filter(cell => readMedian(cell, STATISTICS[0].read) > 0);
   const readSize = ({ pairs }: MeasuredCell): number => pairs[0]![0]!.valueBytes ?? report.plan.valueBytes;
   // With one size in each run, another size is a setting that differs, not another row.

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { invalidOption, StartError } from '../../../base/start-error.js';
 import { decodeText } from '../../../base/text-encoding.js';
 import { describeFileError } from '../../../host/data/files.js';
+import { isObject } from '../../../runtime/value-rules.js';
 import type { BenchPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
 import type { Goal } from '../method.js';
@@ -73,8 +74,4 @@ function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
 
 function isAmount(value: unknown): boolean {
   return typeof value === 'number' && value >= 0 && value < Infinity;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null;
 }

@@ -3,6 +3,7 @@ import { plural } from '../../../base/prose.js';
 import { escapeLine } from '../../terminal/escape.js';
 import type { BaselineResult } from '../baseline/compare.js';
 import type { Figure } from '../figures.js';
+import { formatTime } from '../numbers.js';
 import { createComparisonTable, type Fact, type Table } from './tables.js';
 
 export interface BaselineSummary {
@@ -32,7 +33,7 @@ export function summarizeBaseline(baseline: BaselineResult): BaselineSummary {
     return `${change === 0 ? 'same' : `${change}% ${direction}`}${exceedsTolerance ? ', FAILED' : ''}`;
   });
   const facts: Fact[] = [
-    ['baseline', `${path}, from kvorum ${kvorum} at ${at.slice(0, 16).replace('T', ' ')} UTC`],
+    ['baseline', `${path}, from kvorum ${kvorum} at ${formatTime(at)}`],
     ...differences.map(({ kind, text }): Fact => [DIFFERENCE_LABELS[kind], text]),
     ...unmatchedRows.map((row): Fact => ['not compared', `${row}: the baseline has no such row`]),
   ];

@@ -1,11 +1,13 @@
 /** Chooses and draws the charts of a report. */
 
 import { plural } from '../../../base/prose.js';
+import { OPTIONS } from '../../../host/config/schema.js';
 import { compareSides } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { spreadOf } from '../method.js';
 import { count } from '../numbers.js';
-import { type BenchReport, describeSide, describeSize, type MatrixReport, type Report, ratioOf } from './report.js';
+import { describeSize } from '../programs.js';
+import { type BenchReport, describeSide, type MatrixReport, type Report, ratioOf } from './report.js';
 import type { Summary } from './summary.js';
 import {
   type Box,
@@ -47,7 +49,7 @@ function listOverviews(report: BenchReport, unit: string): Chart[] {
   if (plan.clients.length > 1) {
     return plan.valueSizes.map(size => {
       const own = outcomes.filter(({ valueBytes = plan.valueBytes }) => valueBytes === size);
-      const title = `number of clients${describeSize(report, size)}`;
+      const title = `number of clients${describeSize(report.plan, size)}`;
       return drawCurves({ ...report, outcomes: own }, unit, {
         title,
         label: 'clients',
@@ -64,7 +66,7 @@ export function formatSvg(report: Report, summary: Summary): string {
   const { title, height, elements } = listCharts(report, summary)[0] as Chart;
   const values = 'plan' in report ? `, ${listChartSizes(report).join('-byte and ')}-byte values` : '';
   const members = [...new Set(report.clusters.flatMap(({ members }) => members ?? []))];
-  const size = members.every(number => number === 3) ? '' : `, members: ${members.join(' and ')}`;
+  const size = members.every(number => number === OPTIONS.members.default) ? '' : `, members: ${members.join(' and ')}`;
   const fsync = report.clusters.some(cluster => cluster.fsync?.isOn === false) ? ', fsync off' : '';
   const heading = `kvorum bench ${summary.subject}${summary.warning === undefined ? '' : ' (the machine was busy)'}`;
   return drawChart({
@@ -158,7 +160,7 @@ function drawHistogram(report: BenchReport, { histogram, target, valueBytes }: O
     anchor: 'middle',
   });
   return {
-    title: `Latency ${condition}${describeSize(report, valueBytes)}${describeSide(report, target)}`,
+    title: `Latency ${condition}${describeSize(report.plan, valueBytes)}${describeSide(report, target)}`,
     height: 208,
     elements: [...elements, ...bars, label],
   };

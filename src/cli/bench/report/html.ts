@@ -1,12 +1,12 @@
 /** Formats a report as one HTML page without scripts or external resources. Every text is escaped. */
 import { escapeHtml } from '../../../host/endpoint/browser-page.js';
 import { countErrors } from '../method.js';
-import { count } from '../numbers.js';
+import { count, formatTime } from '../numbers.js';
 import type { BaselineSummary } from './baseline.js';
 import { listCharts } from './charts.js';
 import type { Report } from './report.js';
 import { formatStyle } from './style.js';
-import { STAGES_TITLE, type Summary, type VerdictSummary } from './summary.js';
+import { LIMITS_TITLE, STAGES_TITLE, type Summary, type VerdictSummary } from './summary.js';
 import { drawChart } from './svg.js';
 import { type Fact, formatLatency, type Table } from './tables.js';
 
@@ -24,13 +24,13 @@ export function formatHtml(report: Report, summary: Summary): string {
     `<title>${title}</title>`,
     `<style>${formatStyle()}</style>`,
     '<main>',
-    `<header><h1>${title}</h1><time>${escapeHtml(report.at.slice(0, 16).replace('T', ' '))} UTC</time></header>`,
+    `<header><h1>${title}</h1><time>${escapeHtml(formatTime(report.at))}</time></header>`,
     warning === undefined ? '' : `<section class="warning">${escapeHtml(warning)}</section>`,
     ...verdicts.map(formatVerdict),
     baseline === undefined ? '' : formatBaseline(baseline),
     section('Results', [...tables.map(formatTable), ...captions.map(text => `<p>${escapeHtml(text)}</p>`)]),
     section(STAGES_TITLE, stages.rows.length === 0 ? [] : [formatTable(stages)]),
-    section('Limit of the highest throughput', formatFacts(limits)),
+    section(LIMITS_TITLE, formatFacts(limits)),
     main,
     section('Events', formatFacts(events)),
     section('Errors', formatFacts(errors)),

@@ -8,7 +8,6 @@ import type { BenchPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, findMedian, type Goal, type Spread, spreadOf } from '../method.js';
-import { count } from '../numbers.js';
 import type { BenchProgram } from '../programs.js';
 import type { Results } from '../runner.js';
 import { listLimits, listVerdicts, type OperationLimit, type Verdict } from './verdicts.js';
@@ -125,11 +124,6 @@ export function listOutcomes(
 /** Returns the end of a title that names a side, or nothing if the run has only one. */
 export function describeSide({ clusters }: Results, name: string): string {
   return clusters.length > 1 ? `: ${name}` : '';
-}
-
-/** Returns the end of a name with a value size, or nothing if the run has only one. */
-export function describeSize({ plan }: BenchReport, valueBytes: number | undefined, separator = ', '): string {
-  return plan.valueSizes.length > 1 ? `${separator}${count(valueBytes ?? plan.valueBytes)} B` : '';
 }
 
 /**

@@ -11,12 +11,12 @@ import type { Outcome } from '../measure.js';
 import { countErrors, isGeneratorLimited, MIN_RATE_FRACTION } from '../method.js';
 import { listMemberEvents } from '../monitor.js';
 import { count, milliseconds } from '../numbers.js';
-import type { BenchProgram } from '../programs.js';
+import { type BenchProgram, describeSize } from '../programs.js';
 import type { ClusterInfo } from '../target.js';
 import { type BaselineSummary, summarizeBaseline } from './baseline.js';
 import { listCaveats } from './caveats.js';
 import { listConditions } from './conditions.js';
-import { type BenchReport, describeSide, describeSize, listOutcomes, type Report } from './report.js';
+import { type BenchReport, describeSide, listOutcomes, type Report } from './report.js';
 import {
   createComparisonTable,
   createMatrixTables,
@@ -62,6 +62,7 @@ export interface Summary {
   readonly notes: readonly string[];
 }
 
+export const LIMITS_TITLE = 'Limit of the highest throughput';
 export const STAGES_TITLE = "Where a write's time goes (means in ms; rest is outside the member)";
 
 /** The number of gaps that are listed for each side. */
@@ -100,7 +101,7 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   }
   if (report.verdicts === undefined) {
     const captions = report.ratios.map(({ clients, valueBytes, perSecond, p99, spread }) => {
-      const row = `${count(clients)} clients${describeSize(report, valueBytes)}`;
+      const row = `${count(clients)} clients${describeSize(report.plan, valueBytes)}`;
       if (!Number.isFinite(perSecond * p99)) return `${row}: no ratio, because a target had no success`;
       const ratios = `${perSecond.toFixed(2)}x the throughput, ${p99.toFixed(2)}x the p99`;
       const pairs = `throughput ratio in ${plural(program.pairs, 'pair')}: ${formatSpread(spread)}`;
@@ -133,14 +134,14 @@ function listShownOutcomes(report: BenchReport): [string, Outcome][] {
     return outcomes.map((outcome, at) => name(cells[Math.floor(at / clusters.length)]!.row, outcome));
   }
   return verdicts.flatMap(({ offered, maximum }) => {
-    const size = describeSize(report, offered.valueBytes);
+    const size = describeSize(report.plan, offered.valueBytes);
     return [name(`offered${size}`, offered), name(`maximum${size}`, maximum)];
   });
 }
 
 function listLimitFacts(report: BenchReport): Fact[] {
   return (report.limits ?? []).map(limit => [
-    `${describeSideFirst(report, limit)}${plural(limit.clients, 'client')}${describeSize(report, limit.valueBytes)}`,
+    `${describeSideFirst(report, limit)}${plural(limit.clients, 'client')}${describeSize(report.plan, limit.valueBytes)}`,
     limit.evidence,
   ]);
 }
@@ -165,7 +166,7 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
   const { isReached, shortfalls, offered, maximum, criteria, causes, limit } = verdict;
   const cluster = report.clusters[side] as ClusterInfo;
   const rate = count(offered.rate ?? 0);
-  const writes = `${rate} ${describeWrites(cluster)}${describeSize(report, offered.valueBytes, ' of ')}`;
+  const writes = `${rate} ${describeWrites(cluster)}${describeSize(report.plan, offered.valueBytes, ' of ')}`;
   const subject = report.clusters.length > 1 ? ` by ${cluster.name}` : '';
   const percentiles = (['p50', 'p99', 'p999', 'max'] as const).map(
     statistic => `${statistic.replace('p999', 'p99.9')} ${formatLatency(offered, statistic)}`,
@@ -197,7 +198,7 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
       ['criteria', criteria],
     ],
     phases: createPhaseTable(report, side, offered),
-    titleSuffix: describeSide(report, cluster.name) + describeSize(report, offered.valueBytes),
+    titleSuffix: describeSide(report, cluster.name) + describeSize(report.plan, offered.valueBytes),
   };
 }
 

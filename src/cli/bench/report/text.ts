@@ -4,7 +4,7 @@ import { wrapped } from '../../args/help.js';
 import { alignColumns, type Paint } from '../../terminal/style.js';
 import { count } from '../numbers.js';
 import type { BaselineSummary } from './baseline.js';
-import { STAGES_TITLE, type Summary } from './summary.js';
+import { LIMITS_TITLE, STAGES_TITLE, type Summary } from './summary.js';
 import type { Fact, Table } from './tables.js';
 
 const COLUMNS = 80;
@@ -39,7 +39,7 @@ export function formatSummary(summary: Summary, paint: Paint): string {
       ? [[subject, ...tables.flatMap(formatTable), ...captions]]
       : [...tables.map(formatMarkdownTable), captions]),
     titled(STAGES_TITLE, stages.rows.length === 0 ? [] : indent(formatTable(stages))),
-    titled('Limit of the highest throughput', formatFacts(limits)),
+    titled(LIMITS_TITLE, formatFacts(limits)),
     ...(baseline === undefined ? [] : formatBaseline(baseline, paint)),
     isSingle ? [] : formatFacts(conditions),
     titled('Events', formatFacts(events)),
