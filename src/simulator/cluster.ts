@@ -3,6 +3,7 @@
  *
  * Each step runs the earliest event: a member's turn (its doorbell was rung or a deadline is due, and it is not busy),
  * the host's drain of the rings, or a timer. A turn takes virtual time: a base cost, plus a cost for each disk call.
+ * The fsyncs of a member with a drive also delay the output of their own turn (blocking-syncs.ts).
  *
  * Each purpose has a separate random stream derived from the seed, so a change to one does not shift the others. Faults
  * are separate timers, never part of a turn or a drain.
@@ -29,6 +30,7 @@ import { createDoorbell, Doorbell, RUNG } from '../transport/doorbell.js';
 import { type Faults, LinkFaultCells } from '../transport/faults.js';
 import { CELL_TAIL, createLink, type LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
+import { BlockingTurn, type Drive } from './blocking-syncs.js';
 import { PowerCut, ProcessKill } from './disk/disk.js';
 import { SimulatedMember } from './member.js';
 import { VirtualTime } from './time.js';
@@ -172,6 +174,7 @@ export class SimulatedCluster {
       peers: this.present.filter(other => other !== member).map(other => this.#connection(member, other)),
     };
     member.port.attach(fromHost, toHost, member.incarnation, new Doorbell(member.bell), member.metrics);
+    member.toHost = toHost;
     member.busyMs = nowMs + 5 + this.#durations.nextBelow(50);
     member.pausedUntilMs = 0;
     member.ledTerm = 0;
@@ -226,7 +229,7 @@ export class SimulatedCluster {
 
   /** Resumes a paused member. */
   resume(member: SimulatedMember): void {
-    member.busyMs = this.time.nowMs;
+    member.busyMs = Math.max(this.time.nowMs, member.blockingTurn?.untilMs ?? 0);
     member.pausedUntilMs = 0;
   }
 
@@ -357,7 +360,8 @@ export class SimulatedCluster {
       const running = member.running!;
       const { uncertainTerm } = running;
       ticker.beginTurn(nowMs);
-      sleepMs = running.turn(nowMs, ticker.isTick, ticker.isRaftTick);
+      const turn = (): number => running.turn(nowMs, ticker.isTick, ticker.isRaftTick);
+      sleepMs = member.drive === undefined ? turn() : this.#runOnDrive(member, member.drive, turn);
       ticker.endTurn(nowMs);
       // A member recovers from lost entries, which would hide the bug that lost them.
       const hasLostEntries = running.uncertainTerm !== uncertainTerm;
@@ -369,8 +373,9 @@ export class SimulatedCluster {
     }
     const calls = member.disk.calls - callsBefore;
     const diskMs = calls * this.#durations.nextFloat() * member.diskCallMs;
-    member.busyMs = Math.max(member.busyMs, nowMs + 0.01 + this.#durations.nextFloat() / 10 + diskMs);
-    member.wakeMs = sleepMs > 0 ? Math.min(nowMs + sleepMs, ticker.dueMs) : member.busyMs;
+    const syncedMs = Math.max(nowMs, member.blockingTurn?.untilMs ?? 0);
+    member.busyMs = Math.max(member.busyMs, syncedMs + 0.01 + this.#durations.nextFloat() / 10 + diskMs);
+    member.wakeMs = sleepMs > 0 ? Math.min(syncedMs + sleepMs, ticker.dueMs) : member.busyMs;
     if (member.cells.get(Cell.role) === Role.leader) member.ledTerm = member.cells.get(Cell.term);
     if (ticker.isTick && ticker.dueMs > nowMs + this.settings.heartbeatIntervalMs) this.idleTicks += 1;
     this.turns += 1;
@@ -382,6 +387,28 @@ export class SimulatedCluster {
     if (member.running?.ending !== true) return;
     this.#takeDown(member, 'process');
     this.onStop(member);
+  }
+
+  /** Runs a turn whose fsyncs block, and returns its result. */
+  #runOnDrive(member: SimulatedMember, drive: Drive, turn: () => number): number {
+    const toPeers = this.members
+      .filter(other => other !== member)
+      .map(other => ({ link: this.#connection(member, other).toPeer, bell: other.bell }));
+    const blocking = new BlockingTurn(this.time, [{ link: member.toHost!, bell: this.#hostBell }, ...toPeers]);
+    member.blockingTurn = blocking;
+    member.disk.onSync = name => {
+      this.log(`${member.identity.name} syncs ${name}`);
+      blocking.sync(drive);
+    };
+    let isLast = true;
+    try {
+      const sleepMs = turn();
+      isLast = member.running!.ending;
+      return sleepMs;
+    } finally {
+      member.disk.onSync = () => {};
+      blocking.end(isLast);
+    }
   }
 
   #drainHost(): void {
@@ -414,6 +441,8 @@ export class SimulatedCluster {
 
   #takeDown(member: SimulatedMember, kind: 'power' | 'process'): void {
     member.running = undefined;
+    member.blockingTurn?.abort();
+    member.blockingTurn = undefined;
     if (kind === 'power') member.disk.cutPower();
     else member.disk.abandon();
     member.port.detach();

@@ -8,7 +8,9 @@ import type { Ticker } from '../member/server/ticker.js';
 import type { Clock } from '../runtime/clock.js';
 import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
+import type { LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
+import type { BlockingTurn, Drive } from './blocking-syncs.js';
 import { SimulatedDisk } from './disk/disk.js';
 
 export class SimulatedMember {
@@ -49,6 +51,12 @@ export class SimulatedMember {
   pausedUntilMs = 0;
   /** Maximum duration of one disk call. */
   diskCallMs = 1;
+  /** The drive whose fsyncs block the member's turns. Without one, a turn's disk calls only delay the next turn. */
+  drive: Drive | undefined;
+  /** The last turn that ran with a drive. */
+  blockingTurn: BlockingTurn | undefined;
+  /** The ring to the host, since the first start. */
+  toHost: LinkBuffers | undefined;
 
   constructor(
     position: number,

@@ -74,6 +74,8 @@ export class SimulatedDisk implements Disk {
   /** Whether corruption was injected. */
   isCorrupted = false;
   capacityBytes = Number.POSITIVE_INFINITY;
+  /** Called for each successful fsync, with the name of its file. */
+  onSync: (name: string) => void = () => {};
 
   constructor(prng: Prng) {
     this.#prng = prng;
@@ -121,6 +123,7 @@ export class SimulatedDisk implements Disk {
         throw error;
       }
       if (!this.ignoresSyncs) file.sync();
+      this.onSync(this.#handles.get(handle)!.name);
     },
     close: handle => {
       this.#handles.delete(handle);
@@ -149,6 +152,7 @@ export class SimulatedDisk implements Disk {
     },
     syncDirectory: directory => {
       this.#call();
+      this.onSync(directory);
       if (this.ignoresSyncs) return;
       // The journal is ordered, so all changes before this directory's last one are persisted too.
       const last = this.#changes.findLastIndex(change => change.directory === directory);
@@ -209,6 +213,9 @@ export class SimulatedDisk implements Disk {
     tree.previousRoot = tree.root;
     tree.root = root;
     if (isCut) throw new PowerCut('after a commit');
+    // LMDB syncs the data pages, and then the meta page.
+    this.onSync('data.mdb');
+    this.onSync('data.mdb');
   }
 
   /** Lets `calls` more calls succeed and cuts the power during the next one. */
