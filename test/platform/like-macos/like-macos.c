@@ -9,6 +9,7 @@
  *   ports       A TCP port that is held on the wildcard address can be bound on a specific one.
  *
  *   LIKE_MACOS_KEYS=N      ftok returns only N (at most 256) different keys, instead of 65,536 for each disk.
+ *   LIKE_MACOS_SERIAL=1    The full syncs of a process run one at a time, as the flushes of a single drive may.
  *   LIKE_MACOS_FORBID=F    The function F, semget or semctl, fails with EPERM, as in a sandbox.
  *
  * A program reads the counters with like_macos_count(). After like_macos_refuse(N), the next N semaphores are refused,
@@ -29,17 +30,19 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A };
 
 static long sync_ms, keys;
-static bool forbids_semget, forbids_semctl;
+static bool is_serial, forbids_semget, forbids_semctl;
 static atomic_long full_syncs, plain_syncs, cached_writes, held, refused, refusals_due;
 
 __attribute__((constructor)) static void read_settings(void) {
   sync_ms = atol(getenv("LIKE_MACOS_SYNC_MS") ?: "0");
   keys = atol(getenv("LIKE_MACOS_KEYS") ?: "0");
+  is_serial = getenv("LIKE_MACOS_SERIAL") != NULL;
   const char *forbidden = getenv("LIKE_MACOS_FORBID") ?: "";
   forbids_semget = strcmp(forbidden, "semget") == 0;
   forbids_semctl = strcmp(forbidden, "semctl") == 0;
@@ -64,11 +67,23 @@ ssize_t pwrite(int file, const void *bytes, size_t count, off_t offset) {
   return syscall(SYS_pwrite64, file, bytes, count, offset);
 }
 
+/* Queues a sync behind those of other threads, and returns the microseconds until its end. */
+static long queue_sync(void) {
+  static atomic_long idle_at_us;
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  long now_us = now.tv_sec * 1000000 + now.tv_nsec / 1000;
+  for (long idle_us = idle_at_us;;) {
+    long end_us = (idle_us > now_us ? idle_us : now_us) + sync_ms * 1000;
+    if (atomic_compare_exchange_weak(&idle_at_us, &idle_us, end_us)) return end_us - now_us;
+  }
+}
+
 int fdatasync(int file) {
   (void)file;
   full_syncs += 1;
   cached_writes = 0;
-  usleep(sync_ms * 1000);
+  usleep(is_serial ? queue_sync() : sync_ms * 1000);
   return 0;
 }
 
