@@ -14,6 +14,7 @@ import { electionTicksOf, type MemberBoot, type MemberIdentity } from '../transp
 import { Histogram, MetricCells, Scalar } from '../transport/metric-cells.js';
 import { type Applier, createApplier } from './apply/applier.js';
 import { QUOTA_BYTES_DEFAULT } from './apply/quota.js';
+import { SyncTimer } from './batching/sync-timer.js';
 import { Checkpoints, type RestoredCheckpoint } from './lab/checkpoints.js';
 import { forceCommit, readConfChanges } from './log/forced-entries.js';
 import type { RaftLogOptions } from './log/log-open.js';
@@ -62,6 +63,7 @@ export interface MemberLimits
   readonly indexSnapshotBytesPerTurn?: number;
   readonly lateCommitBytesMax?: number;
   readonly lateCommitIntervalMs?: number;
+  readonly alignedCommitEntries?: number;
   readonly inflightMessagesMax?: number;
   readonly messageBytesMax?: number;
   readonly burstWrites?: number;
@@ -82,6 +84,7 @@ export interface OpenMember {
   readonly disk: Disk;
   readonly limits: MemberLimits;
   readonly cells: MetricCells;
+  readonly syncTimer: SyncTimer;
   readonly identity: MemberIdentity;
   readonly stamp: Stamp;
   readonly log: RaftLog;
@@ -109,7 +112,9 @@ export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimi
   const boot = { ...requested, directory: migrateDirectory(disk, requested.directory, stamp) };
   if (!boot.mayBootstrap && inspectStamp(disk.files, boot.directory) === undefined) throw lostDataError(boot, disk);
   const cells = new MetricCells(boot.metrics);
+  const syncTimer = new SyncTimer();
   const wrote = (bytes: number, writeMs: number, syncMs: number): void => {
+    syncTimer.record(bytes, syncMs);
     cells.add(Scalar.walWriteBytes, bytes);
     cells.observe(Histogram.walWrite, writeMs / 1_000);
     cells.observe(Histogram.walFsync, syncMs / 1_000);
@@ -130,6 +135,7 @@ export function openMember(requested: MemberBoot, disk: Disk, limits: MemberLimi
       disk,
       limits,
       cells,
+      syncTimer,
       identity,
       stamp,
       log,

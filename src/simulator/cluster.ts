@@ -441,6 +441,7 @@ export class SimulatedCluster {
 
   #takeDown(member: SimulatedMember, kind: 'power' | 'process'): void {
     member.running = undefined;
+    if (member.isSyncingAt(this.time.nowMs)) this.log(`${member.identity.name} loses its ${kind} during an fsync`);
     member.blockingTurn?.abort();
     member.blockingTurn = undefined;
     if (kind === 'power') member.disk.cutPower();

@@ -77,4 +77,9 @@ export class SimulatedMember {
   get isUp(): boolean {
     return this.running !== undefined;
   }
+
+  /** Returns whether the member is blocked by its drive at `nowMs`. */
+  isSyncingAt(nowMs: number): boolean {
+    return this.blockingTurn !== undefined && nowMs < this.blockingTurn.untilMs;
+  }
 }

@@ -9,6 +9,7 @@ const LOGGED_EVENTS = [
   ['membership changes applied', 'applied a configuration change'],
   ['compactions finished', 'finished scheduled compaction'],
   ['defragmentations finished', 'finished defragmenting directory'],
+  ['power cuts during a slow fsync', 'loses its power during an fsync'],
 ] as const;
 
 export const EVENTS = [
@@ -58,6 +59,10 @@ export const EVENTS = [
   'members updated',
   'runs with one initial member',
   'runs with two initial members',
+  'elections during a slow fsync',
+  'failed calls of slow disks',
+  'acknowledgements held',
+  'proposals delayed',
   'graceful stops',
   'messages of remote peers',
 ] as const;

@@ -53,6 +53,7 @@ export class Faults {
     this.#replacements = new Replacements(this.#context);
     this.#walDamage = new WalDamage(context, this.#replacements);
     cluster.onEnd = (member, cause) => {
+      if (member.drive !== undefined && 'syscall' in cause) context.events.count('failed calls of slow disks');
       if (member.isRetired) this.#replacements.replace(member);
       else if (cause instanceof ProcessKill) this.#restartKilled(member);
       else this.#context.restart(member, 3_000);

@@ -1,4 +1,5 @@
 /** Loads a simulation with one mutant (mutants.ts, client/mutants.ts). A bundle loads much faster than module hooks do. */
+import { randomUUID } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -6,13 +7,13 @@ import { build, type Plugin } from 'esbuild';
 import { packageRoot } from '../support/package-root.js';
 import type { Mutant } from './mutants.js';
 
-type Edit = Pick<Mutant, 'file' | 'from' | 'to'>;
+export type Edit = Pick<Mutant, 'file' | 'from' | 'to'>;
 
 /** Imports the module `entry`, with the mutant if there is one. */
 export async function importWithMutant<Module>(entry: URL, mutant: Edit | undefined): Promise<Module> {
   if (mutant === undefined) return await import(entry.href);
   // The bundled code finds packages and dist/lib from a folder of this depth.
-  const outfile = join(import.meta.dirname, `mutant-${process.pid}.js`);
+  const outfile = join(import.meta.dirname, `mutant-${randomUUID()}.js`);
   try {
     await build({
       entryPoints: [fileURLToPath(entry)],

@@ -31,6 +31,7 @@ test('shrink removes everything from a plan that the failure does not need', () 
     thinkTimeMs,
     logins: false,
     finalChecks: [],
+    syncMs: [],
     hasRemotePeers: false,
     memberIdStep: 1,
     members: 3,

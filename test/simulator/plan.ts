@@ -111,6 +111,8 @@ export interface Plan {
   readonly memberIdStep: number;
   readonly hasRemotePeers: boolean;
   readonly finalChecks: readonly FinalCheck[];
+  /** The durations of the members' fsyncs, by position and repeating. One number is a drive that all members share. */
+  readonly syncMs: number | readonly number[];
 }
 
 /** Generates the plan for a seed: by default, 200 calls and a few faults. */
@@ -182,7 +184,7 @@ export function generatePlan(seed: number, calls = 200): Plan {
     ...fault,
     at: oneOf(...TRIGGERS),
   }));
-  return {
+  const withoutDrives = {
     ...plan,
     members: prng.nextBelow(8) === 0 ? oneOf(1, 2) : plan.members,
     // With the larger step, all IDs have the same lower half.
@@ -193,5 +195,11 @@ export function generatePlan(seed: number, calls = 200): Plan {
     faults: [...faults, ...labFaults, ...damageFaults, ...transitionFaults, ...triggered].sort(
       (a, b) => a.after - b.after,
     ),
+  };
+  if (prng.nextBelow(3) > 0) return { ...withoutDrives, syncMs: [] };
+  return {
+    ...withoutDrives,
+    syncMs: oneOf<Plan['syncMs']>([3], [20], [1, 5, 20], 3),
+    limits: isSmall ? { ...withoutDrives.limits, alignedCommitEntries: oneOf(3, 20, 5_000) } : {},
   };
 }

@@ -2,6 +2,7 @@
  * Observes protocol events inside the members, to count them and to trigger faults. The probes wrap methods of the
  * member's classes while a run lasts, so the sources need no hooks.
  */
+import { Batcher } from '../../src/member/batching/batcher.js';
 import { CompactionJob } from '../../src/member/mvcc/compaction.js';
 import { HashJob } from '../../src/member/mvcc/hash.js';
 import { PeerLinks } from '../../src/member/peer-links.js';
@@ -83,6 +84,8 @@ export class Probes {
         countIf(!call(), 'commits delayed by a full disk');
         if (store.durableAppliedIndex > before) fire('a commit of the store');
       }),
+      wrap(Batcher.prototype, 'tryHoldAcks', call => countIf(call(), 'acknowledgements held')),
+      wrap(Batcher.prototype, 'releaseProposals', call => countIf(!call(), 'proposals delayed')),
       wrap(CompactionJob.prototype, 'step', call => countIf(call() === undefined, 'further slices of compactions')),
       wrap(HashJob.prototype, 'step', call => countIf(call() === undefined, 'further slices of hashes')),
       wrap(Defragmenter.prototype, 'step', call => countIf(call(), 'further slices of defragmentations')),
@@ -92,6 +95,8 @@ export class Probes {
   #endTurn(running: SimulatedMember): void {
     if (this.#fired.size === 0) return;
     const { members, time } = this.#cluster;
+    if (this.#fired.has('an election') && members.some(each => each !== running && each.isSyncingAt(time.nowMs)))
+      this.#events.count('elections during a slow fsync');
     for (const [trigger, id] of this.#fired) {
       const member = members.find(({ identity }) => identity.id === id) ?? running;
       for (const action of this.#waiting.get(trigger)?.splice(0) ?? []) time.after(0, () => action(member));

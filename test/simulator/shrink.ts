@@ -36,6 +36,7 @@ function* simplify(plan: Plan): Generator<Plan> {
   if (plan.finalChecks.length > 0) yield { ...plan, finalChecks: [] };
   if (plan.hasRemotePeers) yield { ...plan, hasRemotePeers: false };
   if (plan.memberIdStep > 1) yield { ...plan, memberIdStep: 1 };
+  if ([plan.syncMs].flat().length > 0) yield { ...plan, syncMs: [] };
   if (plan.logins) yield { ...plan, logins: false };
   if (plan.clients > 1) yield { ...plan, clients: plan.clients - 1 };
   if (plan.keys > 1) yield { ...plan, keys: 1 };

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PeerLinks } from '../../src/member/peer-links.js';
+import { checkWaits, SLOW_LOADS } from './fsync-waits.js';
 import { countSamples, KEY, type LoadFixture, withLoadFixture } from './load-fixture.js';
 
 /** The sums over all members of turns, Raft messages, fsyncs of the WAL, and commits of the state. */
@@ -93,4 +94,8 @@ for (const { name, pauseMs, isWatched, send, limits } of LOADS) {
         [],
       );
     }));
+}
+
+for (const name of Object.keys(SLOW_LOADS) as (keyof typeof SLOW_LOADS)[]) {
+  test(`a write stays within its waits for slow fsyncs: 1,000 puts/s at ${name}`, t => t.diagnostic(checkWaits(name)));
 }

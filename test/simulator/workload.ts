@@ -5,6 +5,7 @@
  *             ─> checkers ─> the clients disconnect, and the members release all their resources
  */
 import { Prng } from '../../src/base/prng.js';
+import { Drive } from '../../src/simulator/blocking-syncs.js';
 import { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
@@ -58,6 +59,15 @@ export function runWorkload(plan: Plan, log?: TraceLog): Outcome {
   return withVirtualGlobals(cluster.time, () => new Workload(plan, cluster, events).run());
 }
 
+/** Returns a function that provides the drive of the member at a position. */
+function createDrives(syncMs: Plan['syncMs'] = []): (position: number) => Drive | undefined {
+  if (typeof syncMs === 'number') {
+    const shared = new Drive(syncMs);
+    return () => shared;
+  }
+  return position => (syncMs.length === 0 ? undefined : new Drive(syncMs[position % syncMs.length]!));
+}
+
 class Workload {
   readonly #plan: Plan;
   readonly #cluster: SimulatedCluster;
@@ -96,8 +106,12 @@ class Workload {
 
   #run(): Outcome {
     const cluster = this.#cluster;
-    const { calls, clients, logins } = this.#plan;
-    cluster.onStart = checkKeyIndex;
+    const { calls, clients, logins, syncMs } = this.#plan;
+    const driveAt = createDrives(syncMs);
+    cluster.onStart = member => {
+      member.drive ??= driveAt(member.position);
+      checkKeyIndex(member);
+    };
     cluster.bootstrap();
     this.#until(30_000, 'the cluster is not ready', () => cluster.members.every(({ isReady }) => isReady));
     for (const { position } of cluster.members) this.#watchers.follow(position);

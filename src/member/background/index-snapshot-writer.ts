@@ -244,7 +244,7 @@ export class IndexSnapshotWriter {
         file.write(chunk);
         bytes += chunk.length + CHUNK_OVERHEAD_BYTES;
       }
-      file.syncIfDue();
+      file.syncIfDue(this.#open.syncTimer.stepScale);
       return true;
     } catch (error) {
       this.#logDiskError(error);

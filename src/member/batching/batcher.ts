@@ -4,9 +4,12 @@
  *     a leader in a write burst              group-commit-delay.ts
  *     a member that a request does not need  standby.ts
  *     non-quorum follower with clients       deferred-append.ts
+ *
+ * On a slow disk (sync-timer.ts), every write counts as part of a burst, and the delays grow with the duration of an fsync.
  */
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
+import { isAcceptance } from '../raft/outbox.js';
 import { type Message, type Ready, Role } from '../raft/types.js';
 import { BurstDetector } from './burst-detector.js';
 import { DeferredAppend } from './deferred-append.js';
@@ -21,30 +24,57 @@ export class Batcher {
   readonly #burst: BurstDetector;
   readonly #groupCommit: GroupCommitDelay;
   readonly #deferred: DeferredAppend;
-  /** How long the current turn has delayed its Ready. */
+  readonly #heldAcks: Message[] = [];
+  /** How much longer the proposals of the current turn may be delayed. */
   #delayMs = 0;
 
   /** `send` sends an acknowledgement that was deferred. */
   constructor(open: OpenMember, peers: PeerLinks, turn: TurnKind, send: (message: Message) => void) {
-    const { limits } = open;
+    const { limits, raft, syncTimer } = open;
     this.standby = new Standby(open, peers, turn);
     this.#open = open;
     this.#burst = new BurstDetector(limits.burstWrites, limits.burstGapMs);
-    this.#groupCommit = new GroupCommitDelay(limits.groupCommitDelayMs);
-    this.#deferred = new DeferredAppend(open.log, send, limits.deferMs);
+    this.#groupCommit = new GroupCommitDelay(raft, syncTimer, limits.groupCommitDelayMs);
+    this.#deferred = new DeferredAppend(open.log, syncTimer, send, limits.deferMs);
   }
 
-  /** Decides, once in each turn, whether the leader leaves its next Ready to a later turn. Only writes are delayed. */
-  delaysReady(nowMs: number, hasOnlyWrites: boolean): boolean {
-    this.#delayMs = hasOnlyWrites ? this.#groupCommit.waitMs(this.#open.raft, nowMs) : 0;
-    return this.#delayMs > 0;
+  /** Queues a follower's MsgProp for {@link releaseProposals}. */
+  holdProposal(message: Message): void {
+    this.#groupCommit.hold(message);
+  }
+
+  /** Passes the queued MsgProps to Raft, once in each turn. Returns false instead if all proposals must wait. */
+  releaseProposals(nowMs: number): boolean {
+    this.#delayMs = this.#groupCommit.waitMs(nowMs);
+    if (this.#delayMs > 0) return false;
+    this.#groupCommit.release();
+    return true;
+  }
+
+  /**
+   * Holds the acknowledgements of a persisted Ready for one turn. Returns false if the caller must send them.
+   *
+   * An acknowledgement starts the leader's next fsync. The requests that this follower has received during its own fsync
+   * would miss that batch, unless they are forwarded together with the acknowledgement.
+   */
+  tryHoldAcks({ entries, sendAfterPersist }: Ready): boolean {
+    if (!this.#open.syncTimer.isSlow || this.standby.isLagging) return false;
+    if (entries.length === 0 || !sendAfterPersist.every(isAcceptance)) return false;
+    this.#heldAcks.push(...sendAfterPersist);
+    return true;
+  }
+
+  /** Writes the held acknowledgements to the ring, where the turn's next flush publishes them. */
+  releaseAcks(): void {
+    if (this.#heldAcks.length === 0) return;
+    for (const message of this.#heldAcks.splice(0)) this.standby.send(message);
   }
 
   /** Defers the write of a Ready and its acknowledgement. Returns false if the caller must persist it. */
   tryDefer(ready: Ready, nowMs: number): boolean {
     // A follower on standby already writes in batches.
     if (!this.isOutsideQuorum || this.standby.isLagging || this.#open.raft.role !== Role.Follower) return false;
-    return (this.#burst.isInBurst || ready.committedEntries.length > 0) && this.#deferred.tryDefer(ready, nowMs);
+    return (this.#isInBurst || ready.committedEntries.length > 0) && this.#deferred.tryDefer(ready, nowMs);
   }
 
   /** Records that the turn that began at `nowMs` has appended entries. */
@@ -53,7 +83,7 @@ export class Batcher {
     // A burst only matters for saving fsyncs.
     if (disk.durable) this.#burst.appended(nowMs);
     if (raft.role === Role.Follower) this.standby.appended(nowMs);
-    else if (this.#burst.isInBurst) this.#groupCommit.wrote(log.lastIndex(), nowMs);
+    else if (this.#isInBurst) this.#groupCommit.wrote(log.lastIndex(), nowMs);
   }
 
   /** Writes and acknowledges the deferred entries. */
@@ -63,13 +93,17 @@ export class Batcher {
 
   /** Calls {@link flush} if the deferred entries are due. Outside a burst they wait only for the turn's responses. */
   flushIfDue(nowMs: number): void {
-    if (nowMs >= this.#deferred.dueMs || !this.#burst.isInBurst) this.flush();
+    if (nowMs >= this.#deferred.dueMs || !this.#isInBurst) this.flush();
   }
 
   /** Called at the end of every turn. Returns how long the member may sleep, in milliseconds. */
   sleepMs(nowMs: number, hasWaiters: boolean): number {
-    if (this.standby.endTurn(nowMs, hasWaiters)) return 0;
+    if (this.standby.endTurn(nowMs, hasWaiters) || this.#heldAcks.length > 0) return 0;
     const dueMs = Math.min(this.#deferred.dueMs, this.standby.dueMs);
     return Math.min(this.#delayMs > 0 ? this.#delayMs : Number.POSITIVE_INFINITY, Math.max(0, dueMs - nowMs));
+  }
+
+  get #isInBurst(): boolean {
+    return this.#burst.isInBurst || this.#open.syncTimer.isSlow;
   }
 }

@@ -14,19 +14,30 @@
 import type { RaftLog } from '../log/raft-log.js';
 import { isAcceptance } from '../raft/outbox.js';
 import type { Message, Ready } from '../raft/types.js';
+import type { SyncTimer } from './sync-timer.js';
+
+/** On a slow disk, a write is deferred for this many fsyncs more. Commits wait that long when a needed follower fails. */
+const DEFER_SYNCS = 6;
+/**
+ * Entries that arrive this many fsyncs before the deadline start the write. It then runs at the same time as the
+ * leader's fsync, while one that began at the deadline would delay the clients of two batches.
+ */
+const EARLY_SYNCS = 2;
 
 export class DeferredAppend {
   readonly #log: RaftLog;
+  readonly #syncTimer: SyncTimer;
   readonly #send: (message: Message) => void;
   readonly #deferMs: number;
   /** The acknowledgement that waits for the write. A later one implies the earlier ones. */
   #pendingAck: Message | undefined;
   #dueMs = Number.POSITIVE_INFINITY;
 
-  /** With `deferMs` 0 nothing is deferred. */
-  constructor(log: RaftLog, send: (message: Message) => void, deferMs = 10) {
+  /** With `deferMs` 0 nothing is deferred on a fast disk. */
+  constructor(log: RaftLog, syncTimer: SyncTimer, send: (message: Message) => void, deferMs = 10) {
     this.#deferMs = deferMs;
     this.#log = log;
+    this.#syncTimer = syncTimer;
     this.#send = send;
   }
 
@@ -35,8 +46,10 @@ export class DeferredAppend {
    * then persists the Ready and calls `flush`.
    */
   tryDefer({ entries, hardState, snapshot, sendAfterPersist }: Ready, nowMs: number): boolean {
-    const dueMs = Math.min(this.#dueMs, nowMs + this.#deferMs);
-    if (snapshot !== undefined || nowMs >= dueMs || !sendAfterPersist.every(isAcceptance)) return false;
+    const { slowMs } = this.#syncTimer;
+    const dueMs = Math.min(this.#dueMs, nowMs + this.#deferMs + DEFER_SYNCS * slowMs);
+    const isDue = nowMs >= dueMs - (entries.length > 0 ? EARLY_SYNCS * slowMs : 0);
+    if (snapshot !== undefined || isDue || !sendAfterPersist.every(isAcceptance)) return false;
     if (!this.#log.defer(entries, hardState)) return false;
     this.#dueMs = dueMs;
     for (const message of sendAfterPersist) {

@@ -82,8 +82,11 @@ export class Standby {
   send(message: Message, ready?: Ready): boolean {
     const { type, to } = message;
     if (type === MessageType.App) {
-      const isOutsideQuorum = this.#raft.isOutsideQuorum(to);
-      return this.#peers.send(message, this.#chooseWakeup(message, isOutsideQuorum, ready), isOutsideQuorum);
+      // A probe or a leadership transfer must not wait for a deferred write (deferred-append.ts).
+      const isAwaited = this.#raft.awaitsResponseOf(to);
+      const isOutsideQuorum = this.#raft.isOutsideQuorum(to) && !isAwaited;
+      const wakeup = isAwaited ? Wakeup.always : this.#chooseWakeup(message, isOutsideQuorum, ready);
+      return this.#peers.send(message, wakeup, isOutsideQuorum);
     }
     if (type === MessageType.Heartbeat && this.#mayHold(message)) {
       this.#heldHeartbeats = [...this.#heldHeartbeats.filter(held => held.to !== to), message];
@@ -128,9 +131,8 @@ export class Standby {
     return wasOn && !this.#peers.isIdle;
   }
 
-  #chooseWakeup({ to, index, commit, entries }: Message, isOutsideQuorum: boolean, ready: Ready | undefined): Wakeup {
-    const isNeeded = entries.length > 0 && !isOutsideQuorum;
-    if (isNeeded || this.#raft.awaitsResponseOf(to)) return Wakeup.always;
+  #chooseWakeup({ index, commit, entries }: Message, isOutsideQuorum: boolean, ready: Ready | undefined): Wakeup {
+    if (entries.length > 0 && !isOutsideQuorum) return Wakeup.always;
     const hasNewCommit = entries.length === 0 || index < commit || ready?.hardState !== undefined;
     return hasNewCommit ? Wakeup.unlessOnStandby : Wakeup.never;
   }

@@ -208,10 +208,12 @@ export class Maintenance {
   }
 
   #respondStatus(call: OpenCall): void {
-    const { boot, identity, limits, raft, state } = this.#context.open;
+    const { boot, identity, limits, raft, state, syncTimer } = this.#context.open;
     const { quotaBackendBytes } = boot.settings;
-    // The sizes are those of the last commit, which a small buffer would otherwise delay for seconds.
-    state.store.commitIfDue(this.#nowMs, limits);
+    // The sizes are those of the last commit, which a small buffer would otherwise delay for seconds. On a slow disk, a
+    // monitor that polls must not make the writes in flight wait for a commit each time.
+    const hasWrites = raft.hasUncommittedEntries || this.#context.proposals.size > 0;
+    if (!syncTimer.isSlow || !hasWrites) state.store.commitIfDue(this.#nowMs, limits);
     const revision = BigInt(state.applier.currentRevision);
     const response = encode('etcdserverpb.StatusResponse', {
       header: { cluster_id: boot.clusterId, member_id: identity.id, revision, raft_term: BigInt(raft.term) },

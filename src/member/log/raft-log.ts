@@ -305,7 +305,8 @@ export class RaftLog implements LogStorage {
       if (hardState !== undefined) this.#setHardState(hardState);
       return;
     }
-    const continuesDeferred = this.#deferred.length > 0 && this.defer(entries, hardState);
+    // Entries that were too many to defer still share the fsync of the deferred ones.
+    const continuesDeferred = this.#deferred.length > 0 && this.defer(entries, hardState, 2 * DEFERRED_BYTES_MAX);
     this.writeDeferred();
     if (continuesDeferred) return;
     if (hardState !== undefined && this.#changesTermOrVote(hardState)) {
@@ -324,12 +325,11 @@ export class RaftLog implements LogStorage {
    * Like append(), but only in memory. Returns false, and does nothing, unless the entries continue the log in the same
    * term, are few, and fit in the current WAL file.
    */
-  defer(entries: readonly Entry[], hardState: HardState | undefined): boolean {
+  defer(entries: readonly Entry[], hardState: HardState | undefined, bytesMax = DEFERRED_BYTES_MAX): boolean {
     this.#checkUsable();
     this.#checkEntries(entries);
     const bytes = this.#deferredBytes + recordedBytes(entries);
-    const hasSpace =
-      this.#freeSpace.mayGrow && bytes <= DEFERRED_BYTES_MAX && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
+    const hasSpace = this.#freeSpace.mayGrow && bytes <= bytesMax && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
     const continues = entries.length > 0 ? entries[0]!.index > this.lastIndex() : this.#deferred.length > 0;
     if (!hasSpace || !continues || this.#changesTermOrVote(hardState ?? this.#hardState)) return false;
     this.#tail.acceptUnrecorded(entries);
@@ -473,9 +473,9 @@ export class RaftLog implements LogStorage {
    *   - If the log was idle for half a minute, moves everything and shrinks the WAL files.
    *   - If the current file is filling up and the other one is short, extends that one.
    *
-   * Work that does not fit on the disk is postponed.
+   * Work that does not fit on the disk is postponed. While free space is ample, `stepScale` multiplies the step's size.
    */
-  flushIfDue(nowMs: number): boolean {
+  flushIfDue(nowMs: number, stepScale = 1): boolean {
     this.#checkUsable();
     this.#isSwitchReserved = false;
     this.#freeSpace.checkIfDue(nowMs);
@@ -485,21 +485,22 @@ export class RaftLog implements LogStorage {
       this.#activityMs = nowMs;
     }
     const garbage = this.#garbage;
+    const scale = this.#freeSpace.mayGrow ? stepScale : 1;
     const isLongIdle = nowMs - this.#activityMs >= SHRINK_AFTER_MS && this.#deferred.length === 0;
     if (this.#wal.waitsForMove && !isLongIdle) {
       // Under load the other file is rarely free. If it stayed short, every entry would be moved before its compaction.
-      if (!this.#isMoveDue) return this.#freeSpace.mayGrow && this.#guard(() => this.#wal.growIfDue());
+      if (!this.#isMoveDue) return this.#freeSpace.mayGrow && this.#guard(() => this.#wal.growIfDue(scale));
       const flushesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
-      return this.#tryMove(() => (flushesSome ? this.#move(0, 0) : this.#moveBatch()));
+      return this.#tryMove(() => (flushesSome ? this.#move(0, 0, scale) : this.#moveBatch(scale)));
     }
     const idle = nowMs - this.#activityMs >= IDLE_MS;
     if (idle && (this.#tail.waiting.length > 0 || this.#hardStateDirty || garbage > 0)) {
-      return this.#tryMove(() => this.#moveBatch());
+      return this.#tryMove(() => this.#moveBatch(scale));
     }
-    if (garbage >= REMOVE_ENTRIES_MAX) return this.#tryMove(() => this.#move(0, 0));
+    if (garbage >= REMOVE_ENTRIES_MAX * scale) return this.#tryMove(() => this.#move(0, 0, scale));
     // When disk space is low, the next writes depend on the files' current capacity.
     if (!this.#freeSpace.mayGrow) return false;
-    return this.#guard(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue()));
+    return this.#guard(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue(scale)));
   }
 
   /**
@@ -636,19 +637,21 @@ export class RaftLog implements LogStorage {
     return this.#tail.meanBytes >= LARGE_ENTRY_BYTES_MIN;
   }
 
-  #moveBatch(): void {
-    this.#move(this.#moveEntriesMax, MOVE_BYTES_MAX);
+  #moveBatch(scale = 1): void {
+    this.#move(this.#moveEntriesMax, MOVE_BYTES_MAX, scale);
   }
 
   /**
    * One synced transaction: moves entries to LMDB, removes replaced entries and garbage, and updates everything else.
+   * `scale` multiplies all of its limits.
    */
-  #move(entriesMax: number, bytesMax: number): void {
+  #move(entriesMax: number, bytesMax: number, scale = 1): void {
     // The hard state that is stored with the move may mark the deferred entries as committed.
     this.writeDeferred();
     const environment = this.#environment;
-    const { entries, lastIndex } = this.#tail.nextBatch(entriesMax, bytesMax);
-    const garbage = environment.presentIndexes(this.#presentFirst, this.firstIndex(), REMOVE_ENTRIES_MAX);
+    const { entries, lastIndex } = this.#tail.nextBatch(entriesMax * scale, bytesMax * scale);
+    const removalsMax = REMOVE_ENTRIES_MAX * scale;
+    const garbage = environment.presentIndexes(this.#presentFirst, this.firstIndex(), removalsMax);
     const replaced = environment.presentIndexes(
       Math.max(this.#tail.movedIndex + 1, this.firstIndex()),
       this.#presentEnd,
@@ -665,7 +668,7 @@ export class RaftLog implements LogStorage {
     this.#tail.shrink(this.#hardState.commit);
     this.#wal.setFlushed(flushedSequence);
     this.#presentEnd = entries.length > 0 ? lastIndex + 1 : Math.min(this.#presentEnd, lastIndex + 1);
-    const allGarbageGone = garbage.length < REMOVE_ENTRIES_MAX;
+    const allGarbageGone = garbage.length < removalsMax;
     this.#presentFirst = allGarbageGone ? this.firstIndex() : garbage[garbage.length - 1]! + 1;
     this.#hardStateDirty = false;
     this.#compactionDirty = false;

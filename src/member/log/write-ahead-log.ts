@@ -222,15 +222,15 @@ export class WriteAheadLog {
   }
 
   /**
-   * Extends the other file if the current one is filling up, or if a record fit in neither. Returns whether it did.
-   * Throws like append().
+   * Extends the other file by `stepScale` steps if the current one is filling up, or if a record fit in neither. Returns
+   * whether it did. Throws like append().
    */
-  growIfDue(): boolean {
+  growIfDue(stepScale = 1): boolean {
     const other = this.#wals[1 - this.#current]!;
     const missing = this.#fileBytesMax - other.capacityBytes;
     const isDue = this.fillRatio >= GROW_FROM_RATIO || this.#otherCapacityBytes < this.#rejectedBytes;
     if (missing <= 0 || !isDue) return false;
-    return other.grow(Math.min(GROW_BYTES, missing));
+    return other.grow(Math.min(GROW_BYTES * stepScale, missing));
   }
 
   /** Writes one record, which is durable on return, and returns its sequence. A disk error is fatal. */

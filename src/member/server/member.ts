@@ -133,7 +133,7 @@ export class Member implements LoopMember, PeerHandler {
   #propose(nowMs: number): boolean {
     const { proposals, peers, reads } = this.#services;
     const { raft, state } = this.#open;
-    const canPropose = proposals.hasUnsent && !peers.isBackedUp(raft.leader);
+    const canPropose = this.#batcher.releaseProposals(nowMs) && proposals.hasUnsent && !peers.isBackedUp(raft.leader);
     const more = canPropose && proposals.offer(raft, state.store.inFlightLimitFor(proposals.bytes));
     reads.requestReadIndex(raft, nowMs);
     return more;
@@ -210,7 +210,8 @@ export class Member implements LoopMember, PeerHandler {
     if (type !== Heartbeat && type !== HeartbeatResp && type !== AppResp) this.#hasWorked = true;
     this.#services.scheduler.received(message);
     if (this.#isRequestOfRemovedMember(message)) return;
-    this.#open.raft.step(message);
+    if (type === MessageType.Prop) this.#batcher.holdProposal(message);
+    else this.#open.raft.step(message);
     this.#leadership.received(message.from);
   }
 

@@ -46,7 +46,7 @@ export class ReadyProcessor {
   run(nowMs: number): number {
     const { scheduler, reads } = this.#services;
     const { raft } = this.#open;
-    if (this.batcher.delaysReady(nowMs, scheduler.hasOnlyWrites)) return 0;
+    this.batcher.releaseAcks();
     let appliedWeight = 0;
     this.#committed.beginTurn();
     while (appliedWeight < WEIGHT_PER_TURN && raft.hasReady()) {
@@ -70,13 +70,14 @@ export class ReadyProcessor {
     if (ready.sendNow.length > 0) this.#send(ready.sendNow, ready);
     // Flushed first, so that the peers write to their disks at the same time as this member. With nothing to write, the
     // responses to clients go first.
-    if (ready.entries.length > 0 && ready.sendNow.length > 0) peers.flush();
+    if (ready.entries.length > 0) peers.flush();
     const appliesFirst = this.#canApplyFirst(ready);
     let applied = 0;
     if (appliesFirst) {
       applied = this.#committed.apply(ready.committedEntries);
       metrics.publish(this.#services);
       host.flush();
+      metrics.published();
     }
     if (ready.snapshot !== undefined) {
       this.#snapshots.install(ready.snapshot, ready.hardState);
@@ -111,9 +112,10 @@ export class ReadyProcessor {
   }
 
   /** Sends the messages that depend on the write. */
-  #acknowledge({ sendAfterPersist }: Ready): void {
+  #acknowledge(ready: Ready): void {
+    const { sendAfterPersist } = ready;
     this.batcher.flush();
-    if (sendAfterPersist.length === 0) return;
+    if (sendAfterPersist.length === 0 || this.batcher.tryHoldAcks(ready)) return;
     this.#send(sendAfterPersist);
     this.#services.peers.flush();
   }

@@ -18,23 +18,15 @@ export class Scheduler {
   tickDeferredMs = 0;
   /** How many turns, beginning with this one, run the background tasks. */
   #backgroundTurns = BACKGROUND_TURNS;
-  /** Whether this turn has received a message that a linearizable read waits for. */
-  #hasReads = false;
 
   /** Whether this turn runs the background tasks. */
   get runsBackground(): boolean {
     return this.#backgroundTurns > 0;
   }
 
-  /** Whether this turn handles only writes, which may be delayed to form a batch. */
-  get hasOnlyWrites(): boolean {
-    return this.#backgroundTurns === 0 && !this.#hasReads;
-  }
-
   beginTurn(nowMs: number, isTick: boolean): void {
     this.isTick = isTick;
     this.nowMs = nowMs;
-    this.#hasReads = false;
   }
 
   /** Makes this turn and the next one run the background tasks. */
@@ -52,7 +44,6 @@ export class Scheduler {
     const { App, AppResp, Prop, Heartbeat, HeartbeatResp, ReadIndex, ReadIndexResp } = MessageType;
     if (type === App || type === AppResp || type === Prop) return;
     const isForRead = type === Heartbeat || type === HeartbeatResp || type === ReadIndex || type === ReadIndexResp;
-    if (isForRead) this.#hasReads = true;
-    else this.scheduleBackground();
+    if (!isForRead) this.scheduleBackground();
   }
 }

@@ -3,6 +3,9 @@
  *
  * A commit takes two fsyncs whatever its size, so a small buffer is committed late. The log has its entries, and a start
  * has few of them to replay.
+ *
+ * On a slow disk a commit delays the writes in flight, so a buffer of any size is committed late. Under load, all members
+ * commit at the same log index: a write that met their commits one after another would wait for each.
  */
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
@@ -10,6 +13,8 @@ import type { CommitLimits } from '../store/state-store.js';
 
 const LATE_COMMIT_BYTES_MAX = 256 << 10;
 const LATE_COMMIT_INTERVAL_MS = 5_000;
+/** Below the store's own limit on records, which each member would reach at another index. */
+const ALIGNED_COMMIT_ENTRIES = 5_000;
 /** Allows for pages that are partly filled. */
 const FILE_BYTES_PER_PENDING_BYTE_MAX = 4;
 
@@ -17,6 +22,7 @@ export class StorageMaintenance {
   readonly #open: OpenMember;
   readonly #host: HostLink;
   readonly #lateLimits: CommitLimits;
+  readonly #alignedEntries: number;
   /** Whether the last log line about disk space said that writes are rejected. */
   #isOutOfSpace = false;
   /** Whether the last run has done a slice of the log's work, of which there may be more. */
@@ -26,6 +32,7 @@ export class StorageMaintenance {
     this.#open = open;
     this.#host = host;
     const { limits } = open;
+    this.#alignedEntries = limits.alignedCommitEntries ?? ALIGNED_COMMIT_ENTRIES;
     this.#lateLimits = { ...limits, commitIntervalMs: limits.lateCommitIntervalMs ?? LATE_COMMIT_INTERVAL_MS };
   }
 
@@ -38,28 +45,37 @@ export class StorageMaintenance {
 
   /** Does the work that is due. The log is not compacted while the receiver of a snapshot needs it. */
   run(nowMs: number, isLogNeeded: boolean): void {
-    const { log, state, boot, limits } = this.#open;
+    const { log, state, boot, limits, syncTimer } = this.#open;
     const { store } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
+    if (syncTimer.isSlow && this.#isAlignedCommitDue()) store.tryCommit();
     store.commitIfDue(nowMs, this.#commitsLate() ? this.#lateLimits : limits);
     if (!isLogNeeded) this.#compactLargeEntries();
-    this.#hasFlushed = log.flushIfDue(nowMs);
+    this.#hasFlushed = log.flushIfDue(nowMs, syncTimer.stepScale);
     this.#reportSpace(store.noSpaceReason);
     const compactIndex = store.durableAppliedIndex - snapshotCatchUpEntries;
     if (compactIndex - log.firstIndex() >= snapshotCount && !isLogNeeded) log.compact(compactIndex);
   }
 
-  /** Whether the buffer is small, and neither a compaction nor the quota depends on its commit. */
+  #isAlignedCommitDue(): boolean {
+    const { appliedIndex, durableAppliedIndex, waitsForSpace } = this.#open.state.store;
+    return !waitsForSpace && appliedIndex - (appliedIndex % this.#alignedEntries) > durableAppliedIndex;
+  }
+
+  /** Whether the buffer is small or the disk is slow, and neither a compaction nor the quota depends on the commit. */
   #commitsLate(): boolean {
-    const { log, state, boot, limits } = this.#open;
+    const { log, state, boot, limits, syncTimer } = this.#open;
     const { store, applier } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
     const { pendingBytes } = store;
+    const mayLogWait =
+      store.appliedIndex - snapshotCatchUpEntries - log.firstIndex() < snapshotCount ||
+      (syncTimer.isSlow && this.#alignedEntries <= snapshotCount);
     return (
-      pendingBytes < (limits.lateCommitBytesMax ?? LATE_COMMIT_BYTES_MAX) &&
+      (syncTimer.isSlow || pendingBytes < (limits.lateCommitBytesMax ?? LATE_COMMIT_BYTES_MAX)) &&
       !store.hasPendingDeletions &&
       !store.waitsForSpace &&
-      store.appliedIndex - snapshotCatchUpEntries - log.firstIndex() < snapshotCount &&
+      mayLogWait &&
       applier.quotaAllows(pendingBytes * FILE_BYTES_PER_PENDING_BYTE_MAX)
     );
   }

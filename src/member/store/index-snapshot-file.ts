@@ -54,9 +54,9 @@ export class IndexSnapshotFile {
     this.#bytes += chunk.length;
   }
 
-  /** Syncs the file if enough was written. Any failure but a full disk is a StorageError, as for other syncs. */
-  syncIfDue(): void {
-    if (this.#bytes - this.#syncedBytes < SYNC_STEP_BYTES) return;
+  /** Syncs the file every `stepScale` steps. Any failure but a full disk is a StorageError, as for other syncs. */
+  syncIfDue(stepScale = 1): void {
+    if (this.#bytes - this.#syncedBytes < SYNC_STEP_BYTES * stepScale) return;
     this.#syncedBytes = this.#bytes;
     try {
       this.#files.datasync(this.#handle, 'batched');

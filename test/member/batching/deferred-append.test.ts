@@ -3,6 +3,7 @@ import { normalize } from 'node:path';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
 import { DeferredAppend } from '../../../src/member/batching/deferred-append.js';
+import { SyncTimer } from '../../../src/member/batching/sync-timer.js';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { draftMessage } from '../../../src/member/raft/outbox.js';
 import { type Entry, MessageType, type Ready } from '../../../src/member/raft/types.js';
@@ -16,7 +17,7 @@ function follower() {
   log.append(entries(1, 2, 1), hardState(1, 0), true);
   log.flushIfDue(0);
   const acknowledged: number[] = [];
-  const deferred = new DeferredAppend(log, ({ index }) => acknowledged.push(index));
+  const deferred = new DeferredAppend(log, new SyncTimer(), ({ index }) => acknowledged.push(index));
   assert.ok(deferred.tryDefer(readyOf(entries(3, 4, 1)), 100));
   assert.ok(deferred.tryDefer(readyOf(entries(5, 6, 1), { hardState: hardState(1, 4) }), 105));
   const lastAfterPowerCut = (): number => {
@@ -63,6 +64,24 @@ test('a Ready is not deferred if it is overdue, large, or more than an append', 
     'a vote response': readyOf(next, { sendAfterPersist: [draftMessage(MessageType.PreVoteResp, 1n, 3n, 2)] }),
   };
   for (const [name, ready] of Object.entries(rejected)) assert.equal(deferred.tryDefer(ready, 106), false, name);
+});
+
+test('entries that are too many to defer share one WAL record with the deferred ones', () => {
+  const disk = new SimulatedDisk(new Prng(1));
+  const log = openLog(normalize('/m1'), { disk, walFileBytes: 2 << 20 });
+  // The first record makes the other file grow, and the second one switches to it.
+  for (const index of [1, 2]) {
+    log.append(entries(index, index, 1, 200 << 10), hardState(1, 0), true);
+    log.flushIfDue(0);
+  }
+  const synced: string[] = [];
+  disk.onSync = name => synced.push(name);
+  const last = entries(4, 4, 1, 300 << 10);
+  assert.deepEqual([log.defer(entries(3, 3, 1, 300 << 10), undefined), log.defer(last, undefined)], [true, false]);
+  log.append(last, undefined, true);
+  assert.deepEqual(synced, ['wal-1']);
+  disk.cutPower();
+  assert.equal(openLog(normalize('/m1'), { disk }).lastIndex(), 4);
 });
 
 const otherWrites: Record<string, (log: RaftLog) => unknown> = {

@@ -2,14 +2,56 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BurstDetector } from '../../../src/member/batching/burst-detector.js';
 import { GroupCommitDelay } from '../../../src/member/batching/group-commit-delay.js';
+import { SyncTimer } from '../../../src/member/batching/sync-timer.js';
+import { draftMessage } from '../../../src/member/raft/outbox.js';
+import { type Message, MessageType } from '../../../src/member/raft/types.js';
+import { entries } from '../log/support.js';
 
-test('a leader waits up to 2 ms for the commit of its last write, unless it has entries to apply', () => {
-  const delay = new GroupCommitDelay();
-  const waitMs = (committedIndex: number, appliedIndex: number, nowMs: number) =>
-    delay.waitMs({ committedIndex, appliedIndex }, nowMs);
-  assert.equal(waitMs(0, 0, 0), 0);
+/** A leader that has committed index 5, and has written its log up to index 9 at the time 100. */
+function createLeader(slowMs = 0) {
+  const stepped: Message[] = [];
+  const raft = { isLeader: true, committedIndex: 5, step: (message: Message) => stepped.push(message) };
+  const delay = new GroupCommitDelay(raft, Object.assign(new SyncTimer(), { slowMs }));
   delay.wrote(9, 100);
-  assert.deepEqual([waitMs(5, 5, 100.5), waitMs(5, 5, 102), waitMs(7, 5, 101), waitMs(9, 9, 101)], [1.5, 0, 0, 0]);
+  return { raft, delay, stepped };
+}
+
+test('a leader delays proposals for up to 2 ms, plus four fsyncs of a slow disk', () => {
+  const { delay } = createLeader();
+  assert.deepEqual([delay.waitMs(100.5), delay.waitMs(102), createLeader(20).delay.waitMs(120)], [1.5, 0, 62]);
+});
+
+test('the group commit delay ends when the last write is committed, or the leader steps down', () => {
+  const waitsMs = [{ committedIndex: 8 }, { committedIndex: 9 }, { isLeader: false }].map(change => {
+    const { raft, delay } = createLeader();
+    Object.assign(raft, change);
+    return delay.waitMs(101);
+  });
+  assert.deepEqual(waitsMs, [1, 0, 0]);
+});
+
+test('a write during the group commit delay does not extend it', () => {
+  const { delay } = createLeader();
+  delay.wrote(10, 101);
+  assert.equal(delay.waitMs(102), 0);
+  delay.wrote(11, 102);
+  assert.equal(delay.waitMs(102), 2);
+});
+
+test('forwarded proposals end the group commit delay when they fill a turn, and reach Raft once and in order', () => {
+  const { delay, stepped } = createLeader();
+  const messages = [2n, 3n].map(from => ({
+    ...draftMessage(MessageType.Prop, from, 1n, 0),
+    entries: entries(0, 0, 0, 512 << 10),
+  }));
+  const waitsMs = messages.map(message => {
+    delay.hold(message);
+    return delay.waitMs(101);
+  });
+  assert.deepEqual([waitsMs, stepped], [[1, 0], []]);
+  delay.release();
+  delay.release();
+  assert.deepEqual([stepped, delay.waitMs(101)], [messages, 1]);
 });
 
 test('a burst is a number of writes without a gap of 10 ms', () => {

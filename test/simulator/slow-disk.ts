@@ -1,0 +1,88 @@
+/** Scenarios on a slow disk. They are not in a test file, because the tests of mutants load them too. */
+import assert from 'node:assert/strict';
+import { Drive } from '../../src/simulator/blocking-syncs.js';
+import { Method } from '../../src/wire/methods.js';
+import { encodeMessage } from '../support/messages.js';
+import { SYNC_MS, slowDown } from './fsync-waits.js';
+import { type LoadFixture, withLoadFixture } from './load-fixture.js';
+
+export { checkWaits } from './fsync-waits.js';
+
+/** Slows the disks down, and writes at every member until all have measured that. */
+function warmUp(fixture: LoadFixture): void {
+  slowDown(fixture);
+  for (let number = 0; number < 12; number += 1) fixture.call(fixture.cluster.members[number % 3]!, 'Put');
+}
+
+/** Runs `scenario` once with each follower, because only one of them defers its writes. */
+function forEachFollower<Result>(scenario: (fixture: LoadFixture, at: number) => Result): Result[] {
+  return [0, 1].map(at =>
+    withLoadFixture(fixture => {
+      warmUp(fixture);
+      return scenario(fixture, at);
+    }),
+  );
+}
+
+export const SCENARIOS = {
+  'a put at any member waits for the fsync of a follower that is slower than the leader': () =>
+    withLoadFixture(fixture => {
+      warmUp(fixture);
+      for (const follower of fixture.followers) follower.drive = new Drive(10 * SYNC_MS);
+      for (const member of fixture.cluster.members) {
+        fixture.wait(500);
+        assert.ok(fixture.measureMs(() => fixture.call(member, 'Put')) >= 10 * SYNC_MS);
+      }
+    }),
+
+  'a put waits for at most eight fsyncs when a follower loses power': () => {
+    const waits = forEachFollower((fixture, at) => {
+      fixture.wait(300);
+      fixture.cluster.cutPower(fixture.followers[at]!);
+      return fixture.measureMs(() => fixture.puts(1)) / SYNC_MS;
+    });
+    assert.ok(Math.max(...waits) > 2 && Math.max(...waits) <= 8.1, `${waits}`);
+  },
+
+  'a leadership transfer does not wait for deferred writes': () => {
+    const waits = forEachFollower((fixture, at) => {
+      const target = fixture.followers[at]!;
+      fixture.wait(300);
+      fixture.call(target, 'Put');
+      const request = encodeMessage('MoveLeaderRequest', { targetID: target.identity.id });
+      fixture.send(fixture.leader, Method.MoveLeader, request);
+      return fixture.until(() => fixture.cluster.leader !== fixture.leader) / SYNC_MS;
+    });
+    assert.ok(Math.max(...waits) < 3.5, `${waits}`);
+  },
+
+  'members whose last commits differ commit at the same index again': () =>
+    withLoadFixture(
+      fixture => {
+        const { members } = fixture.cluster;
+        const countIndexes = () => new Set(members.map(each => each.running!.state.store.durableAppliedIndex)).size;
+        warmUp(fixture);
+        fixture.wait(300);
+        fixture.request(fixture.leader, Method.Status);
+        assert.equal(countIndexes(), 2, 'Status commits while no write is in flight');
+        for (let number = 0; number < 40; number += 1) fixture.call(members[number % 3]!, 'Put');
+        assert.equal(countIndexes(), 1);
+      },
+      { limits: { alignedCommitEntries: 50 } },
+    ),
+
+  'an idle member moves its log to LMDB in larger steps': () => {
+    const lines: string[] = [];
+    withLoadFixture(
+      fixture => {
+        warmUp(fixture);
+        fixture.puts(20);
+        fixture.wait(20_000);
+        const syncs = lines.filter(line => line === `${fixture.leader.identity.name} syncs data.mdb`);
+        // The 32 entries take four moves, and the state takes one commit. Each has two fsyncs.
+        assert.equal(syncs.length, 10);
+      },
+      { log: (_, line) => lines.push(line), limits: { moveEntriesMax: 1 } },
+    );
+  },
+} as const;
