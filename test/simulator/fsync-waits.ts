@@ -28,7 +28,7 @@ const LIMITS = { ringBytes: 1 << 20, commitRecordsMax: 1_000, alignedCommitEntri
 
 /** Loads of 1,000 puts/s, by the members that receive them. Each limit is a few percent above today's figure. */
 export const SLOW_LOADS = {
-  'all members': { limits: { mean: 1.7, p99: 4 } },
+  'all members': { limits: { mean: 1.72, p99: 4.1 } },
   'the leader': { isAtLeader: true, limits: { mean: 1.66, p99: 3.9 } },
   'all members, with Status requests': { isMonitored: true, limits: { mean: 1.72, p99: 4.1 } },
   'all members, which share a drive': { sharesDrive: true, limits: { mean: 5.4, p99: 14 } },

@@ -33,12 +33,6 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     to: 'DEFER_SYNCS = 0',
     load: 'all members, which share a drive',
   },
-  'a deferred write begins between two batches': {
-    file: 'batching/deferred-append',
-    from: 'EARLY_SYNCS = 2',
-    to: 'EARLY_SYNCS = 0',
-    load: 'all members',
-  },
   'a large buffer is committed every 100 ms': {
     file: 'server/storage-maintenance',
     from: 'syncTimer.isSlow || pendingBytes',

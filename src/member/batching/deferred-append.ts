@@ -18,11 +18,6 @@ import type { SyncTimer } from './sync-timer.js';
 
 /** On a slow disk, a write is deferred for this many fsyncs more. Commits wait that long when a needed follower fails. */
 const DEFER_SYNCS = 6;
-/**
- * Entries that arrive this many fsyncs before the deadline start the write. It then runs at the same time as the
- * leader's fsync, while one that began at the deadline would delay the clients of two batches.
- */
-const EARLY_SYNCS = 2;
 
 export class DeferredAppend {
   readonly #log: RaftLog;
@@ -46,10 +41,8 @@ export class DeferredAppend {
    * then persists the Ready and calls `flush`.
    */
   tryDefer({ entries, hardState, snapshot, sendAfterPersist }: Ready, nowMs: number): boolean {
-    const { slowMs } = this.#syncTimer;
-    const dueMs = Math.min(this.#dueMs, nowMs + this.#deferMs + DEFER_SYNCS * slowMs);
-    const isDue = nowMs >= dueMs - (entries.length > 0 ? EARLY_SYNCS * slowMs : 0);
-    if (snapshot !== undefined || isDue || !sendAfterPersist.every(isAcceptance)) return false;
+    const dueMs = Math.min(this.#dueMs, nowMs + this.#deferMs + DEFER_SYNCS * this.#syncTimer.slowMs);
+    if (snapshot !== undefined || nowMs >= dueMs || !sendAfterPersist.every(isAcceptance)) return false;
     if (!this.#log.defer(entries, hardState)) return false;
     this.#dueMs = dueMs;
     for (const message of sendAfterPersist) {
