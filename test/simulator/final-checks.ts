@@ -14,6 +14,8 @@ type Until = (timeoutMs: number, failure: string, done: () => boolean) => void;
 
 const EMPTY = new Uint8Array();
 const TIMEOUT_MS = 60_000;
+/** Longer than a leader waits for the acknowledgement of a snapshot's chunk. */
+const TRANSFER_STALL_MS = 5_500;
 /** The smallest slice handles one entry of the store, and another job may finish in each slice of a few passes. */
 const OVERTAKING_JOBS_PER_ENTRY = 5;
 
@@ -37,18 +39,45 @@ export class FinalChecks {
   /** Each returns false if it does not apply to this cluster. */
   readonly #checks: Record<FinalCheck, () => boolean> = {
     'a snapshot over lossy links': () => this.#catchUpOverLossyLinks(),
+    'a repeated snapshot': () => this.#repeatSnapshot(),
     'competing background jobs': () => this.#compactAmongOtherJobs(),
     'a lone restart': () => this.#restartAfterAuthEnable(),
   };
 
-  #catchUpOverLossyLinks(): boolean {
-    const { cluster } = this.#context;
+  /** Returns an isolated follower that probably needs a snapshot, or undefined if the cluster does not allow that. */
+  #leaveFollowerBehind(): SimulatedMember | undefined {
     let isBehind = false;
     const follower = leaveFollowerBehind(this.#context, () => {
       isBehind = true;
     });
+    if (follower !== undefined) this.#until(TIMEOUT_MS, 'the leader does not respond', () => isBehind);
+    return follower;
+  }
+
+  /** The acknowledgements of a snapshot are lost, so the leader sends a state that the follower already has. */
+  #repeatSnapshot(): boolean {
+    const { cluster, probes } = this.#context;
+    const follower = this.#leaveFollowerBehind();
     if (follower === undefined) return false;
-    this.#until(TIMEOUT_MS, 'the leader does not respond', () => isBehind);
+    let isSent = false;
+    probes.once('the last chunk of a snapshot', () => {
+      isSent = true;
+    });
+    cluster.setLinkFaults(() => ({}));
+    if (!cluster.run(cluster.time.nowMs + 1_000, () => isSent)) return false;
+    cluster.setLinkFaults(from => ({ cut: from === follower.position }));
+    cluster.run(cluster.time.nowMs + TRANSFER_STALL_MS, () => false);
+    cluster.setLinkFaults(() => ({}));
+    // A write before the second transfer would make its state newer.
+    cluster.run(cluster.time.nowMs + 500, () => false);
+    this.#succeed(follower, Method.Alarm);
+    return true;
+  }
+
+  #catchUpOverLossyLinks(): boolean {
+    const { cluster } = this.#context;
+    const follower = this.#leaveFollowerBehind();
+    if (follower === undefined) return false;
     const stateOf = (member: SimulatedMember) => member.running!.state.store;
     const before = stateOf(follower);
     const index = Math.max(...cluster.up.map(member => stateOf(member).appliedIndex));

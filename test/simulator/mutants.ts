@@ -103,7 +103,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'index < core.termStartIndex || ',
     to: '',
     by: ANY_LOSS,
-    seed: 2,
+    seed: 3,
   },
   'a member votes twice in a term': {
     file: 'raft/election',
@@ -111,14 +111,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'const mayVote = true ||',
     by: ['invariant'],
     plan: repeated('competing candidates'),
-    seed: 1,
+    seed: 3,
   },
   'a vote is granted to a candidate with a shorter log': {
     file: 'raft/election',
     from: 'mayVote && core.log.isUpToDate(message.index, message.logTerm)',
     to: 'mayVote',
     by: ANY_LOSS,
-    seed: 12,
+    seed: 21,
   },
   'a leader is elected without a majority': {
     file: 'raft/quorum',
@@ -140,7 +140,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'return respond(core, from, context, core.log.committed);',
     // Lease renewals are confirmed in the same way as reads.
     by: [...ANY_READ, 'leases'],
-    seed: 44,
+    seed: 49,
   },
   'reads are served before the leader commits in its term': {
     file: 'raft/reads',
@@ -155,14 +155,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'core.reads.newestPosition()',
     by: ANY_READ,
     plan: repeated('delayed heartbeats'),
-    seed: 8,
+    seed: 9,
   },
   'entries are acknowledged before they are persisted': {
     file: 'server/ready',
     from: 'this.#send(ready.sendNow, ready);',
     to: 'this.#send(ready.sendNow, ready); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
-    seed: 15,
+    seed: 78,
   },
   'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
@@ -170,7 +170,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: '',
     by: ANY_LOSS,
     plan: { clients: 6, limits: { burstWrites: 1 } },
-    seed: 27,
+    seed: 35,
   },
   'the acknowledgement of deferred entries is held for only one turn': {
     file: 'server/ready',
@@ -178,7 +178,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'const isDeferred = this.batcher.tryDefer(ready, nowMs); if (isDeferred) this.batcher.tryHoldAcks(ready);',
     by: ANY_LOSS,
     plan: { ...repeated('power'), syncMs: [20], limits: {} },
-    seed: 1,
+    seed: 6,
   },
   'a delayed proposal is also appended at once': {
     file: 'batching/group-commit-delay',
@@ -267,7 +267,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#hardState = { ...hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     to: 'this.#hardState = { ...this.#hardState, commit: Math.max(hardState.commit, this.#hardState.commit) };',
     by: ANY_LOSS,
-    seed: 9,
+    seed: 37,
   },
   'the log is compacted beyond the state on disk': {
     file: 'server/storage-maintenance',
@@ -351,14 +351,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'advance(watcher, end);',
     to: 'advance(watcher, end + 1);',
     by: ['watches', 'invariant', 'progress', 'events'],
-    seed: 12,
+    seed: 20,
   },
   'a watcher receives an event twice': {
     file: 'watch/live',
     from: 'if (watcher.next > lastMain)',
     to: 'if (false)',
     by: ['watches', 'invariant', 'events'],
-    seed: 1,
+    seed: 2,
   },
   'watches rewind after a snapshot': {
     file: 'watch/watch-hub',
@@ -386,7 +386,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 1_000);',
     to: 'if (this.#primary)\n            this.#extend(lease, this.#nowMs + lease.ttlSeconds * 500);',
     by: ['leases'],
-    seed: 2,
+    seed: 3,
   },
   'a new leader does not extend leases': {
     file: 'lease/lessor',
@@ -446,14 +446,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.exporter.close();',
     to: '',
     by: ['leaks'],
-    seed: 3,
+    seed: 4,
   },
   'reads are served before the read index is applied': {
     file: 'pending/reads',
     from: 'batch.index = index;',
     to: 'batch.index = 0;',
     by: ANY_READ,
-    seed: 3,
+    seed: 6,
   },
   'an uncertain vote counts as a normal one': {
     file: 'raft/election',
@@ -469,7 +469,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'true',
     by: LOST_WRITE,
     plan: repeated('damaged last holder'),
-    seed: 1,
+    seed: 3,
   },
   'the uncertain term is not stored': {
     file: 'log/uncertain-term',
@@ -485,7 +485,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (true)',
     by: LOST_WRITE,
     plan: repeated('damaged last holder'),
-    seed: 1,
+    seed: 3,
   },
   'an uncertain member stays in its term': {
     file: 'raft/uncertain-log',
@@ -598,7 +598,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'vote, commit: Math.max(state.commit, index) }',
     by: ['invariant', 'disk'],
     plan: { ...repeated('leader change after a snapshot'), settings: SHORT_LOG },
-    seed: 15,
+    seed: 17,
   },
   'request IDs derive from 16 bits of the member ID and the time': {
     file: 'server/services',
@@ -622,7 +622,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: ';',
     by: ['logins'],
     plan: { ...onlyCheck('a lone restart'), logins: true, limits: { burstWrites: 1, burstGapMs: 200, deferMs: 300 } },
-    seed: 25,
+    seed: 39,
   },
   'a lost chunk of a snapshot is not sent again': {
     file: 'transfer/send-window',

@@ -82,7 +82,12 @@ const TRIGGERED_FAULTS: readonly FaultKind[] = [
 ];
 
 /** Checks that need a cluster without other faults (final-checks.ts). */
-export const FINAL_CHECKS = ['a snapshot over lossy links', 'competing background jobs', 'a lone restart'] as const;
+export const FINAL_CHECKS = [
+  'a snapshot over lossy links',
+  'competing background jobs',
+  'a lone restart',
+  'a repeated snapshot',
+] as const;
 export type FinalCheck = (typeof FINAL_CHECKS)[number];
 
 export interface Fault {
