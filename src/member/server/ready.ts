@@ -68,8 +68,8 @@ export class ReadyProcessor {
       this.#leadership.changed(ready.softState);
     }
     if (ready.sendNow.length > 0) this.#send(ready.sendNow, ready);
-    // Flushed first, so that the peers write to their disks at the same time as this member. With nothing to write, the
-    // responses to clients go first.
+    // Flushed first, so that the peers write to their disks at the same time as this member, and no held
+    // acknowledgement waits for a second fsync. With nothing to write, the responses to clients go first.
     if (ready.entries.length > 0) peers.flush();
     const appliesFirst = this.#canApplyFirst(ready);
     let applied = 0;

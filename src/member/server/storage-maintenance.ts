@@ -68,6 +68,7 @@ export class StorageMaintenance {
     const { store, applier } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
     const { pendingBytes } = store;
+    // The next aligned commit is soon enough for the log's compaction, unless the user has asked for a short log.
     const mayLogWait =
       store.appliedIndex - snapshotCatchUpEntries - log.firstIndex() < snapshotCount ||
       (syncTimer.isSlow && this.#alignedEntries <= snapshotCount);
