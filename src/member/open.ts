@@ -14,11 +14,11 @@ import { electionTicksOf, type MemberBoot, type MemberIdentity } from '../transp
 import { Histogram, MetricCells, Scalar } from '../transport/metric-cells.js';
 import { type Applier, createApplier } from './apply/applier.js';
 import { QUOTA_BYTES_DEFAULT } from './apply/quota.js';
-import { SyncTimer } from './batching/sync-timer.js';
 import { Checkpoints, type RestoredCheckpoint } from './lab/checkpoints.js';
 import { forceCommit, readConfChanges } from './log/forced-entries.js';
 import type { RaftLogOptions } from './log/log-open.js';
 import { RaftLog } from './log/raft-log.js';
+import { SyncTimer } from './log/sync-timer.js';
 import { bootstrapLog } from './membership/bootstrap.js';
 import { forcedChanges } from './membership/forced-cluster.js';
 import { type AppliedConfChange, Members } from './membership/members.js';

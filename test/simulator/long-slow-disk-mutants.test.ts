@@ -58,7 +58,7 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     scenario: 'members whose last commits differ commit at the same index again',
   },
   'background work keeps its small steps': {
-    file: 'batching/sync-timer',
+    file: 'log/sync-timer',
     from: 'STEP_SCALE_MAX = 8',
     to: 'STEP_SCALE_MAX = 1',
     scenario: 'an idle member moves its log to LMDB in larger steps',

@@ -5,7 +5,7 @@
  *     a member that a request does not need  standby.ts
  *     non-quorum follower with clients       deferred-append.ts
  *
- * On a slow disk (sync-timer.ts), every write counts as part of a burst, and the delays grow with the duration of an fsync.
+ * On a slow disk (log/sync-timer.ts), every write counts as part of a burst, and the delays grow with the fsync time.
  */
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';

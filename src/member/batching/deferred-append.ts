@@ -12,9 +12,9 @@
  * Invariant (I10): no acknowledgement is sent while the log has deferred entries.
  */
 import type { RaftLog } from '../log/raft-log.js';
+import type { SyncTimer } from '../log/sync-timer.js';
 import { isAcceptance } from '../raft/outbox.js';
 import type { Message, Ready } from '../raft/types.js';
-import type { SyncTimer } from './sync-timer.js';
 
 /** On a slow disk, a write is deferred for this many fsyncs more. Commits wait that long when a needed follower fails. */
 const DEFER_SYNCS = 6;

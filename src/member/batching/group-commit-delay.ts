@@ -8,10 +8,11 @@
  *
  * Proposals wait outside Raft, to which the delay is a slow link. Heartbeats, reads and applying continue meanwhile.
  */
+
+import type { SyncTimer } from '../log/sync-timer.js';
 import type { Raft } from '../raft/raft.js';
 import { type Message, totalEntryBytes } from '../raft/types.js';
 import { WEIGHT_PER_TURN } from '../turn-limits.js';
-import type { SyncTimer } from './sync-timer.js';
 
 /** On a shared drive, a follower's fsync may wait for those of the leader and of another follower. */
 const DELAY_SYNCS = 4;

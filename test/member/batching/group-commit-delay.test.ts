@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BurstDetector } from '../../../src/member/batching/burst-detector.js';
 import { GroupCommitDelay } from '../../../src/member/batching/group-commit-delay.js';
-import { SyncTimer } from '../../../src/member/batching/sync-timer.js';
+import { SyncTimer } from '../../../src/member/log/sync-timer.js';
 import { draftMessage } from '../../../src/member/raft/outbox.js';
 import { type Message, MessageType } from '../../../src/member/raft/types.js';
 import { entries } from '../log/support.js';

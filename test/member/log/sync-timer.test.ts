@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SyncTimer } from '../../../src/member/batching/sync-timer.js';
+import { SyncTimer } from '../../../src/member/log/sync-timer.js';
 
 const CASES: [name: string, syncsMs: number[], bytes: number, slowMs: number, stepScale: number][] = [
   ['three slow fsyncs do not make a disk slow', [20, 20, 20], 0, 0, 1],
