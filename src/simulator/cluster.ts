@@ -229,7 +229,7 @@ export class SimulatedCluster {
 
   /** Resumes a paused member. */
   resume(member: SimulatedMember): void {
-    member.busyMs = Math.max(this.time.nowMs, member.blockingTurn?.untilMs ?? 0);
+    member.busyMs = Math.max(this.time.nowMs, member.syncingUntilMs);
     member.pausedUntilMs = 0;
   }
 
@@ -373,7 +373,7 @@ export class SimulatedCluster {
     }
     const calls = member.disk.calls - callsBefore;
     const diskMs = calls * this.#durations.nextFloat() * member.diskCallMs;
-    const syncedMs = Math.max(nowMs, member.blockingTurn?.untilMs ?? 0);
+    const syncedMs = Math.max(nowMs, member.syncingUntilMs);
     member.busyMs = Math.max(member.busyMs, syncedMs + 0.01 + this.#durations.nextFloat() / 10 + diskMs);
     member.wakeMs = sleepMs > 0 ? Math.min(syncedMs + sleepMs, ticker.dueMs) : member.busyMs;
     if (member.cells.get(Cell.role) === Role.leader) member.ledTerm = member.cells.get(Cell.term);
@@ -441,7 +441,7 @@ export class SimulatedCluster {
 
   #takeDown(member: SimulatedMember, kind: 'power' | 'process'): void {
     member.running = undefined;
-    if (member.isSyncingAt(this.time.nowMs)) this.log(`${member.identity.name} loses its ${kind} during an fsync`);
+    if (this.time.nowMs < member.syncingUntilMs) this.log(`${member.identity.name} loses its ${kind} during an fsync`);
     member.blockingTurn?.abort();
     member.blockingTurn = undefined;
     if (kind === 'power') member.disk.cutPower();

@@ -78,8 +78,8 @@ export class SimulatedMember {
     return this.running !== undefined;
   }
 
-  /** Returns whether the member is blocked by its drive at `nowMs`. */
-  isSyncingAt(nowMs: number): boolean {
-    return this.blockingTurn !== undefined && nowMs < this.blockingTurn.untilMs;
+  /** The time until which the member is blocked by its drive; 0 without one. */
+  get syncingUntilMs(): number {
+    return this.blockingTurn?.untilMs ?? 0;
   }
 }

@@ -95,7 +95,7 @@ export class Probes {
   #endTurn(running: SimulatedMember): void {
     if (this.#fired.size === 0) return;
     const { members, time } = this.#cluster;
-    if (this.#fired.has('an election') && members.some(each => each !== running && each.isSyncingAt(time.nowMs)))
+    if (this.#fired.has('an election') && members.some(each => each !== running && time.nowMs < each.syncingUntilMs))
       this.#events.count('elections during a slow fsync');
     for (const [trigger, id] of this.#fired) {
       const member = members.find(({ identity }) => identity.id === id) ?? running;
