@@ -11,6 +11,7 @@ import type { Cluster } from './host/cluster/cluster.js';
 import type { ClusterOptions } from './host/config/options.js';
 import { MemberThreads } from './host/member/thread.js';
 import { resolveOptions } from './host/resolve-options.js';
+import { explainStartError } from './host/start-errors.js';
 import { findBaseDirectory } from './runtime/base-directory.js';
 import { keepAliveUntil } from './runtime/hold-process.js';
 
@@ -26,6 +27,14 @@ import { keepAliveUntil } from './runtime/hold-process.js';
  * await cluster.client().put('greeting', 'hello');
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  try {
+    return await loadAndStart(options);
+  } catch (error) {
+    throw explainStartError(error, options?.dataDir);
+  }
+}
+
+async function loadAndStart(options: ClusterOptions): Promise<Cluster> {
   const baseDirectory = findBaseDirectory(options);
   // The members' threads load while this one loads the host.
   const starting = resolveOptions(options).initialMembers.filter(({ autoStart }) => autoStart);

@@ -3,6 +3,7 @@
  * use, not when the pool starts.
  */
 import { conserveAddressSpace } from '../src/transport/address-space.js';
+import { classifyError, type Failure } from '../src/transport/failure.js';
 import { StoreGate } from '../src/transport/store-gate.js';
 import type {
   CertificateTask,
@@ -26,55 +27,44 @@ import type {
 
 conserveAddressSpace();
 
-export async function encodeSnapshot(task: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
-  return (await import('../src/tasks/encode-snapshot.js')).encodeSnapshot(task);
+export function encodeSnapshot(task: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
+  return import('../src/tasks/encode-snapshot.js').then(jobs => jobs.encodeSnapshot(task)).catch(reportSystemError);
 }
 
-export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
-  const { restoreSnapshot: restore } = await import('../src/tasks/restore-snapshot.js');
-  return await StoreGate.ofThisThread().inside(() => restore(task));
+export function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<RestoredSnapshot>> {
+  return runStoreJob(import('../src/tasks/restore-snapshot.js'), jobs => jobs.restoreSnapshot(task));
 }
 
-export async function inspectMember(task: StoredMember): Promise<TaskOutcome<InspectedMember>> {
-  const { inspectMember: inspect } = await import('../src/tasks/rebuild-members.js');
-  return await StoreGate.ofThisThread().inside(() => inspect(task));
+export function inspectMember(task: StoredMember): Promise<TaskOutcome<InspectedMember>> {
+  return runStoreJob(import('../src/tasks/rebuild-members.js'), jobs => jobs.inspectMember(task));
 }
 
-export async function rebuildMembers(task: RebuildTask): Promise<TaskOutcome<undefined>> {
-  const { rebuildMembers: rebuild } = await import('../src/tasks/rebuild-members.js');
-  return await StoreGate.ofThisThread().inside(() => rebuild(task));
+export function rebuildMembers(task: RebuildTask): Promise<TaskOutcome<undefined>> {
+  return runStoreJob(import('../src/tasks/rebuild-members.js'), jobs => jobs.rebuildMembers(task));
 }
 
-export async function verifyMember(task: StoredMember): Promise<TaskOutcome<string | undefined>> {
-  const { verifyMember: verify } = await import('../src/tasks/replay-log.js');
-  return await StoreGate.ofThisThread().inside(() => verify(task));
+export function verifyMember(task: StoredMember): Promise<TaskOutcome<Failure | undefined>> {
+  return runStoreJob(import('../src/tasks/replay-log.js'), jobs => jobs.verifyMember(task));
 }
 
-export async function restoreStamp(
-  task: Pick<StoredMember, 'directory'>,
-): Promise<TaskOutcome<FoundStamp | undefined>> {
-  const { restoreStamp: restore } = await import('../src/tasks/salvage-member.js');
-  return await StoreGate.ofThisThread().inside(async () => restore(task));
+export function restoreStamp(task: Pick<StoredMember, 'directory'>): Promise<TaskOutcome<FoundStamp | undefined>> {
+  return runStoreJob(import('../src/tasks/salvage-member.js'), jobs => jobs.restoreStamp(task));
 }
 
-export async function salvageMember(task: SalvageTask): Promise<TaskOutcome<bigint | undefined>> {
-  const { salvageMember: salvage } = await import('../src/tasks/salvage-member.js');
-  return await StoreGate.ofThisThread().inside(async () => salvage(task));
+export function salvageMember(task: SalvageTask): Promise<TaskOutcome<bigint | undefined>> {
+  return runStoreJob(import('../src/tasks/salvage-member.js'), jobs => jobs.salvageMember(task));
 }
 
-export async function exportMember(task: ExportTask): Promise<TaskOutcome<ExportedMember | DamagedMember>> {
-  const { exportMember: save } = await import('../src/tasks/export-member.js');
-  return await StoreGate.ofThisThread().inside(() => save(task));
+export function exportMember(task: ExportTask): Promise<TaskOutcome<ExportedMember | DamagedMember>> {
+  return runStoreJob(import('../src/tasks/export-member.js'), jobs => jobs.exportMember(task));
 }
 
-export async function prepareMigration(task: StoredMember): Promise<TaskOutcome<string | undefined>> {
-  const { prepareMigration: prepare } = await import('../src/tasks/migrate-member.js');
-  return await StoreGate.ofThisThread().inside(async () => prepare(task));
+export function prepareMigration(task: StoredMember): Promise<TaskOutcome<Failure | undefined>> {
+  return runStoreJob(import('../src/tasks/migrate-member.js'), jobs => jobs.prepareMigration(task));
 }
 
-export async function commitMigration(task: StoredMember): Promise<TaskOutcome<undefined>> {
-  const { commitMigration: commit } = await import('../src/tasks/migrate-member.js');
-  return await StoreGate.ofThisThread().inside(async () => commit(task));
+export function commitMigration(task: StoredMember): Promise<TaskOutcome<undefined>> {
+  return runStoreJob(import('../src/tasks/migrate-member.js'), jobs => jobs.commitMigration(task));
 }
 
 export async function issueCertificates(task: CertificateTask): Promise<TaskOutcome<IssuedCertificates>> {
@@ -87,4 +77,19 @@ export async function hashPassword(task: HashPasswordTask): Promise<string> {
 
 export async function comparePassword(task: ComparePasswordTask): Promise<boolean> {
   return (await import('../src/tasks/passwords.js')).comparePassword(task);
+}
+
+/** Runs a job that opens a store, once its module is loaded. */
+function runStoreJob<Jobs, Value>(
+  loading: Promise<Jobs>,
+  run: (jobs: Jobs) => TaskOutcome<Value> | Promise<TaskOutcome<Value>>,
+): Promise<TaskOutcome<Value>> {
+  return loading.then(jobs => StoreGate.ofThisThread().inside(async () => run(jobs))).catch(reportSystemError);
+}
+
+/** A thrown error would reach the host without its code. Any error that is not the system's is a bug, and is thrown. */
+function reportSystemError(error: unknown): TaskOutcome<never> {
+  const failure = classifyError(error);
+  if (failure.kind === 'other') throw error;
+  return { failure };
 }

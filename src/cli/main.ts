@@ -11,6 +11,7 @@ import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
+import { explainStartError } from '../host/start-errors.js';
 import { watchPackageManager } from '../runtime/package-manager.js';
 import { clusterOptions, readFlags, readLabFlags } from './args/cluster-options.js';
 import { toValues } from './args/parse.js';
@@ -118,9 +119,13 @@ async function dispatch(given: readonly string[], interruption: Interruption): P
   const wantsLab = readLabFlags(texts);
   // Start the member threads before loading the rest of the host, so that both load concurrently.
   const members = Math.min(options.members ?? 1, MEMBERS_MAX);
-  const threads = new MemberThreads(options).load(members);
-  const { start } = await import('./start/start.js');
-  await start(wantsLab, texts, options, threads, interruption.trap);
+  try {
+    const threads = new MemberThreads(options).load(members);
+    const { start } = await import('./start/start.js');
+    await start(wantsLab, texts, options, threads, interruption.trap);
+  } catch (error) {
+    throw explainStartError(error, options.dataDir);
+  }
 }
 
 /** etcdctl's flags may precede its command, as in `--endpoints URL defrag`. */

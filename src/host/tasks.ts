@@ -11,6 +11,7 @@ import type { KvorumErrorCode } from '../base/errors.js';
 import { StartError } from '../base/start-error.js';
 import type { JobMessage } from '../guard/boot.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
+import { type Failure, FailureError } from '../transport/failure.js';
 import type {
   CertificateTask,
   DamagedMember,
@@ -42,11 +43,11 @@ interface Tasks {
   readonly issueCertificates: readonly [CertificateTask, IssuedCertificates];
   readonly inspectMember: readonly [StoredMember, InspectedMember];
   readonly rebuildMembers: readonly [RebuildTask, undefined];
-  readonly verifyMember: readonly [StoredMember, string | undefined];
+  readonly verifyMember: readonly [StoredMember, Failure | undefined];
   readonly restoreStamp: readonly [Pick<StoredMember, 'directory'>, FoundStamp | undefined];
   readonly salvageMember: readonly [SalvageTask, bigint | undefined];
   readonly exportMember: readonly [ExportTask, ExportedMember | DamagedMember];
-  readonly prepareMigration: readonly [StoredMember, string | undefined];
+  readonly prepareMigration: readonly [StoredMember, Failure | undefined];
   readonly commitMigration: readonly [StoredMember, undefined];
 }
 
@@ -81,14 +82,14 @@ let pool: Promise<Piscina> | undefined;
 
 /**
  * Runs a job of workers/task.ts. Its port, if any, is transferred to the thread. Rejects with a one-line StartError if
- * the job fails.
+ * the job fails. Its cause has the kind of the failure.
  */
 export async function runTask<Name extends keyof Tasks>(name: Name, task: Tasks[Name][0]): Promise<Tasks[Name][1]> {
   const transferList = 'port' in task ? [task.port] : [];
   const run = NEEDS_GUARDS && STORE_JOBS.includes(name) ? runGuarded : runPooled;
   const outcome = (await run(name, task, transferList)) as TaskOutcome<Tasks[Name][1]>;
-  if ('problem' in outcome) throw new StartError(FAILURE_CODES[name], outcome.problem);
-  return outcome.value;
+  if ('value' in outcome) return outcome.value;
+  throw new StartError(FAILURE_CODES[name], outcome.failure.message, { cause: new FailureError(outcome.failure) });
 }
 
 async function runPooled(name: string, task: unknown, transferList: MessagePort[]): Promise<unknown> {

@@ -1,5 +1,6 @@
 /** Makes files and directories durable. */
 import { closeSync, fdatasyncSync, fsyncSync, openSync } from 'node:fs';
+import { withPath } from './file-errors.js';
 import { platform } from './platform.js';
 import { loadMacosCalls } from './system-calls.js';
 
@@ -28,6 +29,8 @@ function sync(path: string, flags: 'r' | 'r+', mode: SyncMode): void {
   const descriptor = openSync(path, flags);
   try {
     if (!trySyncBatched(descriptor, mode)) fsyncSync(descriptor);
+  } catch (error) {
+    throw withPath(error, path);
   } finally {
     closeSync(descriptor);
   }

@@ -32,6 +32,8 @@ export const platform = {
   hasFullSync: isLikeMacos,
   /** LMDB locks with System V semaphores, of which a process may hold only ten. */
   locksWithSemaphores: isLikeMacos,
+  /** The number in an error of LMDB is an errno. On Windows it is the result of GetLastError. */
+  reportsErrno: !isWindows,
   /** The type in statfs(2) is a documented constant for each kind of file system. */
   identifiesFileSystems: isLinux,
   /** Absolute paths begin with a slash, so the same path is valid in a Linux container. */

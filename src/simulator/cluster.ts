@@ -15,7 +15,8 @@ import { MEMBER_DEFAULTS } from '../host/config/defaults.js';
 import type { MemberLimits } from '../member/open.js';
 import { Member } from '../member/server/member.js';
 import { Ticker } from '../member/server/ticker.js';
-import { isNoSpaceError, isOutOfSpace, StorageError } from '../member/store/storage-error.js';
+import { isOutOfSpace, StorageError } from '../member/store/storage-error.js';
+import { isNoSpaceError } from '../runtime/file-errors.js';
 import { ClockOffset } from '../transport/clock-offset.js';
 import {
   Cell,

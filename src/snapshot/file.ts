@@ -21,6 +21,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { allocateAligned, equalBytes } from '../base/bytes.js';
+import { isSyncUnsupported } from '../runtime/file-errors.js';
 import { syncDirectory } from '../runtime/file-sync.js';
 import { renamePath } from '../runtime/rename.js';
 import { BboltError, type ByteSource, PAGE_SIZE_DEFAULT } from './bbolt/format.js';
@@ -171,7 +172,12 @@ export class AtomicFile {
     fsyncSync(this.descriptor);
     this.#close();
     renamePath(this.partPath, this.#path);
-    syncDirectory(dirname(this.#path));
+    try {
+      syncDirectory(dirname(this.#path));
+    } catch (error) {
+      // The content is synced, which is all that etcdctl does. Shared folders of virtual machines allow no more.
+      if (!isSyncUnsupported(error)) throw error;
+    }
   }
 
   /** Closes and deletes the partial file. Idempotent. */
@@ -222,6 +228,6 @@ function openForReading(path: string): number {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') throw new SnapshotError(`${path}: no such file or directory`);
-    throw new SnapshotError(`cannot open ${path}: ${message}`);
+    throw new SnapshotError(`cannot open ${path}: ${message}`, { cause: error });
   }
 }

@@ -19,9 +19,9 @@ import {
   type EncodeTask,
   type TaskOutcome,
 } from '../transport/tasks.js';
-import { formatProblem } from './problems.js';
+import { describeProblem, withSubject } from './problems.js';
 
-/** Resolves after the last frame. Disk and state errors are returned as a `problem`. */
+/** Resolves after the last frame. Disk and state errors are returned as a `failure`. */
 export async function encodeSnapshot({ target, port }: EncodeTask): Promise<TaskOutcome<EncodedSnapshot>> {
   let file: AtomicFile | undefined;
   let spool: number | undefined;
@@ -29,13 +29,13 @@ export async function encodeSnapshot({ target, port }: EncodeTask): Promise<Task
     if ('path' in target) file = new AtomicFile(target.path);
     else spool = openSync(target.spoolPath, 'r+');
     const encoded = await encode(file?.descriptor ?? (spool as number), port);
-    if (encoded === undefined) return { problem: 'given up' };
+    if (encoded === undefined) return { failure: { kind: 'other', message: 'given up' } };
     if (file !== undefined) commitSnapshot(file);
     file = undefined;
     return { value: encoded };
   } catch (error) {
-    const problem = formatProblem(error);
-    return { problem: 'path' in target ? `cannot write ${target.path}: ${problem}` : problem };
+    const failure = describeProblem(error);
+    return { failure: 'path' in target ? withSubject(`cannot write ${target.path}`, failure) : failure };
   } finally {
     file?.abandon();
     if (spool !== undefined) closeSync(spool);

@@ -19,7 +19,7 @@ import {
   type TaskOutcome,
 } from '../transport/tasks.js';
 import { commitSnapshot } from './encode-snapshot.js';
-import { formatProblem } from './problems.js';
+import { describeProblem, withSubject } from './problems.js';
 import { EntryError, replayLog } from './replay-log.js';
 import { describeLog, withLog, withMember } from './stored-member.js';
 
@@ -52,8 +52,8 @@ export async function exportMember(task: ExportTask): Promise<TaskOutcome<Export
     });
     return { value };
   } catch (error) {
-    if (isCorruption(error)) return { value: { damage: error.message } };
-    return { problem: `cannot save ${path}: ${formatProblem(error)}` };
+    if (isCorruption(error)) return { value: { damage: describeProblem(error) } };
+    return { failure: withSubject(`cannot save ${path}`, describeProblem(error)) };
   }
 }
 

@@ -3,21 +3,17 @@ import { FORMAT_VERSION } from '../base/format.js';
 import * as migration from '../member/migration.js';
 import { classifyOpenFailure } from '../member/store/damage.js';
 import type { Disk } from '../member/store/disk.js';
-import { lmdbDisk } from '../member/store/lmdb-disk.js';
+import { lmdbDisk, lmdbDiskUnsynced } from '../member/store/lmdb-disk.js';
 import { ownedDisk } from '../member/store/owned-disk.js';
-import { isDamagedFilesError } from '../transport/damaged-files.js';
+import { type Failure, isFileProblem } from '../transport/failure.js';
 import type { StoredMember, TaskOutcome } from '../transport/tasks.js';
-import { formatProblem } from './problems.js';
+import { describeProblem } from './problems.js';
 
 /** Writes the new files next to the old ones. Returns the damage of the old files, if that prevents it. */
-export function prepareMigration({
-  clusterId,
-  id,
-  directory,
-  lockFile,
-}: StoredMember): TaskOutcome<string | undefined> {
+export function prepareMigration(member: StoredMember): TaskOutcome<Failure | undefined> {
+  const { clusterId, id, directory } = member;
   try {
-    migration.prepareMigration(selectDisk(lockFile), directory, {
+    migration.prepareMigration(selectDisk(member), directory, {
       clusterId,
       memberId: id,
       formatVersion: FORMAT_VERSION,
@@ -25,20 +21,21 @@ export function prepareMigration({
     return { value: undefined };
   } catch (error) {
     const failure = classifyOpenFailure(error);
-    return isDamagedFilesError(failure) ? { value: failure.message } : { problem: formatProblem(error) };
+    return isFileProblem(failure) ? { value: failure } : { failure: describeProblem(error) };
   }
 }
 
 /** Replaces the old files with the new ones. */
-export function commitMigration({ directory, lockFile }: StoredMember): TaskOutcome<undefined> {
+export function commitMigration(member: StoredMember): TaskOutcome<undefined> {
   try {
-    migration.commitMigration(selectDisk(lockFile).files, directory);
+    migration.commitMigration(selectDisk(member).files, member.directory);
     return { value: undefined };
   } catch (error) {
-    return { problem: formatProblem(error) };
+    return { failure: describeProblem(error) };
   }
 }
 
-function selectDisk(lockFile: StoredMember['lockFile']): Disk {
-  return lockFile === undefined ? lmdbDisk : ownedDisk(lmdbDisk, lockFile);
+function selectDisk({ lockFile, durable = true }: StoredMember): Disk {
+  const disk = durable ? lmdbDisk : lmdbDiskUnsynced;
+  return lockFile === undefined ? disk : ownedDisk(disk, lockFile);
 }

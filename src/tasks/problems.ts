@@ -1,18 +1,24 @@
-/** Formats the expected failures of a task, which are not bugs: invalid files and disk errors. */
+/** Describes the expected failures of a task, which are not bugs: invalid files and disk errors. */
+import { classifyFailure } from '../member/store/damage.js';
 import { StorageError } from '../member/store/storage-error.js';
 import { BboltError } from '../snapshot/bbolt/format.js';
 import { SnapshotError } from '../snapshot/buckets.js';
+import type { Failure } from '../transport/failure.js';
 
 /**
- * Returns a one-line message for the error, prefixed with `file` if the snapshot file caused it. Rethrows any error
+ * Returns the failure for an error. Its message begins with `file` if the snapshot file caused it. Rethrows any error
  * that is not a file or disk error.
  */
-export function formatProblem(error: unknown, file = ''): string {
+export function describeProblem(error: unknown, file = ''): Failure {
+  const failure = classifyFailure(error);
   if (error instanceof SnapshotError || error instanceof BboltError) {
-    return error.message.includes(file) ? error.message : `${file}: ${error.message}`;
+    return error.message.includes(file) ? failure : withSubject(file, failure);
   }
-  // An operating system error: no space, no permission, or a failing disk.
-  const isSystemError = error instanceof Error && typeof (error as NodeJS.ErrnoException).syscall === 'string';
-  if (error instanceof StorageError || isSystemError) return (error as Error).message;
+  if (error instanceof StorageError || failure.kind !== 'other') return failure;
   throw error;
+}
+
+/** Returns `failure` with a message that begins with `subject`. */
+export function withSubject(subject: string, failure: Failure): Failure {
+  return { ...failure, message: `${subject}: ${failure.message}` };
 }

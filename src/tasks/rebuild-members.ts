@@ -11,8 +11,8 @@ import { encodeMemberRecord, encodePromotion } from '../member/membership/member
 import { forkMember, type OpenMember } from '../member/open.js';
 import { encodeConfChange } from '../member/raft/conf-change-codec.js';
 import { ConfChangeType, type Entry, EntryType } from '../member/raft/types.js';
-import { classifyOpenFailure } from '../member/store/damage.js';
-import { isDamagedFilesError } from '../transport/damaged-files.js';
+import { classifyFailure, classifyOpenFailure } from '../member/store/damage.js';
+import { isFileProblem } from '../transport/failure.js';
 import type {
   InspectedMember,
   IntactMember,
@@ -31,9 +31,8 @@ export async function inspectMember(member: StoredMember): Promise<TaskOutcome<I
     return { value: await withMember(member, describeMember) };
   } catch (error) {
     const failure = classifyOpenFailure(error);
-    const { message } = failure as Error;
-    if (!isDamagedFilesError(failure)) return { problem: message };
-    return { value: { damage: message, log: await withLog(member, describeLog).catch(() => undefined) } };
+    if (!isFileProblem(failure)) return { failure };
+    return { value: { damage: failure, log: await withLog(member, describeLog).catch(() => undefined) } };
   }
 }
 
@@ -44,7 +43,7 @@ export function rebuildMembers({ source, targets, changes, term }: RebuildTask):
     forkMember(open, targets, undefined, term);
   }).then(
     () => ({ value: undefined }),
-    (error: Error) => ({ problem: error.message }),
+    error => ({ failure: classifyFailure(error) }),
   );
 }
 

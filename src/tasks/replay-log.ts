@@ -10,8 +10,10 @@ import { BACKGROUND_RECORDS_PER_TURN } from '../member/server/background.js';
 import { CommittedEntries } from '../member/server/committed.js';
 import { Leadership } from '../member/server/leadership.js';
 import { createServices } from '../member/server/services.js';
+import { classifyFailure } from '../member/store/damage.js';
 import { isCorruption, isOutOfSpace } from '../member/store/storage-error.js';
 import { WEIGHT_PER_TURN } from '../member/turn-limits.js';
+import { type Failure, isResourceProblem } from '../transport/failure.js';
 import type { StoredMember, TaskOutcome } from '../transport/tasks.js';
 import { withMember } from './stored-member.js';
 
@@ -55,7 +57,7 @@ export function replayLog(open: OpenMember, lastIndex: number, afterEntry?: () =
  * Does the work that follows a start on a copy of a member: applies, compacts and commits, and reads every record.
  * Returns the error that would stop the member, or undefined.
  */
-export async function verifyMember(copy: StoredMember): Promise<TaskOutcome<string | undefined>> {
+export async function verifyMember(copy: StoredMember): Promise<TaskOutcome<Failure | undefined>> {
   try {
     await withMember(copy, open => {
       const { store } = open.state;
@@ -68,6 +70,7 @@ export async function verifyMember(copy: StoredMember): Promise<TaskOutcome<stri
     });
     return { value: undefined };
   } catch (error) {
-    return isOutOfSpace(error) ? { problem: error.message } : { value: (error as Error).message };
+    const failure = classifyFailure(error);
+    return isOutOfSpace(error) || isResourceProblem(failure) ? { failure } : { value: failure };
   }
 }

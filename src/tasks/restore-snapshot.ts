@@ -30,7 +30,7 @@ import { SnapshotError } from '../snapshot/buckets.js';
 import { SnapshotFile } from '../snapshot/file.js';
 import { type ImportResult, importFromEtcd } from '../snapshot/from-etcd.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask, TaskOutcome } from '../transport/tasks.js';
-import { formatProblem } from './problems.js';
+import { describeProblem } from './problems.js';
 
 const COMMIT_BYTES_MAX = 8 << 20;
 const COMMIT_OPERATIONS_MAX = 50_000;
@@ -47,7 +47,7 @@ export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<Re
     const imported = await restoreMembers(file, task);
     return { value: { records: imported.records, revision: imported.revision, bytes: file.length } };
   } catch (error) {
-    return { problem: formatProblem(error, task.path) };
+    return { failure: describeProblem(error, task.path) };
   } finally {
     file?.close();
     task.port.close();

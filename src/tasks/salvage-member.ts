@@ -26,7 +26,7 @@ import { StateStore } from '../member/store/state-store.js';
 import { isOutOfSpace } from '../member/store/storage-error.js';
 import { STAMP_KEY } from '../member/store/tables.js';
 import type { FoundStamp, SalvageTask, TaskOutcome } from '../transport/tasks.js';
-import { formatProblem } from './problems.js';
+import { describeProblem } from './problems.js';
 
 interface IntactState extends SnapshotMetadata {
   readonly directory: string;
@@ -49,9 +49,9 @@ export function restoreStamp({ directory: root }: { readonly directory: string }
     const path = join(directory, STAMP_FILE);
     files.remove(path);
     writeFileDurably(files, path, encodeStamp(stamp));
-    return { value: { ...stamp, damage: `${path} is missing or invalid` } };
+    return { value: { ...stamp, damage: { kind: 'damaged', message: `${path} is missing or invalid`, path } } };
   } catch (error) {
-    return { problem: formatProblem(error) };
+    return { failure: describeProblem(error) };
   }
 }
 
@@ -78,7 +78,7 @@ export function salvageMember({ member, initialMembers, target }: SalvageTask): 
     createMember(target, found, state, entries);
     return { value: found.memberId };
   } catch (error) {
-    return { problem: formatProblem(error) };
+    return { failure: describeProblem(error) };
   }
 }
 

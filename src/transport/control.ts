@@ -7,6 +7,7 @@
 import type { FileIdentity } from '../runtime/file-identity.js';
 import { Cells } from './cells.js';
 import type { DoorbellBuffer } from './doorbell.js';
+import type { Failure } from './failure.js';
 import type { LinkBuffers } from './layout.js';
 import { LOG_SUMMARY_CELLS } from './log-summary.js';
 
@@ -219,7 +220,7 @@ export interface WatcherView {
 
 /** The control calls of one member. */
 export interface MemberControl {
-  /** Opens the store and starts the loop. Throws an Error whose message is for the operator. */
+  /** Opens the store and starts the loop. If it throws, the result of `run` has the failure. */
   start(boot: MemberBoot): MemberReport;
   /** Connects a member that was added to the host. Does nothing if the peer is already connected. */
   connect(peer: PeerConnection): void;
@@ -249,18 +250,25 @@ export interface MemberControl {
   resume(): void;
 }
 
+/** How the run of a member has ended. */
+export interface RunEnd {
+  readonly failure: Failure | undefined;
+  /** Whether the member's files are still open, so that the host must end the thread. */
+  readonly mustExit: boolean;
+}
+
 /** The control calls of a thread that runs members. */
 export interface ThreadControl {
   /** The members that the thread runs, by the numbers given to `run`. */
   readonly members: Readonly<Record<number, MemberControl>>;
   /**
-   * Adds a member to `members`, and resolves when it has stopped and cleaned up. A member that crashes or fails
-   * terminates its thread instead, unless the thread `isShared`: then a failure rejects the call.
+   * Adds a member to `members`, and resolves when it has ended. After a crash or a failure, only a thread that
+   * `isShared` closes the member's files.
    */
-  run(number: number, isShared: boolean): Promise<void>;
+  run(number: number, isShared: boolean): Promise<RunEnd>;
   /** Returns whether the thread uses little enough memory to be pooled for another cluster. */
   isPoolable(): boolean;
-  /** Terminates a thread that runs no member. */
+  /** Terminates a thread that runs no member, or that must exit. */
   end(): void;
 }
 

@@ -10,6 +10,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { utf8Decode, utf8Encode } from '../base/bytes.js';
 import type { Stamp } from '../base/format.js';
 import type { FileIdentity } from '../runtime/file-identity.js';
+import type { Failure } from './failure.js';
 
 /** The storage version in snapshot files. etcd 3.6 rejects files of 3.7, although the format is the same. */
 export const STORAGE_VERSION = '3.6.0';
@@ -34,8 +35,8 @@ export function decodeStateHead(bytes: Uint8Array): StateHead {
   return { ...head, voters: head.voters.map(BigInt), learners: head.learners.map(BigInt) };
 }
 
-/** The result of a task, or a one-line reason for its failure. */
-export type TaskOutcome<Value> = { readonly value: Value } | { readonly problem: string };
+/** The result of a task, or its failure with a message of one line. */
+export type TaskOutcome<Value> = { readonly value: Value } | { readonly failure: Failure };
 
 /** Encodes a member's state as a snapshot file. */
 export interface EncodeTask {
@@ -103,6 +104,8 @@ export interface RestoredSnapshot {
 export interface StoredMember {
   /** The lock of the data directory. A migration changes no path once this file is lost. */
   readonly lockFile?: FileIdentity | undefined;
+  /** False if a migration needs no fsync. */
+  readonly durable?: boolean;
   readonly clusterId: bigint;
   readonly id: bigint;
   readonly name: string;
@@ -138,7 +141,7 @@ export interface IntactMember extends LogEnd {
 
 /** A member whose files cannot be opened. */
 export interface DamagedMember {
-  readonly damage: string;
+  readonly damage: Failure;
   /** Undefined if the log is unreadable too. */
   readonly log?: LogEnd | undefined;
 }
@@ -165,7 +168,7 @@ export interface RebuildTask {
 /** The owner of a member's files. */
 export interface FoundStamp extends Stamp {
   /** Set if the file `stamp` had to be restored from another file. */
-  readonly damage?: string;
+  readonly damage?: Failure;
 }
 
 /** Builds a member that opens from the disposable copy of a damaged one. */

@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { MemberThreads } from '../../host/member/thread.js';
+import { explainStartError } from '../../host/start-errors.js';
 import { variableOf } from '../args/flag.js';
 import type { FlagTexts } from '../args/parse.js';
 import { readVariable } from '../args/parse.js';
@@ -46,12 +47,16 @@ export async function etcdCommand(args: readonly string[], trapSignals = trapNot
     return (await import('./serve.js')).logFatal('failed to verify flags', error);
   }
   hideProgressForJsonLog(settings.options);
-  if (settings.restored !== undefined) {
-    const { importBeforeStart } = await import('./import.js');
-    if (!(await importBeforeStart(settings, settings.restored))) return;
+  const { options, restored } = settings;
+  let threads: MemberThreads;
+  try {
+    if (restored !== undefined) await (await import('./import.js')).importBeforeStart(settings, restored);
+    threads = new MemberThreads(options).load(options.members ?? 1);
+  } catch (thrown) {
+    const error = explainStartError(thrown, options.dataDir);
+    if (!(error instanceof StartError)) throw error;
+    return (await import('./serve.js')).logFatal('failed to start etcd', error, options);
   }
-  const { members = 1 } = settings.options;
-  const threads = new MemberThreads(settings.options).load(members);
   await (await import('./serve.js')).serve(settings, threads, trapSignals);
 }
 

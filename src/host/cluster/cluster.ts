@@ -645,7 +645,8 @@ export class Cluster implements TestCluster {
       await loadInitialKeys?.(this.#internals.client());
       await this.#incidents.noteStart(loadInitialKeys !== undefined);
     } catch (error) {
-      throw error instanceof StartError ? error : new StartError('KVORUM_START_FAILED', (error as Error).message);
+      if (error instanceof StartError) throw error;
+      throw new StartError('KVORUM_START_FAILED', (error as Error).message, { cause: error });
     }
   }
 

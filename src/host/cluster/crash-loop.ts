@@ -1,13 +1,10 @@
 /** Detects that a member keeps dying for the same reason, so that another restart would not help. */
-import { isNoSpaceMessage } from '../data/files.js';
+import { type Failure, isResourceProblem } from '../../transport/failure.js';
 
 const DEATHS_MAX = 5;
 
 /** A member that has been ready for this long has recovered. The replay of a long log does not count. */
 const RECOVERED_MS = 60_000;
-
-/** The system lacks descriptors, memory or threads, which another process may free at any time. */
-const SHORTAGE = /\b(EMFILE|ENFILE|ENOMEM|EAGAIN)\b|too many open files|cannot allocate memory/i;
 
 export class CrashLoopDetector {
   /** The message of the last death that counted. */
@@ -20,10 +17,11 @@ export class CrashLoopDetector {
   }
 
   /** Returns whether the member must stay down. */
-  recordDeath(message: string, nowMs: number): boolean {
+  recordDeath(failure: Failure, nowMs: number): boolean {
     if (nowMs - (this.#readyMs ?? nowMs) > RECOVERED_MS) this.reset();
     this.#readyMs = undefined;
-    if (isNoSpaceMessage(message) || SHORTAGE.test(message)) return false;
+    if (isResourceProblem(failure)) return false;
+    const { message } = failure;
     // Terms, indexes and sizes differ between two runs.
     const reason = message.replaceAll(/\d+/g, '0');
     const deaths = (this.#deathsByReason.get(reason) ?? 0) + 1;

@@ -1,7 +1,7 @@
 /** Describes members that are down because their files are damaged or they keep dying, with the command to run. */
 import { resolve } from 'node:path';
+import { assert } from '../../base/assert.js';
 import { StartError } from '../../base/start-error.js';
-import { isAccessProblem } from '../../transport/damaged-files.js';
 import { hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { shellQuote } from '../data/files.js';
@@ -53,11 +53,11 @@ export class DamageReport {
     if (member.failure !== undefined) {
       return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; ${member.failure.remedy}`);
     }
-    if (isAccessProblem(member.damage)) {
-      return new StartError('KVORUM_MEMBER_DAMAGED', `${describeDamage(member)}; it stays down; ${ACCESS_REMEDY}`);
+    if (member.problem?.kind === 'inaccessible') {
+      return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; it stays down; ${ACCESS_REMEDY}`);
     }
     if (hasRemoteMembers(this.#membership.description)) {
-      const message = `${describeDamage(member)}; ${remoteDamageRemedy(member.id, this.#dataDir)}`;
+      const message = `${describeCause(member)}; ${remoteDamageRemedy(member.id, this.#dataDir)}`;
       return new StartError('KVORUM_MEMBER_DAMAGED', message);
     }
     if (this.isQuorumLost) return this.noQuorumError();
@@ -87,7 +87,8 @@ export class DamageReport {
   noQuorumError(): StartError {
     const { members } = this.#membership;
     const damaged = members.filter(({ damage }) => damage !== undefined);
-    const accessError = findAccessError('the cluster has no quorum', damaged);
+    const reported = members.flatMap(({ name, problem }) => (problem === undefined ? [] : { name, damage: problem }));
+    const accessError = findAccessError('the cluster has no quorum', reported);
     if (accessError !== undefined) return accessError;
     const causes = damaged.map(describeCause).join('; ');
     if (damaged.some(({ failure }) => failure !== undefined)) {
@@ -112,8 +113,9 @@ export class DamageReport {
   }
 }
 
-function describeCause({ name, damage, failure }: MemberSupervisor): string {
+function describeCause({ name, problem, failure }: MemberSupervisor): string {
+  assert(problem !== undefined, 'only a member that stays down has a cause');
   return failure === undefined
-    ? describeDamage({ name, damage })
-    : `member ${name} keeps dying and stays down: ${damage}`;
+    ? describeDamage({ name, damage: problem })
+    : `member ${name} keeps dying and stays down: ${problem.message}`;
 }

@@ -120,7 +120,7 @@ async function restore(
   await restoreSnapshot({ ...source, dataDir, members, standsFor, token: resolved.token, durable, quotaBackendBytes });
   return () => {
     try {
-      discardRestoredCluster(dataDir);
+      discardRestoredCluster(dataDir, durable);
       if (!existed) rmdirSync(dataDir);
     } catch {
       // Another process uses the directory, or it is gone. The error of the start is the one to report.

@@ -68,10 +68,10 @@ interface Start {
  */
 export function prepareInitialKeys(file: KeyFile | undefined, start: Start): LoadInitialKeys | undefined {
   const { resolved, directory, endpoints, logger } = start;
-  const [name, isPermanent] = [nameOf('initialKeys'), resolved.dataDir !== undefined];
+  const name = nameOf('initialKeys');
   const isMarkWrong = (file !== undefined) !== awaitsInitialKeys(directory.path);
   if (isMarkWrong && directory.describe() === undefined)
-    setAwaitsInitialKeys(directory.path, file !== undefined, isPermanent);
+    setAwaitsInitialKeys(directory.path, file !== undefined, directory.isDurable);
   if (!awaitsInitialKeys(directory.path)) {
     if (typeof resolved.initialKeys === 'string') {
       const target =
@@ -102,7 +102,7 @@ export function prepareInitialKeys(file: KeyFile | undefined, start: Start): Loa
       throw explainLoadError(cause, file, resolved.dataDir);
     }
     directory.checkOwned();
-    setAwaitsInitialKeys(directory.path, false, isPermanent);
+    setAwaitsInitialKeys(directory.path, false, directory.isDurable);
     for (const release of releases) release();
   };
 }

@@ -6,7 +6,6 @@
  * Endpoints are bound before the description is written, so that a port in use leaves no half-created cluster behind.
  */
 
-import { explainFileError, StartError } from '../../base/start-error.js';
 import { type HostAuth, prepareAuth } from '../auth/host-auth.js';
 import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
@@ -19,6 +18,7 @@ import type { MemberThreads } from '../member/thread.js';
 import type { ApplicationMetrics } from '../metrics/application.js';
 import { clusterOpened } from '../process.js';
 import { type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../resolve-options.js';
+import { explainStartError } from '../start-errors.js';
 import type { OpenTls } from '../tls/open.js';
 import { prepareBackups } from './backups.js';
 import {
@@ -78,7 +78,6 @@ export async function openCluster<Result>(
   const { parent, remote } = variant;
   const { resolved, log } = await resolveSettings(options, threads, variant);
   const { logger } = log;
-  threads.load(resolved.members - deferredMembers(resolved).length);
   const ephemeral = resolved.dataDir === undefined;
   const path = resolved.dataDir ?? temporaryPath();
   const endpoints: Endpoint[] = [];
@@ -87,6 +86,7 @@ export async function openCluster<Result>(
   let discardRestore: (() => void) | undefined;
   let metrics: ApplicationMetrics | undefined;
   try {
+    threads.load(resolved.members - deferredMembers(resolved).length);
     // First, so that a registry that is in use leaves no data behind.
     if (options.metricsRegistry != null) {
       const { ApplicationMetrics } = await import('../metrics/application.js');
@@ -96,7 +96,7 @@ export async function openCluster<Result>(
     if (resolved.backup !== undefined) prepareBackups(resolved.backup);
     const auth = await prepareAuth(resolved.auth, logger);
     discardRestore = await prepareInitialData(options, resolved, path, logger, remote?.initial);
-    directory = DataDirectory.open(path, { ephemeral });
+    directory = DataDirectory.open(path, { ephemeral, durable: resolved.settings.durable });
     const unregister = clusterOpened(() => {
       if (ephemeral) directory?.removeOnExit();
     });
@@ -152,13 +152,7 @@ export async function openCluster<Result>(
     directory?.checkOwned();
     // The restored data were never used. They are removed, so that the same call can be repeated.
     if (endpoints.length < resolved.listen.length) discardRestore?.();
-    const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
-    throw isFull
-      ? new StartError(
-          'KVORUM_NO_SPACE',
-          `no space left on the disk of ${path}; free some space there, or keep the data elsewhere`,
-        )
-      : explainFileError(error);
+    throw explainStartError(error, path);
   }
 }
 

@@ -21,8 +21,8 @@ import { realClock } from '../../runtime/real-clock.js';
 import { ThrottledLog } from '../../runtime/throttled-log.js';
 import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
-import { isDamagedFilesError } from '../../transport/damaged-files.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
+import { classifyError, type Failure, isFileProblem } from '../../transport/failure.js';
 import type { ReplaceMember } from '../api/replace-member.js';
 import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
@@ -38,6 +38,7 @@ import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MetricsSource } from '../metrics/source.js';
+import { explainStartError } from '../start-errors.js';
 import { CrashLoopDetector } from './crash-loop.js';
 import { SerialQueue } from './serial-queue.js';
 import type { TestMember } from './test-cluster.js';
@@ -136,8 +137,8 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   readonly #describeDamage: () => string;
   readonly #describeFailureRemedy: () => string;
   readonly #crashLoop = new CrashLoopDetector();
-  /** Whether `damage` is the error of repeated deaths. */
-  #keepsDying = false;
+  /** The failure whose message is `damage`. */
+  #problem: Failure | undefined;
   readonly #endpoint: Endpoint;
   readonly #logger: Logger;
   /** Whether the last request was for the member to be up. */
@@ -176,7 +177,9 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     this.handle = createHandle({
       ...callbacks,
       died: error => {
-        if (!this.#isDirectoryLost) void (isDamagedFilesError(error) ? this.#stayDown(error) : this.#restart(error));
+        if (this.#isDirectoryLost) return;
+        const failure = classifyError(error);
+        void (isFileProblem(failure) ? this.#stayDown(failure) : this.#restart(error));
       },
       log: payload => logMemberRecord(this.#logger, payload),
     });
@@ -239,10 +242,15 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     return this.handle.cells.get(Cell.term);
   }
 
+  /** The failure that keeps the member down. */
+  get problem(): Failure | undefined {
+    return this.#problem;
+  }
+
   /** Undefined unless the member stays down because it has died repeatedly. */
   get failure(): MemberFailure | undefined {
-    if (this.damage === undefined || !this.#keepsDying) return undefined;
-    return { cause: this.damage, remedy: this.#describeFailureRemedy() };
+    if (this.#problem === undefined || isFileProblem(this.#problem)) return undefined;
+    return { cause: this.#problem.message, remedy: this.#describeFailureRemedy() };
   }
 
   /** The error with which the member has last died, unless the system was out of a resource. */
@@ -284,7 +292,11 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     if (!this.#shouldRun) this.#logger.info('starting the member');
     this.#shouldRun = true;
     this.#deaths = 0;
-    await this.#transitions.run(() => this.#ensureRunning());
+    try {
+      await this.#transitions.run(() => this.#ensureRunning());
+    } catch (error) {
+      throw explainStartError(error, this.handle.bootConfig.directory);
+    }
     // A member usually learns of the leader within a heartbeat. Without a quorum there is none to wait for.
     if (this.running && !this.paused) {
       await Promise.race([this.handle.readyOrExited, sleep(realClock, START_READY_TIMEOUT_MS, { ref: false })]);
@@ -318,7 +330,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
       if (wasRunning && this.#shouldRun) await this.#start().catch(() => undefined);
       throw error;
     });
-    this.damage = undefined;
+    this.#setProblem(undefined);
     if (this.#shouldRun) await this.#start();
     return result;
   }
@@ -335,7 +347,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   /** Kills the member permanently, because its cluster has lost the data directory. */
   abandon(loss: Error): void {
     this.#isDirectoryLost = true;
-    this.damage = loss.message;
+    this.#setProblem({ kind: 'damaged', message: loss.message });
     void this.kill();
   }
 
@@ -416,29 +428,34 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
         this.#crashLoop.recordReady(realClock.nowMs());
         if (this.handle.cells.get(Cell.authEnabled) === 1) warmUpPasswordThread();
       });
-      this.damage = undefined;
+      this.#setProblem(undefined);
       this.#upSinceMs = realClock.nowMs();
       return report;
     } catch (error) {
-      if (!isDamagedFilesError(error)) throw error;
-      this.#setDamage(error);
+      const failure = classifyError(error);
+      if (!isFileProblem(failure)) throw error;
+      this.#reportProblem(failure);
       await this.#endpoint.suspend(0);
       return undefined;
     }
   }
 
   /** Keeps the member down after an error that a restart would run into again. */
-  async #stayDown(error: Error): Promise<void> {
-    this.#setDamage(error);
+  async #stayDown(failure: Failure): Promise<void> {
+    this.#reportProblem(failure);
     await this.#transitions.run(() => this.#endpoint.suspend(0));
     // The record of the cluster must get the cause, also if the endpoint was already closed.
     this.#endpoint.onListeningChange();
   }
 
-  #setDamage(error: Error): void {
-    const isNew = this.damage !== error.message;
-    this.damage = error.message;
-    this.#keepsDying = !isDamagedFilesError(error);
+  #setProblem(failure: Failure | undefined): void {
+    this.#problem = failure;
+    this.damage = failure?.message;
+  }
+
+  #reportProblem(failure: Failure): void {
+    const isNew = this.damage !== failure.message;
+    this.#setProblem(failure);
     if (isNew && this.#logsDamage) this.#logDamage();
   }
 
@@ -467,9 +484,10 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   async #restart(error: Error): Promise<void> {
     if (realClock.nowMs() - this.#upSinceMs > BACKOFF_RESET_MS) this.#deaths = 0;
     for (;;) {
+      const failure = classifyError(error);
       // If the thread runs, only its port could not be bound.
-      const isLooping = !this.running && this.#crashLoop.recordDeath(error.message, realClock.nowMs());
-      if (isLooping) return await this.#stayDown(error);
+      const isLooping = !this.running && this.#crashLoop.recordDeath(failure, realClock.nowMs());
+      if (isLooping) return await this.#stayDown(failure);
       const backoffMs = Math.min(RESTART_BACKOFF_MS.first * 2 ** this.#deaths, RESTART_BACKOFF_MS.last);
       this.#deaths += 1;
       this.#logger.error({ err: error, deaths: this.#deaths, pause: `${backoffMs}ms` }, 'member died; restarting it');
@@ -478,8 +496,8 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
       if (this.removed || this.damage !== undefined) return;
       try {
         return await this.#transitions.run(() => this.#ensureRunning());
-      } catch (failure) {
-        error = failure as Error;
+      } catch (next) {
+        error = next as Error;
       }
     }
   }

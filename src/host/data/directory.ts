@@ -61,10 +61,17 @@ import { Watchdog } from './watchdog.js';
 /** On Windows, a virus scanner may have a file open for a moment. */
 const REMOVAL = { recursive: true, force: true, maxRetries: platform.movesOpenFiles ? 0 : 5 } as const;
 
+interface OpenOptions {
+  readonly ephemeral: boolean;
+  /** False if no change is synced, also in a permanent directory. */
+  readonly durable?: boolean | undefined;
+}
+
 export class DataDirectory {
   /** Identifies a permanent directory. An ephemeral one has a unique path, and needs no files after its process. */
   readonly lockFile: FileIdentity | undefined;
   readonly #lock: DirectoryLock;
+  readonly #allowsSync: boolean;
   #path: string;
   #isEphemeral: boolean;
   #etcdWarning: string | undefined;
@@ -73,11 +80,12 @@ export class DataDirectory {
   #watch: { readonly timer: Timer; readonly onLoss: (loss: StartError) => void } | undefined;
   #refreshTimer: Timer | undefined;
 
-  private constructor(path: string, lock: DirectoryLock, isEphemeral: boolean) {
+  private constructor(path: string, lock: DirectoryLock, { ephemeral, durable = true }: OpenOptions) {
     this.#path = path;
     this.#lock = lock;
-    this.#isEphemeral = isEphemeral;
-    this.lockFile = isEphemeral ? undefined : identifyFile(join(path, LOCK_FILE));
+    this.#allowsSync = durable;
+    this.#isEphemeral = ephemeral;
+    this.lockFile = ephemeral ? undefined : identifyFile(join(path, LOCK_FILE));
   }
 
   /**
@@ -85,12 +93,12 @@ export class DataDirectory {
    * etcd or holds an interrupted restore. An `ephemeral` directory is removed when it is closed, or by another process
    * after this one has exited.
    */
-  static open(path: string, options: { readonly ephemeral: boolean }): DataDirectory {
+  static open(path: string, options: OpenOptions): DataDirectory {
     const etcdWarning = checkEtcdFiles(path);
     const directory = DataDirectory.lock(path, options);
     directory.#etcdWarning = etcdWarning;
     try {
-      checkNoUnfinishedRestore(path);
+      checkNoUnfinishedRestore(path, directory.isDurable);
     } catch (error) {
       directory.close();
       throw error;
@@ -99,7 +107,8 @@ export class DataDirectory {
   }
 
   /** Like `open`, for a restore: does not check the directory's content. */
-  static lock(path: string, { ephemeral }: { readonly ephemeral: boolean }): DataDirectory {
+  static lock(path: string, options: OpenOptions): DataDirectory {
+    const { ephemeral } = options;
     const accessError = (what: string, cause: unknown): StartError => {
       const remedy = ephemeral
         ? `set ${platform.temporaryDirectoryVariable} to a writable directory`
@@ -124,11 +133,21 @@ export class DataDirectory {
     }
     if (!(lock instanceof DirectoryLock)) throw inUseError(path, lock);
     if (ephemeral) void sweepTemporaryDirectories();
-    return new DataDirectory(path, lock, ephemeral);
+    try {
+      return new DataDirectory(path, lock, options);
+    } catch (error) {
+      lock.release(path);
+      throw error;
+    }
   }
 
   get path(): string {
     return this.#path;
+  }
+
+  /** Whether changes to the directory must be synced. */
+  get isDurable(): boolean {
+    return this.#allowsSync && !this.#isEphemeral;
   }
 
   /** A warning for the operator: only process ids protect the directory, or a restore of etcd in it is ignored. */
@@ -189,6 +208,7 @@ export class DataDirectory {
       name,
       directory: this.memberDirectory(name),
       lockFile: this.lockFile,
+      durable: this.isDurable,
     };
   }
 
@@ -224,7 +244,7 @@ export class DataDirectory {
    * caller's options would create. Throws StartError if the directory has data that neither it nor the copy describes.
    */
   repair(initial: Omit<ClusterDescription, 'formatVersion'>): string | undefined {
-    return repairDescription(this.path, initial, !this.#isEphemeral);
+    return repairDescription(this.path, initial, this.isDurable);
   }
 
   /** Records the current format. From then on, releases that only support an older one reject the directory. */
@@ -235,7 +255,7 @@ export class DataDirectory {
   /** Writes the description durably and atomically: before any initial member is created, and again when all are. */
   record(description: Omit<ClusterDescription, 'formatVersion'>): void {
     this.checkOwned();
-    writeDescription(this.path, description, !this.#isEphemeral);
+    writeDescription(this.path, description, this.isDurable);
   }
 
   /** Removes everything except the lock and the file `except`. */
@@ -253,13 +273,15 @@ export class DataDirectory {
    */
   publish(path: string): void {
     // Nothing was synced while the directory was ephemeral.
-    syncFile(join(this.#path, 'cluster.json'));
-    syncDirectory(this.#path);
+    if (this.#allowsSync) {
+      syncFile(join(this.#path, 'cluster.json'));
+      syncDirectory(this.#path);
+    }
     this.#lock.keepDirectory();
     renamePath(this.#path, path);
     this.#path = path;
     this.#isEphemeral = false;
-    syncDirectory(dirname(path));
+    if (this.isDurable) syncDirectory(dirname(path));
   }
 
   /** Releases the lock. An ephemeral directory is removed. */

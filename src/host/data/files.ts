@@ -26,11 +26,6 @@ export function describeFileError(error: unknown): string {
   return code === 'ENOSPC' ? 'no space left on its disk' : code;
 }
 
-/** Whether an error's message reports a full disk. The code of an error does not always reach another thread. */
-export function isNoSpaceMessage(message: string): boolean {
-  return /no space left|EDQUOT|dis[ck] quota exceeded/i.test(message);
-}
-
 /**
  * Like {@link describeFileError}. For a denied access, adds this user and the owner of `path` or of its closest
  * existing parent: in a container they often differ.

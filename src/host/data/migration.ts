@@ -12,11 +12,11 @@ import { dirname, join } from 'node:path';
 import { FORMAT_VERSION, UNFINISHED_FOLDER } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
+import { classifyError, type Failure } from '../../transport/failure.js';
 import type { StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import { readMemberStamp } from './description.js';
 import type { DataDirectory } from './directory.js';
-import { isNoSpaceMessage } from './files.js';
 import { checkMigrationSpace, describeMigrationProgress } from './migration-space.js';
 
 const PROGRESS_INTERVAL_MS = 1_000;
@@ -24,7 +24,7 @@ const PROGRESS_INTERVAL_MS = 1_000;
 /** The end of every message about a migration that was not made. */
 export const NOT_MIGRATED = 'nothing was migrated, and the earlier version of kvorum can still be used';
 
-type DamagedMembers = readonly (StoredMember & { readonly damage: string })[];
+type DamagedMembers = readonly (StoredMember & { readonly damage: Failure })[];
 
 interface MigrationOptions {
   /** The locked directories that hold the members. */
@@ -89,7 +89,7 @@ async function prepareAll(members: readonly StoredMember[], subject: string): Pr
     if (result.status === 'fulfilled')
       return result.value === undefined ? [] : { ...members[at]!, damage: result.value };
     const cause = result.reason as Error;
-    const code = isNoSpaceMessage(cause.message) ? 'KVORUM_NO_SPACE' : 'KVORUM_START_FAILED';
+    const code = classifyError(cause).kind === 'noSpace' ? 'KVORUM_NO_SPACE' : 'KVORUM_START_FAILED';
     throw new StartError(code, `cannot migrate ${subject}: ${cause.message}; ${NOT_MIGRATED}`, { cause });
   });
 }

@@ -8,11 +8,10 @@ import { join, resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { isMissingPath } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
-import { formatAccessProblem } from '../../transport/damaged-files.js';
+import { classifyError, describeInaccessible, type Failure } from '../../transport/failure.js';
 import type { SalvageTask, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import { checkReadable, currentMembers, listStores, memberFolderName, peekDescription } from './description.js';
-import { isNoSpaceMessage } from './files.js';
 import { copyMemberFiles, fingerprintMemberFiles } from './member-copy.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
 
@@ -28,7 +27,7 @@ export interface MemberCopy {
   readonly original: MemberFolder;
   readonly member: StoredMember;
   /** The first problem that was found in the member's files. */
-  damage: string | undefined;
+  damage: Failure | undefined;
 }
 
 /** The id of a folder in which no file has a stamp. */
@@ -56,8 +55,8 @@ export async function copyMembers(dataDirs: readonly string[], scratch: string):
 }
 
 /** Throws StartError if `cause` is a lack of space for a copy, which must not count as damage of the member. */
-export function rejectIfFull(cause: string, { directory }: MemberFolder): void {
-  if (!isNoSpaceMessage(cause)) return;
+export function rejectIfFull(cause: unknown, { directory }: MemberFolder): void {
+  if (classifyError(cause).kind !== 'noSpace') return;
   const remedy = `set ${platform.temporaryDirectoryVariable} to a directory with more free space`;
   throw new StartError('KVORUM_NO_SPACE', `no space left for a temporary copy of ${directory}; ${remedy}`);
 }
@@ -90,9 +89,9 @@ async function copyMember(original: MemberFolder, directory: string): Promise<Me
   const errors: Error[] = [];
   copyMemberFiles(original.directory, directory, error => errors.push(error));
   const stamp = await runTask('restoreStamp', { directory }).catch(error => void errors.push(error));
-  for (const { message } of errors) rejectIfFull(message, original);
+  for (const error of errors) rejectIfFull(error, original);
   const unreadable = errors.find(error => !isMissingPath(error));
   const ids = original.ids ?? { clusterId: stamp?.clusterId ?? UNKNOWN_ID, id: stamp?.memberId ?? UNKNOWN_ID };
-  const damage = unreadable === undefined ? stamp?.damage : formatAccessProblem(unreadable);
+  const damage = unreadable === undefined ? stamp?.damage : describeInaccessible(unreadable);
   return { original, member: { ...ids, name: original.name, directory }, damage };
 }

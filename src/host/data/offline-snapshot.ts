@@ -9,7 +9,7 @@
  */
 import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
-import { isAccessProblem } from '../../transport/damaged-files.js';
+import { classifyError, relocateFailure } from '../../transport/failure.js';
 import type { ExportedMember, InspectedMember, LogEnd, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import { DataDirectory } from './directory.js';
@@ -50,7 +50,7 @@ export async function saveOfflineSnapshot(dataDirs: readonly string[], path: str
     const damaged = copies.flatMap(({ original, member, damage }) =>
       damage === undefined
         ? []
-        : { name: member.name, damage: damage.split(member.directory).join(original.directory) },
+        : { name: member.name, damage: relocateFailure(damage, member.directory, original.directory) },
     );
     const warnings = damaged.map(describeDamage);
     if (saved === undefined) {
@@ -74,7 +74,7 @@ export async function saveOfflineSnapshot(dataDirs: readonly string[], path: str
 
 async function findSources(copy: MemberCopy): Promise<Source[]> {
   // In the copy, a file that could not be read would seem absent.
-  const own = isAccessProblem(copy.damage) ? [] : await inspect(copy, copy.member);
+  const own = copy.damage?.kind === 'inaccessible' ? [] : await inspect(copy, copy.member);
   if (own[0]?.appliedIndex !== undefined) return own;
   const salvaged = await salvage(copy);
   // A log that ends before its own state has lost entries.
@@ -83,9 +83,9 @@ async function findSources(copy: MemberCopy): Promise<Source[]> {
 
 /** Returns the log of `member` if it opens, and records any damage in `copy`. */
 async function inspect(copy: MemberCopy, member: StoredMember): Promise<Source[]> {
-  const found = await runTask('inspectMember', member).catch(({ message }: Error): InspectedMember => {
-    rejectIfFull(message, copy.original);
-    return { damage: message };
+  const found = await runTask('inspectMember', member).catch((error): InspectedMember => {
+    rejectIfFull(error, copy.original);
+    return { damage: classifyError(error) };
   });
   const source = { copy, member, isSalvaged: member !== copy.member };
   if (!('damage' in found)) return [{ ...source, log: found, appliedIndex: found.appliedIndex }];
@@ -97,8 +97,8 @@ async function salvage(copy: MemberCopy): Promise<Source[]> {
   const { member, original } = copy;
   const target = `${member.directory}.salvaged`;
   const task = { member, initialMembers: original.initialMembers, target };
-  const id = await runTask('salvageMember', task).catch((error: Error) => {
-    rejectIfFull(error.message, original);
+  const id = await runTask('salvageMember', task).catch(error => {
+    rejectIfFull(error, original);
     throw error;
   });
   return id === undefined ? [] : await inspect(copy, { ...member, id, directory: target });

@@ -4,13 +4,13 @@
  * Invariant: no advice discards data because a file cannot be accessed. Call `checkAccess` before such advice.
  */
 import { StartError } from '../../base/start-error.js';
-import { isAccessProblem } from '../../transport/damaged-files.js';
+import type { Failure } from '../../transport/failure.js';
 import { shellQuote } from './files.js';
 
-/** A member, and the problem with its files if it has one. */
-interface ReportedMember {
+/** A member, and the problem with its files. */
+export interface ReportedMember {
   readonly name: string;
-  readonly damage: string | undefined;
+  readonly damage: Failure;
 }
 
 /** The remedy for files that the system does not let kvorum use. */
@@ -18,12 +18,13 @@ export const ACCESS_REMEDY = 'check the owner, the permissions and the disk of t
 
 /** Returns a clause that names a member and the problem with its files. */
 export function describeDamage({ name, damage }: ReportedMember): string {
-  return isAccessProblem(damage) ? `member ${name} ${damage}` : `member ${name} is damaged: ${damage}`;
+  const { kind, message } = damage;
+  return kind === 'inaccessible' ? `member ${name} ${message}` : `member ${name} is damaged: ${message}`;
 }
 
 /** Returns an error that begins with `problem` if the files of a member cannot be accessed, and so may be intact. */
 export function findAccessError(problem: string, damaged: readonly ReportedMember[]): StartError | undefined {
-  const causes = damaged.filter(({ damage }) => isAccessProblem(damage)).map(describeDamage);
+  const causes = damaged.filter(({ damage }) => damage.kind === 'inaccessible').map(describeDamage);
   if (causes.length === 0) return undefined;
   return new StartError('KVORUM_FILE_ACCESS', `${problem}: ${causes.join('; ')}; ${ACCESS_REMEDY}`);
 }

@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import { MessageChannel } from 'node:worker_threads';
 import { STAMP_FILE } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
+import { isNoSpaceError } from '../../runtime/file-errors.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
 import type { RestoredSnapshot, RestoreProgress, RestoreTask } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
@@ -51,7 +52,7 @@ type StoreOptions = Omit<RestoreOptions, 'file' | 'dataDir' | 'members' | 'token
 
 /** Restores a snapshot as a new cluster. Rejects with StartError; the data directory is then unchanged. */
 export async function restoreSnapshot(options: RestoreOptions): Promise<RestoredSnapshot> {
-  const { file, token, standsFor } = options;
+  const { file, token, standsFor, durable = true } = options;
   const ids = bootstrapIds(
     options.members.map(member => member.peerUrls),
     token,
@@ -62,14 +63,15 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     peerUrls,
   }));
   const cluster = { clusterId: idToHex(ids.clusterId), token, members, ...(standsFor !== undefined && { standsFor }) };
-  return await withStaging(resolve(options.dataDir), stageInEmptyDirectory, async staging => {
+  const stage = (path: string): Staging => stageInEmptyDirectory(path, durable);
+  return await withStaging(resolve(options.dataDir), stage, async staging => {
     // No member's folder begins with a dot.
     const download = join(staging.path, '.snapshot.db');
     if (typeof file !== 'string') await file(download);
     const restored = await createStores(typeof file === 'string' ? file : download, staging.path, cluster, options);
     rmSync(download, { force: true });
     const { revision, records } = restored;
-    setAwaitsInitialKeys(staging.root, options.awaitsInitialKeys === true, true);
+    setAwaitsInitialKeys(staging.root, options.awaitsInitialKeys === true, durable);
     staging.publish({ ...cluster, complete: true, restored: { revision, records } });
     return restored;
   });
@@ -84,7 +86,8 @@ export function importEtcdRestore(
   cluster: NewCluster,
   options: Pick<RestoreOptions, 'durable' | 'quotaBackendBytes'>,
 ): Promise<RestoredSnapshot> {
-  const stage = (path: string): Staging => stageInside(path, () => checkImportTarget(path, cluster));
+  const stage = (path: string): Staging =>
+    stageInside(path, options.durable ?? true, () => checkImportTarget(path, cluster));
   return withStaging(resolve(dataDir), stage, async staging => {
     const fingerprint = fingerprintEtcdDatabase(dataDir);
     // etcd's restore has checked the digest and removed it.
@@ -127,10 +130,10 @@ async function withStaging<Result>(
       staging.close();
     }
   } catch (error) {
-    const { syscall, code, path = dataDir } = error as NodeJS.ErrnoException;
+    const { syscall, path = dataDir } = error as NodeJS.ErrnoException;
     if (syscall === undefined) throw error;
     throw new StartError(
-      code === 'ENOSPC' ? 'KVORUM_NO_SPACE' : 'KVORUM_FILE_ACCESS',
+      isNoSpaceError(error) ? 'KVORUM_NO_SPACE' : 'KVORUM_FILE_ACCESS',
       `cannot restore into ${dataDir}: ${syscall} ${path}: ${describeFileError(error)}; choose a writable directory with free space`,
       { cause: error },
     );

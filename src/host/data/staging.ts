@@ -42,19 +42,19 @@ export interface Staging {
 }
 
 /** Opens the staging directory for a data directory that is missing or empty. Throws StartError for any other. */
-export function stageInEmptyDirectory(dataDir: string): Staging {
+export function stageInEmptyDirectory(dataDir: string, durable = true): Staging {
   checkEmpty(dataDir);
-  const stage = (): Staging => stageInside(dataDir, () => checkEmpty(dataDir, true));
+  const stage = (): Staging => stageInside(dataDir, durable, () => checkEmpty(dataDir, true));
   if (existsSync(dataDir)) return stage();
-  return platform.movesOpenFiles ? stageNextTo(dataDir) : removingIfEmpty(dataDir, stage());
+  return platform.movesOpenFiles ? stageNextTo(dataDir, durable) : removingIfEmpty(dataDir, stage());
 }
 
 /** Opens a staging directory in an existing data directory. `check` runs under the lock, before anything is built. */
-export function stageInside(dataDir: string, check: () => void): Staging {
+export function stageInside(dataDir: string, durable: boolean, check: () => void): Staging {
   const directory = DataDirectory.lock(dataDir, { ephemeral: false });
   const path = join(dataDir, newStagingName());
   try {
-    removeUnfinishedRestores(dataDir);
+    removeUnfinishedRestores(dataDir, durable);
     check();
     mkdirSync(path, { mode: 0o700 });
   } catch (error) {
@@ -66,19 +66,18 @@ export function stageInside(dataDir: string, check: () => void): Staging {
     root: dataDir,
     publish(description) {
       directory.checkOwned();
-      writeDescription(path, description, true);
-      syncDirectory(dataDir);
+      writeDescription(path, description, durable);
+      if (durable) syncDirectory(dataDir);
       for (const names of [storeFolders(description), ['cluster.json', COPY_FILE]]) {
         for (const name of names) renamePath(join(path, name), join(dataDir, name));
-        syncDirectory(dataDir);
-        syncDirectory(path);
+        if (durable) for (const changed of [dataDir, path]) syncDirectory(changed);
       }
       // If this fails, the first start tries again and warns.
       ignoreDataDirectory(dataDir);
     },
     close() {
       try {
-        if (directory.findLoss() === undefined) removeUnfinishedRestores(dataDir);
+        if (directory.findLoss() === undefined) removeUnfinishedRestores(dataDir, durable);
       } finally {
         directory.close();
       }
@@ -90,9 +89,9 @@ export function stageInside(dataDir: string, check: () => void): Staging {
  * Removes a cluster that this process has just restored into an empty directory and has not started. Does nothing if
  * another process uses the directory.
  */
-export function discardRestoredCluster(dataDir: string): void {
+export function discardRestoredCluster(dataDir: string, durable: boolean): void {
   if (peekDescription(dataDir) === undefined) return;
-  const staging = stageInside(dataDir, () => {});
+  const staging = stageInside(dataDir, durable, () => {});
   try {
     rmSync(join(dataDir, COPY_FILE), { force: true });
     // From here on it is an unfinished restore.
@@ -117,9 +116,9 @@ function removingIfEmpty(dataDir: string, staging: Staging): Staging {
   };
 }
 
-function stageNextTo(dataDir: string): Staging {
+function stageNextTo(dataDir: string, durable: boolean): Staging {
   const path = claimSibling(dataDir);
-  const directory = DataDirectory.open(path, { ephemeral: true });
+  const directory = DataDirectory.open(path, { ephemeral: true, durable });
   directory.clear(MARKER_FILE);
   return {
     path,

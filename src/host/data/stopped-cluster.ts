@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { formatList } from '../../base/prose.js';
 import { StartError } from '../../base/start-error.js';
 import { pathExists } from '../../runtime/file-errors.js';
+import { classifyError, relocateFailure } from '../../transport/failure.js';
 import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
 import { runTask } from '../tasks.js';
@@ -18,6 +19,7 @@ import {
   checkAccess,
   describeDamage,
   RESTORE_REMEDY,
+  type ReportedMember,
   recoverCommand,
   rejoinRemedy,
   rescueRemedy,
@@ -172,7 +174,7 @@ export class StoppedCluster {
       copyMemberFiles(stored.directory, directory);
       const failure = await runTask('verifyMember', { ...stored, directory });
       if (failure === undefined) return survivor;
-      return { member, damage: failure.split(directory).join(stored.directory), log: survivor, opens: true };
+      return { member, damage: relocateFailure(failure, directory, stored.directory), log: survivor, opens: true };
     } catch (cause) {
       const message = `cannot verify a copy of member ${member.name}: ${(cause as Error).message}`;
       throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
@@ -196,7 +198,7 @@ export class StoppedCluster {
   async #inspectDiscarded(members: readonly LocatedMember[]): Promise<Inspection[]> {
     const found: Inspection[] = [];
     for (const member of members) {
-      found.push(...(await this.#inspect([member]).catch(({ message }: Error) => [{ damage: message, member }])));
+      found.push(...(await this.#inspect([member]).catch(error => [{ damage: classifyError(error), member }])));
     }
     return found;
   }
@@ -273,7 +275,7 @@ export function remoteReplacementError(description: Parameters<typeof currentMem
   return mismatchError(`cannot rebuild member ${member} from members in other processes; ${rejoinRemedy(id)}`);
 }
 
-function listDamaged(found: readonly Inspection[]): { name: string; damage: string }[] {
+function listDamaged(found: readonly Inspection[]): ReportedMember[] {
   return found.flatMap(each => ('damage' in each ? { name: each.member.name, damage: each.damage } : []));
 }
 

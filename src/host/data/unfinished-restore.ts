@@ -24,9 +24,9 @@ export function storeFolders({ members, standsFor }: Pick<ClusterDescription, 'm
 }
 
 /** Removes all staging directories, and the stores that they have moved out. The caller holds the lock. */
-export function removeUnfinishedRestores(dataDir: string): void {
+export function removeUnfinishedRestores(dataDir: string, durable: boolean): void {
   for (const path of stagingDirectories(dataDir)) {
-    rollBack(dataDir, path);
+    rollBack(dataDir, path, durable);
     rmSync(path, { recursive: true, force: true });
   }
 }
@@ -35,11 +35,11 @@ export function removeUnfinishedRestores(dataDir: string): void {
  * Throws StartError if a restore was interrupted, because a start would create an empty cluster instead of the restored
  * one. The caller holds the lock.
  */
-export function checkNoUnfinishedRestore(dataDir: string): void {
+export function checkNoUnfinishedRestore(dataDir: string, durable = true): void {
   const [path] = stagingDirectories(dataDir);
   if (path === undefined) return;
-  if (pathExists(join(dataDir, 'cluster.json'))) return removeUnfinishedRestores(dataDir);
-  rollBack(dataDir, path);
+  if (pathExists(join(dataDir, 'cluster.json'))) return removeUnfinishedRestores(dataDir, durable);
+  rollBack(dataDir, path, durable);
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
     `a restore into ${dataDir} was interrupted; repeat it, or remove ${path} to start an empty cluster`,
@@ -53,14 +53,14 @@ function stagingDirectories(dataDir: string): string[] {
 }
 
 /** Moves the stores of an incomplete publication back. It can be interrupted and repeated. */
-function rollBack(dataDir: string, staging: string): void {
+function rollBack(dataDir: string, staging: string, durable: boolean): void {
   const description = peekDescription(staging);
   if (description === undefined || pathExists(join(dataDir, 'cluster.json'))) return;
   for (const folder of storeFolders(description)) {
     const [published, staged] = [join(dataDir, folder), join(staging, folder)];
     if (!pathExists(staged) && pathExists(published)) renamePath(published, staged);
   }
-  syncDirectory(dataDir);
+  if (durable) syncDirectory(dataDir);
   rmSync(join(staging, 'cluster.json'), { force: true });
-  syncDirectory(staging);
+  if (durable) syncDirectory(staging);
 }

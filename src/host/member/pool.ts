@@ -18,7 +18,8 @@ import { StartError } from '../../base/start-error.js';
 import type { Timer } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { memberThreadShortage } from '../../transport/address-space.js';
-import type { RemoteMemberControl, ThreadControl } from '../../transport/control.js';
+import type { RemoteMemberControl, RunEnd, ThreadControl } from '../../transport/control.js';
+import { FailureError } from '../../transport/failure.js';
 import { clearLink, createLink, type LinkBuffers, ringBytes } from '../../transport/layout.js';
 import { explainThreadError, prepareStoreThreads } from '../process.js';
 import { endV8Tuning } from '../v8-tuning.js';
@@ -37,6 +38,8 @@ export class Thread {
   readonly #exitCallbacks = new Map<number, (failure: Error | undefined) => void>();
   #lastNumber = 0;
   #hasFailed = false;
+  /** The error for the members that remain when the thread exits. */
+  #exitCause: Error | undefined;
 
   constructor(position: number) {
     // V8 ends the process if it cannot reserve the memory of a new thread.
@@ -51,13 +54,12 @@ export class Thread {
       throw error;
     }
     liveThreads += 1;
-    let failure: Error | undefined;
     worker.on('error', error => {
-      failure = explainThreadError(error as Error);
+      this.#exitCause ??= explainThreadError(error as Error);
     });
     // Node may emit the last messages and the exit in one callback. The callers must get their responses first, or a
     // member that has started and then died would count as one that cannot start, and would not be restarted.
-    worker.once('exit', () => realClock.setImmediate(() => this.#onExit(failure)));
+    worker.once('exit', () => realClock.setImmediate(() => this.#onExit()));
     this.#control = Comlink.wrap<ThreadControl>(nodeEndpoint(worker));
     // The thread does not keep the process alive; pending calls do (process.ts). This comes last because listening to
     // messages refs the thread again.
@@ -71,28 +73,30 @@ export class Thread {
   run(isShared: boolean, ended: (failure: Error | undefined) => void): RemoteMemberControl {
     const number = ++this.#lastNumber;
     this.#exitCallbacks.set(number, ended);
-    void this.#control.run(number, isShared).then(
-      () => this.#onMemberExit(number, undefined),
-      failure => this.#onMemberExit(number, failure),
-    );
+    void this.#control.run(number, isShared).then(end => this.#onMemberExit(number, end));
     // comlink follows a path of properties only when it is called, although its types say otherwise.
     return (this.#control.members as unknown as RemoteMemberControl[])[number] as RemoteMemberControl;
   }
 
-  /** Makes a thread without members exit. It exits before it responds. */
+  /** Makes the thread exit. It exits before it responds. */
   end(): void {
     void this.#control.end();
   }
 
-  #onExit(failure: Error | undefined): void {
+  #onExit(): void {
     liveThreads -= 1;
     const at = threads.indexOf(this);
     if (at >= 0) threads.splice(at, 1);
-    for (const ended of this.#exitCallbacks.values()) ended(failure);
+    for (const ended of this.#exitCallbacks.values()) ended(this.#exitCause);
     this.#exitCallbacks.clear();
   }
 
-  async #onMemberExit(number: number, failure: Error | undefined): Promise<void> {
+  async #onMemberExit(number: number, end: RunEnd): Promise<void> {
+    const failure = end.failure && new FailureError(end.failure);
+    if (end.mustExit) {
+      this.#exitCause ??= failure;
+      return this.end();
+    }
     const isReusable = await this.#control.isPoolable();
     if (failure !== undefined) this.#hasFailed = true;
     this.#exitCallbacks.get(number)?.(failure);

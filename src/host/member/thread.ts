@@ -84,8 +84,7 @@ export class MemberThread {
     try {
       return await this.query(control => control.start(boot));
     } catch (error) {
-      await this.ended;
-      throw error;
+      throw (await this.ended) ?? error;
     }
   }
 

@@ -6,6 +6,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import { inheritedOptions } from '../../runtime/exec-argv.js';
+import { attempt } from '../../runtime/file-errors.js';
 import { keepNodeTicksRunning } from '../../runtime/next-tick.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { bundledPath } from '../bundled.js';
@@ -20,14 +21,15 @@ const UNCLAIMED_TIMEOUT_MS = 5_000;
 
 /** Starts a worker for the next `takeWorker`. It does not keep the process alive, and exits if it is not taken soon. */
 export function prestartWorker(): void {
-  const worker = startWorker(0);
+  // After any failure, the replacement worker fails in the same way, and reports it.
+  const worker = attempt(() => startWorker(0));
+  if (worker === undefined) return;
   globals[PRESTARTED] = worker;
   const discard = (): void => {
     if (globals[PRESTARTED] !== worker) return;
     globals[PRESTARTED] = undefined;
     void worker.terminate();
   };
-  // The replacement worker fails with the same error, and reports it.
   worker.on('error', discard).unref();
   realClock.setTimeout(discard, UNCLAIMED_TIMEOUT_MS).unref();
 }

@@ -29,7 +29,7 @@ export async function upgradeMember({ directory, member, peerUrls, port, log }: 
     log,
     checkDamage: damaged => {
       checkAccess(`cannot migrate ${directory.path}`, damaged);
-      const problem = `member ${member.name} is damaged: ${damaged[0]?.damage}; ${NOT_MIGRATED}`;
+      const problem = `member ${member.name} is damaged: ${damaged[0]?.damage.message}; ${NOT_MIGRATED}`;
       if (peerUrls.length === 0)
         throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${problem}; ${rescueRemedy([directory.path])}`);
       throw new StartError(

@@ -18,7 +18,9 @@ import { isMissingPath, readWholeFile } from '../../runtime/file-errors.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
+import { describeFileError } from '../data/files.js';
 import { GIT_IGNORE_FILE, writeGitIgnore } from '../data/git-ignore.js';
+import { ACCESS_REMEDY } from '../data/remedies.js';
 import { writeOutputFiles } from '../output/files.js';
 import { runTask } from '../tasks.js';
 import { matchesHost } from './peer-certificate.js';
@@ -163,9 +165,7 @@ async function save(
     await writeOutputFiles(folder, files, { remedy });
   } catch (error) {
     if (error instanceof StartError) throw error;
-    throw new StartError(
-      'KVORUM_FILE_ACCESS',
-      `${nameOf('autoTls')}: cannot write ${folder}: ${(error as NodeJS.ErrnoException).code}`,
-    );
+    const message = `${nameOf('autoTls')}: cannot write ${folder}: ${describeFileError(error)}; ${ACCESS_REMEDY}`;
+    throw new StartError('KVORUM_FILE_ACCESS', message, { cause: error });
   }
 }

@@ -11,6 +11,7 @@ import { dirname, join } from 'node:path';
 import { explainFileError, StartError } from '../../base/start-error.js';
 import { DirectoryLock, type LockHolder } from '../../host/data/lock.js';
 import { removeAbandoned } from '../../host/data/temporary.js';
+import { isNoSpaceError } from '../../runtime/file-errors.js';
 import { findProgramIn } from '../../runtime/programs.js';
 import { renamePath } from '../../runtime/rename.js';
 import { type DownloadOptions, download } from './download.js';
@@ -45,8 +46,8 @@ export async function installRelease(options: InstallOptions): Promise<Installat
   try {
     return await withWorkDirectory(store, work => installIn(work, options));
   } catch (error) {
-    const { code, syscall } = error as NodeJS.ErrnoException;
-    if (code === 'ENOSPC' || code === 'EDQUOT') {
+    const { syscall } = error as NodeJS.ErrnoException;
+    if (isNoSpaceError(error)) {
       throw new StartError('KVORUM_NO_SPACE', `cannot write to ${store}: the disk is full; free 300 MB, and try again`);
     }
     // The error of a write has no path.

@@ -29,11 +29,12 @@
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
+import { isNoSpaceError } from '../../runtime/file-errors.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
 import type { Files } from '../store/files.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
 import { checkStamp, decodeStamp, encodeStamp, STAMP_BYTES, type Stamp } from '../store/stamp.js';
-import { isNoSpaceError, StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { Scratch } from './log-codec.js';
 
 export const WAL_RECORDS_START = 8192;

@@ -1,5 +1,5 @@
 /** Reports that the leader lacks entries which this member has committed (raft/committed-conflict.ts). */
-import { DamagedFilesError } from '../../transport/damaged-files.js';
+import { FailureError } from '../../transport/failure.js';
 import type { CommittedConflict } from '../raft/types.js';
 import type { Services } from './services.js';
 
@@ -11,7 +11,7 @@ export class ConflictReporter {
     this.#services = services;
   }
 
-  /** Throws DamagedFilesError for a conflict. One with a remote leader is only logged: no peer may end the process. */
+  /** Throws FailureError for a conflict. One with a remote leader is only logged: no peer may end the process. */
   check(): void {
     const { open, peers, host } = this.#services;
     const conflict = open.raft.committedConflict;
@@ -20,7 +20,7 @@ export class ConflictReporter {
     const cause =
       `the log in ${open.boot.directory} has committed entries that the leader lacks, ` +
       'because the other members have started from older copies of their files';
-    if (!peers.isRemote(conflict.leader)) throw new DamagedFilesError(cause);
+    if (!peers.isRemote(conflict.leader)) throw new FailureError({ kind: 'damaged', message: cause });
     const remedy = 'stop all processes and run kvorum member recover with the members to keep and every --data-dir';
     host.log('error', `${cause}; this member follows no leader; ${remedy}`, { term: conflict.term });
   }

@@ -20,6 +20,7 @@ import type {
 } from '../../transport/control.js';
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
+import type { Failure } from '../../transport/failure.js';
 import { StoreGate } from '../../transport/store-gate.js';
 import { classifyFailure, classifyOpenFailure } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
@@ -34,8 +35,7 @@ const storeGate = StoreGate.ofThisThread();
 interface RunResult {
   /** Whether the member stopped gracefully and closed its store. */
   readonly isClosed: boolean;
-  /** The error that ended it. */
-  readonly failure?: unknown;
+  readonly failure?: Failure;
 }
 
 export class MemberRun implements MemberControl {
@@ -69,9 +69,8 @@ export class MemberRun implements MemberControl {
       void this.#runLoop(member, this.#loop, files).then(this.#end);
       return member.report();
     } catch (error) {
-      const failure = classifyOpenFailure(error);
-      this.#end({ isClosed: false, failure });
-      throw failure;
+      this.#end({ isClosed: false, failure: classifyOpenFailure(error) });
+      throw error;
     } finally {
       storeGate.leave();
     }
@@ -152,9 +151,9 @@ export class MemberRun implements MemberControl {
       if (this.#loss !== undefined) throw this.#loss;
       await storeGate.inside(() => member.close());
       return { isClosed: !this.#crashes };
-    } catch (failure) {
+    } catch (error) {
       member.flushAfterFailure();
-      return { isClosed: false, failure: classifyFailure(failure) };
+      return { isClosed: false, failure: classifyFailure(error) };
     }
   }
 }

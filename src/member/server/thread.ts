@@ -2,7 +2,7 @@
  * The entry of a thread that runs members: one at a time, or all members of a cluster (`threads: 'one'`).
  *
  *     a member stops             it closes its store, and the thread can run another member, of any cluster
- *     it crashes or fails        a dedicated thread exits and leaves the store; a shared thread closes its files
+ *     it crashes or fails        the host ends a dedicated thread with its store open; a shared one closes its files
  *
  * Nothing is committed after a crash or a failure: what is durable is correct, and the rest is lost.
  */
@@ -12,6 +12,7 @@ import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import { conserveAddressSpace } from '../../transport/address-space.js';
 import type { ThreadControl } from '../../transport/control.js';
+import { classifyFailure } from '../store/damage.js';
 import { MemberRun } from './run.js';
 
 /**
@@ -32,9 +33,11 @@ export function runMemberThread(): void {
       members[number] = run;
       const { isClosed, failure } = await run.ended;
       delete members[number];
-      if (isClosed) return;
-      await (isShared ? run.abandon().catch(endThread) : endThread(failure));
-      if (failure !== undefined) throw failure;
+      if (isClosed || !isShared) return { failure, mustExit: !isClosed };
+      return await run.abandon().then(
+        () => ({ failure, mustExit: false }),
+        error => ({ failure: classifyFailure(error), mustExit: true }),
+      );
     },
     isPoolable() {
       const { heapTotal: heapBytes, external: bufferBytes } = process.memoryUsage();
@@ -43,17 +46,4 @@ export function runMemberThread(): void {
     end: () => process.exit(0),
   };
   Comlink.expose(control, nodeEndpoint(parentPort));
-}
-
-/**
- * Exits the thread once the responses to the host's calls are sent. A throw outside any promise reaches the host as the
- * worker's error.
- */
-function endThread(failure: unknown): Promise<never> {
-  return new Promise(() => {
-    setImmediate(() => {
-      if (failure !== undefined) throw failure;
-      process.exit(0);
-    });
-  });
 }

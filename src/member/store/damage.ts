@@ -1,31 +1,52 @@
-/** Separates damaged files, which a restart cannot fix, from the other failures of a member. */
-import { DamagedFilesError, formatAccessProblem } from '../../transport/damaged-files.js';
+/** Determines the kind of a member's failure. Damaged files are separate, because a restart cannot fix them. */
+import { constants } from 'node:os';
+import { platform } from '../../runtime/platform.js';
+import {
+  classifyError,
+  describeInaccessible,
+  type Failure,
+  type FailureKind,
+  findSystemKind,
+  listCauses,
+} from '../../transport/failure.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 
-const DAMAGE_KINDS: ReadonlySet<StorageErrorKind> = new Set([
-  StorageErrorKind.Corrupt,
-  StorageErrorKind.Inconsistent,
-  StorageErrorKind.OtherCluster,
-  StorageErrorKind.OtherMember,
-]);
+const KINDS: Readonly<Partial<Record<StorageErrorKind, FailureKind>>> = {
+  [StorageErrorKind.Corrupt]: 'damaged',
+  [StorageErrorKind.Inconsistent]: 'damaged',
+  [StorageErrorKind.OtherCluster]: 'damaged',
+  [StorageErrorKind.OtherMember]: 'damaged',
+  [StorageErrorKind.NoSpace]: 'noSpace',
+};
 
 /** Errors of the operating system for a path that has the wrong type. */
 const WRONG_TYPE_CODES: ReadonlySet<unknown> = new Set(['EISDIR', 'ENOTDIR', 'EEXIST', 'ELOOP']);
 
-/** Returns a DamagedFilesError if `failure` reports damaged files, and otherwise `failure` itself. */
-export function classifyFailure(failure: unknown): unknown {
-  const isDamage = failure instanceof StorageError && DAMAGE_KINDS.has(failure.kind);
-  return isDamage ? new DamagedFilesError(failure.message) : failure;
+/** Describes an error of a member or of its storage. */
+export function classifyFailure(thrown: unknown): Failure {
+  return classifyError(thrown, error => {
+    if (!(error instanceof StorageError)) return findSystemKind(error);
+    return KINDS[error.kind] ?? findLmdbKind(error.cause);
+  });
 }
 
 /** Like `classifyFailure`, for an error from opening a member's files. A restart cannot fix a denied access either. */
-export function classifyOpenFailure(failure: unknown): unknown {
-  for (let error = failure; error instanceof Error; error = error.cause) {
-    const { code, syscall, path } = error as NodeJS.ErrnoException;
-    if (WRONG_TYPE_CODES.has(code)) return new DamagedFilesError((failure as Error).message);
+export function classifyOpenFailure(thrown: unknown): Failure {
+  const failure = classifyFailure(thrown);
+  for (const error of listCauses(thrown)) {
+    const { code, syscall, path } = error;
+    if (WRONG_TYPE_CODES.has(code)) return { ...failure, kind: 'damaged' };
     if (code === 'EACCES' || code === 'EPERM' || (code === 'EIO' && syscall === 'read')) {
-      return new DamagedFilesError(formatAccessProblem(path === undefined ? (failure as Error) : error));
+      return describeInaccessible(path === undefined ? (thrown as Error) : error);
     }
   }
-  return classifyFailure(failure);
+  return failure;
+}
+
+/** LMDB reports the error of a system call by its number, and does not name the call. */
+function findLmdbKind(cause: unknown): FailureKind | undefined {
+  const { code: errno } = Object(cause);
+  if (typeof errno !== 'number' || errno <= 0) return undefined;
+  const [code] = Object.entries(constants.errno).find(([, number]) => number === errno) ?? [];
+  return (platform.reportsErrno ? findSystemKind(Object.assign(new Error(), { code })) : undefined) ?? 'system';
 }

@@ -15,7 +15,7 @@
  * The margins cover what six environments and the write-ahead files of three members may write at the same time.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
-import { isNoSpaceError } from './storage-error.js';
+import { isNoSpaceError } from '../../runtime/file-errors.js';
 
 const MEBIBYTE = 2 ** 20;
 const AMPLE_SPACE_BYTES = 1024 * MEBIBYTE;

@@ -12,8 +12,9 @@
  */
 import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
+import { isNoSpaceError } from '../../runtime/file-errors.js';
 import type { Files } from './files.js';
-import { asStorageError, isNoSpaceError } from './storage-error.js';
+import { asStorageError } from './storage-error.js';
 
 /** A commit's reference to an index snapshot. */
 export interface IndexSnapshotRef {

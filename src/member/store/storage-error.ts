@@ -59,12 +59,6 @@ export function isOutOfSpace(error: unknown): error is StorageError {
   );
 }
 
-/** Returns whether a system call has failed because the disk or the user's disk quota is full. */
-export function isNoSpaceError(error: unknown): boolean {
-  const { code } = error as NodeJS.ErrnoException;
-  return code === 'ENOSPC' || code === 'EDQUOT';
-}
-
 /**
  * Turns the error of a failed write into the one for the caller. StorageError and AssertionError stay as they are.
  * Anything else came from the system and becomes a StorageError `io` whose text starts with `what`.

@@ -1,0 +1,66 @@
+/**
+ * Explains the errors of the system and of Node that end a start.
+ *
+ * Invariant: each of them leaves as a StartError whose message has the system's code, a path and a remedy.
+ */
+import { tmpdir } from 'node:os';
+import { explainFileError, StartError } from '../base/start-error.js';
+import { classifyError, FailureError, type FailureKind, listCauses } from '../transport/failure.js';
+import { nameOf } from './config/option-names.js';
+
+/**
+ * Returns the error to report for one that has ended the start of a cluster or member. Any error that comes neither
+ * from the system nor from Node is returned as it is.
+ *
+ * @param dataDir - The path to name if the system has named none; undefined for a temporary directory.
+ */
+export function explainStartError(error: unknown, dataDir: string | undefined): unknown {
+  const directory = dataDir ?? tmpdir();
+  const { kind, message, path = directory } = classifyError(error);
+  const remedy = findRemedy(kind) ?? findNodeRemedy(error);
+  if (remedy === undefined || message.includes(remedy)) return error;
+  const cause = message.includes(path) ? message : `${message} (${path})`;
+  if (error instanceof StartError) {
+    if (hasRemedy(error, kind)) return error;
+    return new StartError(error.code, `${cause}; ${remedy}`, { cause: error.cause });
+  }
+  if (kind === 'noSpace') {
+    return new StartError('KVORUM_NO_SPACE', `no space left on the disk of ${directory}; ${remedy}`, { cause: error });
+  }
+  const fileError = explainFileError(error);
+  if (kind === 'system' && fileError !== error) return fileError;
+  const code = 'syscall' in Object(error) ? 'KVORUM_FILE_ACCESS' : 'KVORUM_START_FAILED';
+  return new StartError(code, `cannot start: ${cause}; ${remedy}`, { cause: error });
+}
+
+/** The main thread adds a remedy where it expects an error of the system. Other threads never do. */
+function hasRemedy(error: StartError, kind: FailureKind): boolean {
+  if (error.code === 'KVORUM_START_FAILED' || kind === 'shortage' || kind === 'noSync') return false;
+  return !listCauses(error).some(cause => cause instanceof FailureError);
+}
+
+function findRemedy(kind: FailureKind): string | undefined {
+  switch (kind) {
+    case 'noSpace':
+      return 'free some space there, or keep the data elsewhere';
+    case 'shortage':
+      return 'raise the limits on open files, processes and memory (ulimit -a), or stop other programs';
+    case 'noSync':
+      return (
+        `the file system does not support that fsync, so choose another ${nameOf('dataDir')}, ` +
+        `or set ${nameOf('unsafeNoFsync')} if a power cut may damage the data`
+      );
+    case 'system':
+      return 'check that path, its permissions and its disk, and try again';
+    default:
+      return undefined;
+  }
+}
+
+function findNodeRemedy(error: unknown): string | undefined {
+  const code = listCauses(error).find(each => String(each.code).startsWith('ERR_'))?.code;
+  if (code === undefined) return undefined;
+  return code === 'ERR_ACCESS_DENIED'
+    ? `Node.js reports ${code}, so run it without its permission model`
+    : `Node.js reports ${code}, so check the paths in the options, and the flags of Node.js`;
+}
