@@ -56,13 +56,17 @@ export function countUsableCpus(quota: CpuQuota | undefined): number {
 /** Returns the memory of the container, or else of the machine. */
 export function readMemory(): Memory {
   const totalBytes = totalmem();
-  // Without a limit, the value is 0 or larger than the machine's memory.
-  const limitBytes = Math.min(process.constrainedMemory() || totalBytes, totalBytes);
+  const cgroups = platform.reportsAvailableMemory ? listCgroups('memory') : [];
+  // Under cgroup v1, Node takes a reservation (memory.soft_limit_in_bytes) for a limit.
+  const isNodeReliable = !cgroups.some(({ read }) => read('memory.limit_in_bytes') !== '');
+  // Without a limit, Node's value is 0 or larger than the machine's memory.
+  const limitBytes = Math.min((isNodeReliable && process.constrainedMemory()) || totalBytes, totalBytes);
   if (!platform.reportsAvailableMemory) return { limitBytes, availableBytes: Number.POSITIVE_INFINITY };
-  const groups = listCgroups('memory').flatMap(group => readLimitedGroup(group, totalBytes) ?? []);
-  // Node counts a container's page cache as used, although the kernel frees it on demand.
+  const groups = cgroups.flatMap(group => readLimitedGroup(group, totalBytes) ?? []);
   // Not every runtime has the call.
-  const ownBytes = (process.availableMemory?.() ?? limitBytes) + (groups[0]?.cacheBytes ?? 0);
+  const reportedBytes = isNodeReliable ? process.availableMemory?.() : undefined;
+  // Node counts a container's page cache as used, although the kernel frees it on demand.
+  const ownBytes = (reportedBytes ?? limitBytes) + (groups[0]?.cacheBytes ?? 0);
   return {
     limitBytes: Math.min(limitBytes, ...groups.map(group => group.limitBytes)),
     availableBytes: Math.min(freemem(), ownBytes, ...groups.map(group => group.availableBytes)),

@@ -64,6 +64,7 @@ const V1_MEMORY = {
   'memory/memory.usage_in_bytes': 500 * MIB,
   'memory/memory.stat': `inactive_file 0\ntotal_inactive_file ${300 * MIB}`,
 };
+const RESERVED = { cgroup: V1_CGROUP, constrained: 256, available: 0 };
 const PARENT = { 'a/b/memory.max': 'max', 'a/memory.max': 512 * MIB, 'a/memory.current': 400 * MIB };
 
 for (const [name, machine, available, fits] of [
@@ -78,6 +79,14 @@ for (const [name, machine, available, fits] of [
     true,
   ],
   ['a v1 container full of page cache', { ...FULL, cgroup: V1_CGROUP, files: V1_MEMORY }, 312, true],
+  [
+    'a v1 container with a reservation and no limit',
+    { ...RESERVED, files: { ...V1_MEMORY, 'memory/memory.limit_in_bytes': '9223372036854771712' } },
+    8_000,
+    true,
+  ],
+  ['a v1 container with a reservation below its limit', { ...RESERVED, files: V1_MEMORY }, 312, true],
+  ['a v1 container whose cgroup files are hidden', { ...FULL, cgroup: V1_CGROUP }, 12, false],
   ['a group whose parent is nearly full', { cgroup: '0::/a/b', files: PARENT }, 112, false],
   ['an empty container on a full machine', { constrained: 4_000, available: 3_900, free: 200 }, 200, false],
 ] as const) {
