@@ -65,8 +65,9 @@ export function resolveMemberAddresses(
     extraAddresses,
   }));
   const remaining = initial.filter((_, at) => !(existing?.removed ?? []).includes(existing?.members[at]?.id ?? ''));
+  // No option names the ports of an added member, so the user could not resolve a conflict.
   const added = (existing?.added ?? []).map(({ clientUrl, metricsUrl }) => ({
-    address: { ...parseClientUrl(clientUrl), secure },
+    address: { ...parseClientUrl(clientUrl), secure, orNextFree: true },
     metrics: addedMetricsAddresses(resolved, metricsUrl),
   }));
   return [...remaining, ...added];
@@ -74,10 +75,13 @@ export function resolveMemberAddresses(
 
 /** Returns a warning about members whose ports were in use; undefined if there are none. */
 export function portsInUseWarning(
-  wanted: readonly ListenAddress[],
+  wanted: readonly MemberAddresses[],
   endpoints: readonly Endpoint[],
 ): string | undefined {
-  const ports = endpoints.map(({ address }, at) => [wanted[at] as ListenAddress, address.port] as const);
+  const bound = endpoints.flatMap(({ address, metricsAddresses }) => [address, ...metricsAddresses]);
+  const ports = wanted
+    .flatMap(({ address, metrics }) => [address, ...metrics])
+    .map((address, at) => [address, bound[at]?.port] as const);
   const moved = ports.filter(
     ([{ port, orNextFree }, boundPort]) => orNextFree === true && port !== 0 && port !== boundPort,
   );

@@ -117,7 +117,7 @@ export async function openCluster<Result>(
     for (const { address, metrics: metricsAddresses, extraAddresses } of memberAddresses) {
       endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metricsAddresses, extraAddresses));
     }
-    const moved = portsInUseWarning(addresses, endpoints);
+    const moved = portsInUseWarning(memberAddresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
     directory.checkOwned();
     const loadInitialKeys = prepareInitialKeys(keys, { resolved, directory, endpoints, logger });

@@ -184,6 +184,11 @@ export class Endpoint {
     return this.#metricsListeners[0]?.url;
   }
 
+  /** The addresses of the listeners for metrics, with their actual ports. */
+  get metricsAddresses(): ListenAddress[] {
+    return this.#metricsListeners.map(({ address }) => address);
+  }
+
   /** Whether other machines can reach the endpoint without TLS. */
   get isExposed(): boolean {
     const isFirst = acceptsPlaintext(this.#address) && this.#boundTo !== '' && !isLoopback(this.#boundTo);

@@ -54,7 +54,7 @@ export class MetricsListener {
     });
     await listenAt(this.#address, 'listenMetricsUrls', async (host, wanted) => {
       const { port } = await listener.listen(host, wanted);
-      this.#address = { ...this.#address, port };
+      this.#address = { ...this.#address, port, orNextFree: false };
     });
     this.#listener = listener;
     this.#front = front;
