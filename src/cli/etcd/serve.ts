@@ -21,14 +21,14 @@ import { notifySystemd } from './systemd.js';
 
 /** Runs until it receives a signal or its member ends. On failure, sets the exit code. `threads` are already loading. */
 export async function serve(settings: Settings, threads: MemberThreads, trapSignals: TrapSignals): Promise<void> {
-  const { options, warnings, servesLab, peers, fallback } = settings;
+  const { options, warnings, servesLab, peers, fallback, memberName } = settings;
   announceServer(options.dataDir);
   let cluster: Cluster;
   let remote: MemberProcess | undefined;
   try {
     const all = { ...(await withServer(options)), keepProcessAlive: true, tuneV8: true };
     remote = peers && new MemberProcess(peers);
-    const variant = { remote, allowsExpiredCertificate: true };
+    const variant = { remote, memberName, allowsExpiredCertificate: true };
     cluster = await reportWait(describeStart(options), Cluster.start(all, threads, variant));
   } catch (error) {
     if (!(error instanceof StartError)) throw error;

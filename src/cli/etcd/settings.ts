@@ -5,7 +5,12 @@
 import { invalidOption, type StartError } from '../../base/start-error.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import { OPTIONS } from '../../host/config/schema.js';
-import { type ClusterDescription, hasRemoteMembers, peekDescription } from '../../host/data/description.js';
+import {
+  type ClusterDescription,
+  findStoredMember,
+  hasRemoteMembers,
+  peekDescription,
+} from '../../host/data/description.js';
 import { checkEtcdFiles, hasDefaultMembership, pendingEtcdRestore } from '../../host/data/etcd-files.js';
 import type { EtcdIdentity } from '../../host/data/etcd-wal.js';
 import type { NamedMember, PeerOptions } from '../../host/peers/options.js';
@@ -23,6 +28,8 @@ export interface Settings {
   readonly options: ClusterOptions;
   /** To be logged when the member starts. */
   readonly warnings: readonly string[];
+  /** The value of --name, if the member is stored under another name. */
+  readonly memberName?: string;
   /** Present if --lab is given. */
   readonly servesLab?: true;
   /** Present if the process runs one member and reaches the others at their peer URLs. Otherwise it runs them all. */
@@ -75,7 +82,8 @@ export function resolveSettings(given: FlagTexts): Settings {
     ...clientUrls(own.get('port'), splitUrls(get('listen-client-urls')), advertise),
   };
   member.listenClientUrls.push(...splitUrls(get('listen-client-http-urls')));
-  const single = { options: { ...others, token, initialMembers: [member] }, ...common };
+  const renamed = name === self.name ? {} : { memberName: name };
+  const single = { options: { ...others, token, initialMembers: [member] }, ...common, ...renamed };
   const isAlone = known?.standsFor === undefined ? initialCluster.length === 1 : !hasRemoteMembers(known);
   if (servesLab && !isAlone) {
     throw invalidOption(
@@ -143,7 +151,7 @@ function initialClusterNames(values: FlagTexts): Set<string | undefined> {
 
 /** Returns the member's own peer URLs if only this machine can reach them, and otherwise etcd's default. */
 function defaultListenPeerUrls(known: ClusterDescription | undefined, self: NamedMember): readonly string[] {
-  const { peerUrls } = known?.peers?.find(({ name }) => name === self.name) ?? self;
+  const { peerUrls } = (known && findStoredMember(known, self.name)) ?? self;
   const isLocal = normalizePeerUrls(peerUrls).every(url => /^https?:\/\/(127(\.\d+){3}|\[::1\]):/.test(url));
   return isLocal ? peerUrls : splitUrls(findFlag('listen-peer-urls')?.defaultText ?? '');
 }

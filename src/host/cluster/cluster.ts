@@ -134,6 +134,7 @@ export class Cluster implements TestCluster {
     metrics,
     threads,
     remote,
+    memberName,
     closed,
   }: ClusterParts) {
     this.#remote = remote;
@@ -161,6 +162,7 @@ export class Cluster implements TestCluster {
           interceptor: this.#interceptor,
           thirdPartyLeases: this.#thirdPartyLeases,
           remote,
+          memberName,
         },
         identity,
         endpoint,

@@ -37,17 +37,17 @@ interface MemberContext {
   readonly thirdPartyLeases: ThirdPartyLeases;
   readonly threads: MemberThreads;
   readonly remote: RemoteMembers | undefined;
+  /** As in ClusterVariant. */
+  readonly memberName: string | undefined;
 }
 
-/** Creates a member and adds it to the mesh. Its thread is started later. */
-export function createSupervisor(
-  context: MemberContext,
-  identity: MemberIdentity,
-  endpoint: Endpoint,
-): MemberSupervisor {
+/** Creates a member and adds it to the mesh. `stored` is its identity in the description. It starts later. */
+export function createSupervisor(context: MemberContext, stored: MemberIdentity, endpoint: Endpoint): MemberSupervisor {
   const { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads } = context;
   const { description } = bootstrap;
-  const isInitial = bootstrap.identities.some(({ id }) => id === identity.id);
+  const isInitial = bootstrap.identities.some(({ id }) => id === stored.id);
+  const newName = isInitial || context.remote !== undefined ? context.memberName : undefined;
+  const identity = { ...stored, name: newName ?? stored.name };
   const known = membership.description.added?.find(({ id }) => id === identity.id.toString(16));
   const position = mesh.join(identity.id);
   const bootConfig = {
@@ -56,7 +56,7 @@ export function createSupervisor(
     clusterId: bootstrap.clusterId,
     identity,
     initialMembers: isInitial ? bootstrap.identities : [],
-    directory: directory.memberDirectory(identity.name),
+    directory: directory.memberDirectory(stored.name),
     lockFile: directory.lockFile,
     settings: resolved.settings,
     mayBootstrap: !(isInitial ? description.complete : known?.complete === true),
@@ -89,7 +89,13 @@ export function createSupervisor(
     },
   };
   const createHandle = (all: HandleCallbacks) => new MemberHandle(bootConfig, threads, all);
-  const member: MemberSupervisor = new MemberSupervisor(identity, endpoint, logger, callbacks, createHandle);
+  const member: MemberSupervisor = new MemberSupervisor(
+    { ...identity, storedName: stored.name },
+    endpoint,
+    logger,
+    callbacks,
+    createHandle,
+  );
   for (const { handle } of membership.members) handle.connect(mesh.between(handle.position, position));
   membership.members.push(member);
   return member;

@@ -98,7 +98,7 @@ export class DamageReport {
     const stuck = this.isQuorumLost ? '' : '; the others elect no leader, because one may have lost its last entries';
     // A member that was never started may have the most recent data, so the command must find that out itself.
     const isKnown = members.every(({ handle }) => handle.starts > 0);
-    const retained = isKnown ? members.filter(member => !damaged.includes(member)).map(({ name }) => name) : [];
+    const retained = members.flatMap(member => (isKnown && !damaged.includes(member) ? member.storedName : []));
     const command = recoverCommand(retained, [this.#dataDir]);
     const recover = `to keep only the data of the other members, stop kvorum and run: ${command}`;
     const remedy =
@@ -108,8 +108,8 @@ export class DamageReport {
     return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}${stuck}; ${remedy}`);
   }
 
-  #replaceCommand({ name }: MemberSupervisor): string {
-    return `kvorum member replace ${shellQuote(name)} --data-dir ${shellQuote(this.#dataDir)}`;
+  #replaceCommand({ storedName }: MemberSupervisor): string {
+    return `kvorum member replace ${shellQuote(storedName)} --data-dir ${shellQuote(this.#dataDir)}`;
   }
 }
 

@@ -71,7 +71,7 @@ export function forkStores(
     directory.record(forkedDescription(membership.description));
     const members = membership.members
       .filter(({ removed }) => !removed)
-      .map(({ id, name }) => ({ id: BigInt(`0x${id}`), directory: directory.memberDirectory(name) }));
+      .map(({ id, storedName }) => ({ id: BigInt(`0x${id}`), directory: directory.memberDirectory(storedName) }));
     return requests.send(requests.topology.copySource(leader), { fork: { members } }, {});
   };
   return requests.enqueue(async () => {

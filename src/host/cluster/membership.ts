@@ -354,7 +354,7 @@ export class MembershipManager {
     const { position } = member.handle;
     mesh.leave(position);
     for (const { handle } of this.members) handle.disconnect(position);
-    directory.removeMemberDirectory(name);
+    directory.removeMemberDirectory(member.storedName);
     member.markRemoved();
   }
 

@@ -46,6 +46,8 @@ export interface ClusterVariant {
   readonly baseDirectory?: string | undefined;
   /** Whether an expired server certificate only causes a warning. */
   readonly allowsExpiredCertificate?: boolean;
+  /** The name that the only initial member of this process publishes, instead of the one in the description. */
+  readonly memberName?: string | undefined;
   readonly parent?: ForkParent;
   readonly remote?: RemoteMembers | undefined;
 }
@@ -62,6 +64,7 @@ export interface ClusterParts {
   readonly metrics: ApplicationMetrics | undefined;
   readonly threads: MemberThreads;
   readonly remote: RemoteMembers | undefined;
+  readonly memberName: string | undefined;
   /** Must be called once the members run. */
   readonly loadInitialKeys: LoadInitialKeys | undefined;
   /** Must be called when the data directory is closed. */
@@ -75,7 +78,7 @@ export async function openCluster<Result>(
   variant: ClusterVariant,
   start: (parts: ClusterParts) => Promise<Result>,
 ): Promise<Result> {
-  const { parent, remote } = variant;
+  const { parent, remote, memberName } = variant;
   const { resolved, log } = await resolveSettings(options, threads, variant);
   const { logger } = log;
   const ephemeral = resolved.dataDir === undefined;
@@ -137,6 +140,7 @@ export async function openCluster<Result>(
       metrics,
       threads,
       remote,
+      memberName,
       loadInitialKeys,
       closed,
     });

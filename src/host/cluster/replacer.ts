@@ -59,7 +59,7 @@ export class Replacer {
   watchRequests(): void {
     const poll = (): void => {
       for (const member of this.#context.membership.members) {
-        const request = new ReplaceRequest(this.#context.directory.memberDirectory(member.name));
+        const request = new ReplaceRequest(this.#context.directory.memberDirectory(member.storedName));
         if (request.isPending && this.#context.directory.findLoss() === undefined) void this.#serve(member, request);
       }
       this.#poll?.refresh();
@@ -110,7 +110,7 @@ export class Replacer {
 
   async #rebuild(member: MemberSupervisor): Promise<string | undefined> {
     const { requests, directory, durable, logger } = this.#context;
-    const path = directory.memberDirectory(member.name);
+    const path = directory.memberDirectory(member.storedName);
     try {
       const source = await requests.withLeader(leader => this.#copy(leader, member, path));
       directory.checkOwned();

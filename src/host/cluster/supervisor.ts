@@ -126,6 +126,8 @@ export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'mem
 
 export class MemberSupervisor implements ClusterMember, HostedMember {
   readonly name: string;
+  /** The member's name in the description of the cluster, which determines its folder. */
+  readonly storedName: string;
   readonly id: string;
   readonly handle: MemberHandle;
   /** Resolves when the member was removed from the cluster and its thread has exited. */
@@ -154,7 +156,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   #resolveRemoved: () => void = () => undefined;
 
   constructor(
-    identity: MemberIdentity,
+    identity: MemberIdentity & { readonly storedName: string },
     endpoint: Endpoint,
     logger: Logger,
     {
@@ -169,6 +171,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     createHandle: (callbacks: HandleCallbacks) => MemberHandle,
   ) {
     this.name = identity.name;
+    this.storedName = identity.storedName;
     this.id = identity.id.toString(16);
     this.#endpoint = endpoint;
     this.#describeDamage = describeDamage;

@@ -11,7 +11,10 @@ import { describeFileError } from './files.js';
 export const DESCRIPTION_FILE = 'cluster.json';
 export const COPY_FILE = 'cluster.json.copy';
 
-/** A member of the cluster. One that was added and has never started has an empty name. */
+/**
+ * A member of the cluster. It keeps its first name here, which is that of its folder, even if `kvorum-etcd` publishes
+ * another one later. A member that was added and has never started has an empty name.
+ */
 export interface DescribedMember {
   readonly id: string;
   readonly name: string;

@@ -12,6 +12,7 @@ import {
   type ClusterDescription,
   COPY_FILE,
   DESCRIPTION_FILE,
+  type DescribedMember,
   readCopy,
   readDescriptionFile,
   writeDescription,
@@ -236,6 +237,17 @@ export function currentMembers({
   peers,
 }: Membership): ClusterDescription['members'] {
   return peers?.filter(({ name }) => name !== '') ?? [...members.filter(({ id }) => !removed.includes(id)), ...added];
+}
+
+/** Returns the member that has its store in the folder of `name`. Another member may have the same name. */
+export function findStoredMember(description: Membership, name: string | undefined): DescribedMember | undefined {
+  const current = currentMembers(description);
+  const { members, removed = [] } = description;
+  // The table of a member that is still joining may lack that member. A new member may take the name of a removed one.
+  const stored = [...members.filter(({ id }) => !removed.includes(id)), ...current, ...members].find(
+    member => member.name === name,
+  );
+  return current.find(({ id }) => id === stored?.id) ?? stored;
 }
 
 /** Whether other members have their own directories and processes. */

@@ -11,7 +11,14 @@ import { platform } from '../../runtime/platform.js';
 import { classifyError, describeInaccessible, type Failure } from '../../transport/failure.js';
 import type { SalvageTask, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
-import { checkReadable, currentMembers, listStores, memberFolderName, peekDescription } from './description.js';
+import {
+  checkReadable,
+  currentMembers,
+  findStoredMember,
+  listStores,
+  memberFolderName,
+  peekDescription,
+} from './description.js';
 import { copyMemberFiles, fingerprintMemberFiles } from './member-copy.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
 
@@ -73,8 +80,7 @@ function findMembers(dataDir: string): MemberFolder[] {
   }
   const { clusterId, standsFor, members, joined } = description;
   const current = currentMembers(description);
-  // The table of a member that is still joining may lack that member.
-  const own = [...current, ...members].find(({ name }) => name === standsFor);
+  const own = findStoredMember(description, standsFor);
   const initialMembers = joined ? [] : members.map(member => ({ ...member, id: BigInt(`0x${member.id}`) }));
   return (own === undefined ? current : [own]).map(({ id, name }) => ({
     dataDir,

@@ -8,7 +8,7 @@ import { classifyError, relocateFailure } from '../../transport/failure.js';
 import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
 import { runTask } from '../tasks.js';
-import { type ClusterDescription, currentMembers, memberFolderName } from './description.js';
+import { type ClusterDescription, currentMembers, findStoredMember, memberFolderName } from './description.js';
 import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import type { DataDirectory } from './directory.js';
 import { describeLostChange, findLostChanges } from './lost-membership.js';
@@ -79,11 +79,12 @@ export class StoppedCluster {
       const found = described.find(({ directory: { path }, description: own }) =>
         own === undefined
           ? pathExists(join(path, memberFolderName(name))) || basename(path) === `${name}.etcd`
-          : (own.standsFor ?? name) === name,
+          : (findStoredMember(own, own.standsFor)?.id ?? id) === id,
       );
       if (found === undefined)
         throw mismatchError(`member ${name} has a separate data directory; add it with --data-dir`);
-      return { id, name, directory: found.directory };
+      // A peer may know the member only by a later name than that of its folder.
+      return { id, name: found.description?.standsFor ?? name, directory: found.directory };
     });
     this.#description = description;
     this.#directories = directories;

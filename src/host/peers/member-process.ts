@@ -15,7 +15,7 @@ import { poll, retry } from '../../runtime/retry.js';
 import type { BootstrapResult } from '../cluster/bootstrap.js';
 import { type MemberTable, REMOVED_STOP_DELAY_MS } from '../cluster/membership.js';
 import type { LocalMember, RemoteMembers } from '../cluster/remote-members.js';
-import type { DescribedMember } from '../data/description.js';
+import { type DescribedMember, findStoredMember } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { NewCluster } from '../data/restore.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
@@ -81,7 +81,7 @@ export class MemberProcess implements RemoteMembers {
     const existing = directory.describe();
     const description = existing === undefined ? await describeNewMember(this.#options, port) : asOwn(existing, name);
     const listed = listedMembers(description);
-    const self = [...listed, ...description.members].find(member => member.name === name) as DescribedMember;
+    const self = findStoredMember(description, name) as DescribedMember;
     if (description.removed?.includes(self.id)) throw new StartError('KVORUM_MEMBER_REMOVED', REMOVED_MESSAGE);
     this.#isForcing = forcesNewCluster && existing !== undefined;
     await this.#listenAtStart(port, logger, listed.length > 1);
@@ -112,7 +112,7 @@ export class MemberProcess implements RemoteMembers {
 
   async start(local: LocalMember): Promise<void> {
     const { member, membership, damage } = local;
-    this.#running = { local, table: new PeerTable(membership, member) };
+    this.#running = { local, table: new PeerTable(membership, { id: member.id, name: member.storedName }) };
     // The damage ends the process, with one line.
     member.deferDamageLog();
     if ((await member.boot()) === undefined) throw damage.errorFor(member);

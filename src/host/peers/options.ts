@@ -8,7 +8,7 @@ export interface NamedMember {
 }
 
 export interface PeerOptions {
-  /** The name of the member in this process. */
+  /** The name under which the member in this process is stored. */
   readonly name: string;
   /** The members of `--initial-cluster`, or those with which the data directory was created. */
   readonly initialCluster: readonly NamedMember[];

@@ -46,9 +46,10 @@ export class PeerTable {
   update({ index, members, removedIds }: AppliedTable): void {
     this.#index = index;
     this.#removed = removedIds.map(idToHex);
+    const firstNames = new Map([...this.#members, this.#self].map(({ id, name }) => [id, name]));
     this.#members = members.map(({ id, name, peerUrls, clientUrls }) => ({
       id: idToHex(id),
-      name: idToHex(id) === this.#self.id ? this.#self.name : name,
+      name: firstNames.get(idToHex(id)) || name,
       peerUrls,
       isStarted: clientUrls.length > 0,
     }));
