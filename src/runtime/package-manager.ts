@@ -8,11 +8,17 @@
  *
  * The rule: a command ends with the package managers that run it in the foreground, through nothing but their shells and
  * each other. Any other program, a `&` or a new session ends that chain, because the command may be meant to outlive it.
+ *
+ * Only this evidence counts, and without it the command keeps running:
+ *
+ *     a shell             its script has the whole command line of its child; a file that it reads may start any other
+ *     a package manager   its intact environment differs from that of its child in a package manager's variables
  */
 import { basename } from 'node:path';
 import { platform } from './platform.js';
 import { readProcessStat, readProcFile } from './proc.js';
 import { signalGroup } from './process-group.js';
+import { givesArguments, isForeground, listInvocations } from './shell-script.js';
 
 const POLL_INTERVAL_MS = 500;
 
@@ -57,20 +63,29 @@ function findWaitingAncestors(child: ProcessInfo | undefined, isManager = false)
     return [parent.pid, ...findWaitingAncestors(parent, true)];
   const [flag, script = ''] = parent.args;
   const isShell = parent.name.endsWith('sh') && flag === '-c';
-  const waits = isShell && isForeground(script) && (isSameProgram || mentions(script, child));
+  const waits =
+    isShell && isForeground(script) && (isSameProgram || runsThisCommand(script) || runsManager(script, child));
   const above = waits ? findWaitingAncestors(parent) : [];
   return above.length === 0 ? [] : [parent.pid, ...above];
 }
 
 /** Bun also sets variables for a file that it runs in its own process, so they alone do not show that it waits. */
 function isManagerOf(parent: ProcessInfo, child: ProcessInfo): boolean {
+  if (!hasIntactEnvironment(parent, child)) return false;
   const hasSet = (pattern: RegExp) =>
     child.variables.some(each => pattern.test(each) && !parent.variables.includes(each));
   const script = child.variables.find(each => each.startsWith('npm_lifecycle_script=')) ?? '';
-  const isNamed = parent.args.some(argument => argument.search(KVORUM_COMMAND) >= 0);
+  const at = parent.args.findIndex(isKvorum);
+  const passed = parent.args.slice(at + 1).filter(word => word !== '--');
+  const isNamed = at >= 0 && process.argv.slice(2).join(' ').startsWith(passed.join(' '));
   // In one of its own scripts, a package manager may have inherited the values that it sets.
   const isUserAgent = child.variables.some(each => each.startsWith(`npm_config_user_agent=${parent.name}/`));
   return isForeground(script) && (hasSet(SCRIPT_VARIABLES) || (isNamed && (hasSet(MANAGER_VARIABLES) || isUserAgent)));
+}
+
+/** A process that sets its title may overwrite the memory from which /proc reads its variables. */
+function hasIntactEnvironment({ variables }: ProcessInfo, child: ProcessInfo): boolean {
+  return variables.every(each => each.includes('=')) && variables.some(each => child.variables.includes(each));
 }
 
 /** Without /proc, only the innermost script is known. A detached process has a process group of its own. */
@@ -81,22 +96,38 @@ function guessWaitingParent(): number[] {
   return platform.hasSignals && isNamed && isForeground(script) && !signalGroup(process.pid, 0) ? [process.ppid] : [];
 }
 
-function isForeground(script: string): boolean {
-  return !/(^|[^&>|])&(?![&>])|\bnohup\b/.test(script.replace(/'[^']*'|"(?:[^"\\]|\\.)*"/g, ''));
+function runsThisCommand(script: string): boolean {
+  return listInvocations(script, isKvorum).some(words => givesArguments(words, process.argv.slice(2)));
 }
 
-/** A shell may have started a child that its script does not mention in the background, from a file that it has read. */
-function mentions(script: string, { pid, name }: ProcessInfo): boolean {
-  return script.search(KVORUM_COMMAND) >= 0 || (pid !== process.pid && script.split(/\W+/).includes(name));
+function runsManager(script: string, { pid, name, args }: ProcessInfo): boolean {
+  const invocations = pid === process.pid ? [] : listInvocations(script, word => programNameOf(word) === name);
+  return invocations.some(words => givesArguments(words, args) || givesArguments(toNpmTitle(words, args), args));
+}
+
+/** Returns the words that npm shows in its title: not its own options, nor the values of those that `title` lacks. */
+function toNpmTitle(words: readonly string[], title: readonly string[]): string[] {
+  const end = words.includes('--') ? words.indexOf('--') : words.length;
+  const isShown = (word: string, at: number): boolean =>
+    !word.startsWith('-') && (title.includes(word) || !/^-[^=]*$/.test(words[at - 1] ?? ''));
+  return [...words.slice(0, end).filter(isShown), ...words.slice(end + 1)].flatMap(word => word.split(' '));
+}
+
+function isKvorum(word: string): boolean {
+  return word.search(KVORUM_COMMAND) >= 0;
+}
+
+function programNameOf(path: string): string {
+  return basename(path).replace(/\W.*/, '');
 }
 
 function readProcess(pid: number): ProcessInfo | undefined {
   const stat = readProcessStat(pid);
-  const variables = readProcFile(pid, 'environ')?.split('\0');
+  const variables = readProcFile(pid, 'environ')?.replace(/\0$/, '').split('\0');
   if (stat === undefined || variables === undefined) return undefined;
   const words = readProcFile(pid, 'cmdline')?.split('\0').filter(Boolean) ?? [];
   // npm replaces its command line with one text.
   const [program = '', ...args] = words.length === 1 ? words.join().split(' ') : words;
   const path = basename(program).startsWith('node') ? (args.shift() ?? '') : program;
-  return { pid, ...stat, name: basename(path).replace(/\W.*/, ''), args, variables };
+  return { pid, ...stat, name: programNameOf(path), args, variables };
 }

@@ -1,6 +1,6 @@
 /** Which ancestors a command follows, in real process trees. test/cli/long-npm-parent.test.ts runs real servers. */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { startCommand } from '../support/command.js';
@@ -35,6 +35,13 @@ const FILES = {
     const [program, ...args] = (process.env.RUN ?? 'kvorum start').split(' ');
     require('node:child_process').spawn(program, args, { env, detached: !!process.env.DETACH, stdio: 'ignore' });`,
   'up.sh': 'kvorum start & wait',
+  'nested.sh': 'npm run etcd & wait',
+  'variables.sh': 'PORT=0',
+  // bash replaces itself with its last command, which so becomes the parent of a background job.
+  'late.sh': '(until [ -e replaced ]; do sleep 0.05; done; exec kvorum start) &',
+  'npm.cjs': `require('node:fs').writeFileSync('replaced', ''); setTimeout(() => {}, 600_000);`,
+  // Perl overwrites its environment with the title.
+  'up.pl': `$0 = $ARGV[0]; exec qw(kvorum start) if !fork; wait`,
 };
 
 const CASES: readonly (readonly [script: string, result: 'stops' | 'keeps running'])[] = [
@@ -44,6 +51,9 @@ const CASES: readonly (readonly [script: string, result: 'stops' | 'keeps runnin
   ['npm run etcd', 'stops'],
   ['exec npm run etcd', 'stops'],
   ['npm run nested', 'stops'],
+  ['. ./variables.sh && kvorum start --port $PORT --name "a b" >log 2>&1', 'stops'],
+  ['. ./variables.sh && npm -s --prefix . run etcd -- --name "a b" --port $PORT; true', 'stops'],
+  ['npm exec -- kvorum start; true', 'stops'],
   ['node up.cjs kvorum', 'stops'],
   ['npm_config_user_agent=up/1 npm_command=other node up.cjs kvorum', 'stops'],
   ['kvorum start & wait', 'keeps running'],
@@ -53,6 +63,13 @@ const CASES: readonly (readonly [script: string, result: 'stops' | 'keeps runnin
   ['setsid kvorum start', 'keeps running'],
   ['sh up.sh; : kvorum', 'keeps running'],
   ['. ./up.sh', 'keeps running'],
+  ['. ./up.sh && kvorum status', 'keeps running'],
+  ['. ./up.sh && kvorum start --data-dir other', 'keeps running'],
+  ['. ./nested.sh && npm run seed', 'keeps running'],
+  ['. ./nested.sh && npm run etcd -- status', 'keeps running'],
+  ['. ./late.sh && exec node npm.cjs kvorum status', 'keeps running'],
+  ['perl up.pl dev-up', 'keeps running'],
+  ['exec perl up.pl "dev-up kvorum start"', 'keeps running'],
   ['node up.cjs', 'keeps running'],
   ['RUN="npm run etcd" node up.cjs', 'keeps running'],
   ['DETACH=1 node up.cjs kvorum', 'keeps running'],
@@ -65,7 +82,9 @@ for (const [script, expected] of CASES) {
   test(`a command ${expected} after the exit of npm with the script: ${script}`, needsLinux('reads /proc'), async t => {
     const cwd = temporaryDirectory(t);
     const scripts = { dev: script, nested: 'npm run etcd', etcd: 'kvorum start' };
-    for (const [name, text] of Object.entries({ ...FILES, 'package.json': JSON.stringify({ scripts }) }))
+    mkdirSync(join(cwd, 'node_modules', '.bin'), { recursive: true });
+    const project = { 'package.json': JSON.stringify({ scripts }), 'node_modules/.bin/kvorum': FILES.kvorum };
+    for (const [name, text] of Object.entries({ ...FILES, ...project }))
       writeFileSync(join(cwd, name), text, { mode: 0o755 });
     const read = (name: string) =>
       eventually(() => existsSync(join(cwd, name)) && readFileSync(join(cwd, name), 'utf8'));
