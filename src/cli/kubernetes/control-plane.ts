@@ -77,6 +77,7 @@ export class ControlPlane {
     if (savedPath !== undefined) {
       cluster.internals.checkDirectory();
       await copyKubeconfig(kubernetes.kubeconfig, savedPath);
+      cluster.internals.addOwnFile(savedPath);
       this.#removeKubeconfig = async () => {
         cluster.internals.checkDirectory();
         await removeKubeconfig(savedPath);

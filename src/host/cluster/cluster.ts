@@ -295,7 +295,7 @@ export class Cluster implements TestCluster {
         await threads.abandon();
         if (resolved.dataDir !== undefined) await cluster.#internals.record();
         if (deferred.length === 0) cluster.#membership.markBootstrapped();
-        cluster.#directory.keepFilesRecent(cluster.members);
+        cluster.#directory.keepFilesRecent(cluster.#supervisors);
         // From here on the cluster closes itself after a loss, so no later step may fail the start.
         cluster.#directory.watch(loss => cluster.#abandon(loss));
       } catch (error) {
@@ -679,12 +679,8 @@ export class Cluster implements TestCluster {
     if (backup === undefined || this.closed) return;
     const { clusterId, standsFor } = this.#membership.description;
     const memberId = standsFor === undefined ? undefined : this.members[0]?.id;
-    const save = (path: string, signal: AbortSignal) => {
-      // The backups may be inside the data directory.
-      this.#directory.checkOwned();
-      return this.#snapshot(path, { signal });
-    };
-    this.#backups = new Backups(backup, clusterId, save, this.logger, memberId);
+    const save = (path: string, signal: AbortSignal) => this.#snapshot(path, { signal });
+    this.#backups = new Backups(backup, { clusterId, memberId, directory: this.#directory, save, logger: this.logger });
   }
 
   async #close(): Promise<void> {

@@ -98,6 +98,11 @@ export class ClusterInternals {
     this.#context.directory.checkOwned();
   }
 
+  /** Protects a file that kvorum has written in the data directory from cleaners of temporary directories. */
+  addOwnFile(path: string): void {
+    this.#context.directory.addOwnPaths([path]);
+  }
+
   get interceptor(): Interceptor {
     return this.#context.interception.interceptor;
   }

@@ -115,6 +115,7 @@ export async function openCluster<Result>(
     const memberAddresses = resolveMemberAddresses(resolved, remote ? undefined : directory.describe());
     const addresses = memberAddresses.map(({ address }) => address);
     const tls = await openEndpointTls(resolved, addresses, directory, logger, variant.allowsExpiredCertificate);
+    directory.addOwnPaths(tls?.ownPaths ?? []);
     for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
     const { settings, http } = resolved;
     for (const { address, metrics: metricsAddresses, extraAddresses } of memberAddresses) {

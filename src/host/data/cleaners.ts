@@ -11,12 +11,11 @@ import { attempt } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { lockFile } from './file-lock.js';
+import { LOST_AND_FOUND } from './files.js';
 
 /** Much shorter than the maximum age, because timers do not run while the machine is suspended. */
 export const REFRESH_INTERVAL_MS = 10_000;
 const AGE_MS_MAX = 10 * 60_000;
-/** The names that the host creates in a data directory (directory.ts). */
-const HOST_FILE = /^(lock|tls|kubeconfig|\.gitignore|cluster\.json(\.copy)?|kvorum-lab\.json|\.kvorum-.*)$/;
 
 /** Locks the directory itself if the system allows it. Returns a function that unlocks it. */
 export function excludeFromCleaning(directory: string): () => void {
@@ -26,22 +25,28 @@ export function excludeFromCleaning(directory: string): () => void {
   return () => closeSync(descriptor);
 }
 
-/** Sets the times of the cluster's old files to the present. The user's files in `dataDir` keep theirs. */
-export function refreshFileTimes(dataDir: string, memberFolders: readonly string[]): void {
-  attempt(() => {
-    const names = readdirSync(dataDir).filter(name => HOST_FILE.test(name));
-    // In a project, nodemon would restart the application for a JSON file. A start restores cluster.json from its copy.
-    const refreshed = isInTemporaryDirectory(dataDir) ? names : names.filter(name => !name.endsWith('.json'));
-    // With the final separator, the system follows a symbolic link to a folder.
-    for (const name of [...refreshed, ...memberFolders.map(folder => folder + sep)]) refreshTree(join(dataDir, name));
-    refresh(dataDir + sep);
-  });
+/**
+ * Sets the old times of files in a temporary directory to the present. Elsewhere no cleaner works, and a new time would
+ * only disturb file watchers and backup programs.
+ *
+ * @param ownPaths - Files that kvorum has written in `dataDir`. A directory among them does not include its content.
+ * @param memberDirectories - Directories whose whole content is kvorum's. Each may be a link to another disk.
+ */
+export function refreshFileTimes(
+  dataDir: string,
+  ownPaths: readonly string[],
+  memberDirectories: readonly string[],
+): void {
+  // With the final separator, the system follows a symbolic link to a folder.
+  if (isInTemporaryDirectory(dataDir)) for (const path of [dataDir + sep, ...ownPaths]) attempt(() => refresh(path));
+  for (const directory of memberDirectories.filter(isInTemporaryDirectory)) refreshTree(directory + sep);
 }
 
 /** Ignores errors: a member may have just removed a file, or another user may own it. */
 function refreshTree(path: string): void {
   attempt(() => {
-    if (refresh(path).isDirectory()) for (const name of readdirSync(path)) refreshTree(join(path, name));
+    const names = refresh(path).isDirectory() ? readdirSync(path) : [];
+    for (const name of names) if (name !== LOST_AND_FOUND) refreshTree(join(path, name));
   });
 }
 
@@ -54,8 +59,8 @@ function refresh(path: string): Stats {
 }
 
 function isInTemporaryDirectory(path: string): boolean {
-  const real = realpathSync.native(path) + sep;
-  return [tmpdir(), '/tmp', platform.diskTemporaryDirectory].some(root =>
-    attempt(() => real.startsWith(realpathSync.native(root) + sep)),
-  );
+  const resolveLinks = (each: string) => attempt(() => realpathSync.native(each) + sep);
+  const real = resolveLinks(path);
+  const roots = [tmpdir(), '/tmp', platform.diskTemporaryDirectory].flatMap(root => resolveLinks(root) ?? []);
+  return roots.some(root => real?.startsWith(root));
 }

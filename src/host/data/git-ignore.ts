@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { STAMP_FILE } from '../../base/format.js';
+import { attempt } from '../../runtime/file-errors.js';
 import { describeFileError } from './files.js';
 import { findMemberFile } from './member-directory.js';
 
@@ -36,6 +37,12 @@ export function writeGitIgnore(folder: string, listPatterns: () => readonly stri
   } catch (error) {
     return `cannot write ${path}: ${describeFileError(error)}; do not commit the data directory`;
   }
+}
+
+/** Returns the path of the file in `folder`, in a list that is empty unless kvorum has written it with such patterns. */
+export function findOwnGitIgnore(folder: string, candidates = [EVERYTHING, SECRETS]): string[] {
+  const path = join(folder, GIT_IGNORE_FILE);
+  return candidates.some(patterns => attempt(() => hasPatterns(path, patterns))) ? [path] : [];
 }
 
 /** Removes the file that kvorum has written to an otherwise empty data directory. */

@@ -15,6 +15,7 @@ import { StartError } from '../../base/start-error.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { renamePath } from '../../runtime/rename.js';
+import { BACKUP_LIST_FILE } from './backup-list.js';
 import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
 import { COPY_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
@@ -162,7 +163,7 @@ function checkEmpty(dataDir: string, isLocked = false): void {
   }
   if (!isLocked && names?.some(isStagingName) && !names.includes('cluster.json')) return;
   const holdsNoData = (name: string): boolean =>
-    [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER].includes(name) ||
+    [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER, BACKUP_LIST_FILE].includes(name) ||
     DirectoryLock.isLock(name) ||
     isAddressFile(name);
   if (names?.every(holdsNoData)) return;

@@ -18,6 +18,7 @@ import type { LocalMember, RemoteMembers } from '../cluster/remote-members.js';
 import { type DescribedMember, findStoredMember } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { NewCluster } from '../data/restore.js';
+import { countStart } from '../data/start-counter.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import { type Description, describeNewMember, initialClusterOf } from './identity.js';
@@ -25,7 +26,6 @@ import { Network } from './network.js';
 import type { PeerOptions } from './options.js';
 import { listedMembers, PeerTable } from './peer-table.js';
 import { PeerPort } from './port/port.js';
-import { countStart } from './start-counter.js';
 import { upgradeMember } from './upgrade.js';
 
 /** etcd's text. */

@@ -19,7 +19,7 @@ import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
 import { describeFileError } from '../data/files.js';
-import { GIT_IGNORE_FILE, writeGitIgnore } from '../data/git-ignore.js';
+import { findOwnGitIgnore, GIT_IGNORE_FILE, writeGitIgnore } from '../data/git-ignore.js';
 import { ACCESS_REMEDY } from '../data/remedies.js';
 import { writeOutputFiles } from '../output/files.js';
 import { runTask } from '../tasks.js';
@@ -47,6 +47,8 @@ interface AutoTls {
   readonly caFile: string;
   readonly client: ClientCredentials;
   readonly warning: string | undefined;
+  /** The folder, and the files in it that kvorum has written. The CA may be the user's. */
+  readonly ownPaths: readonly string[];
 }
 
 const DAY_MS = 24 * 3_600_000;
@@ -55,6 +57,7 @@ const AUTHORITY_YEARS = 10;
 /** A certificate that expires sooner than this is renewed at a start. */
 const RENEW_MS = 30 * DAY_MS;
 const PARTS = ['ca', 'server', 'client'] as const;
+const IGNORED_NAMES = [GIT_IGNORE_FILE, ...PARTS.flatMap(part => [`/${part}.pem`, `/${part}-key.pem`])];
 const LOCAL_HOSTS = ['localhost', '127.0.0.1', '::1'];
 
 /** Returns the certificates in `directory`, generating or renewing them if necessary. Rejects with StartError. */
@@ -85,16 +88,16 @@ export async function autoTls(
     await save(folder, parts, replaced, existsSync(join(directory, 'cluster.json')));
   }
   // The data directory's own file may be the user's, and is not written if the start fails.
-  const warning = writeGitIgnore(folder, () => [
-    GIT_IGNORE_FILE,
-    ...PARTS.flatMap(part => [`/${part}.pem`, `/${part}-key.pem`]),
-  ]);
+  const warning = writeGitIgnore(folder, () => IGNORED_NAMES);
+  const generated = PARTS.filter(part => isGenerated(folder, part, false));
+  const ownFiles = generated.flatMap(part => [pathOf(folder, part), keyPathOf(folder, part)]);
   const [ca, cert, key] = [pathOf(folder, 'ca'), pathOf(folder, 'client'), keyPathOf(folder, 'client')];
   const [caPem, certPem, keyPem] = [ca, cert, key].map(path => readFileSync(path, 'utf8')) as [string, string, string];
   return {
     server: { certFile: pathOf(folder, 'server'), keyFile: keyPathOf(folder, 'server') },
     caFile: ca,
     warning,
+    ownPaths: [folder, ...ownFiles, ...findOwnGitIgnore(folder, [IGNORED_NAMES])],
     client: { ca: caPem, cert: certPem, key: keyPem, files: { ca, cert, key } },
   };
 }

@@ -16,6 +16,7 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -90,7 +91,10 @@ export class TlsContexts implements TlsSource {
     if (signature === this.#signature) return this.#current;
     this.#signature = signature;
     try {
-      this.#current = load(this.files, this.#protocol, this.#logger);
+      const loaded = load(this.files, this.#protocol, this.#logger);
+      // New times alone, as after their renewal against cleaners, must not end the clients' sessions.
+      if (isDeepStrictEqual(loaded, this.#current)) return this.#current;
+      this.#current = loaded;
       this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
     } catch (error) {
       this.#logger.error({ err: error }, 'failed to reload TLS files; keeping the previous ones');

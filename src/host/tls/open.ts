@@ -19,6 +19,8 @@ export interface OpenTls {
   readonly credentials: ClientCredentials | undefined;
   /** The files that commands use. A certificate that the user has given is trusted by itself: its CA is unknown. */
   readonly clientFiles: RecordedTls;
+  /** The paths that --auto-tls has written in the data directory. */
+  readonly ownPaths: readonly string[];
 }
 
 interface OpenSettings {
@@ -61,5 +63,10 @@ export async function openTls(
   };
   const contexts = new TlsContexts(files, protocol, logger);
   const clientFiles = generated?.client.files ?? { ca: resolve(certFile) };
-  return { clientFiles, front: ready => new TlsFront(contexts, logger, ready), credentials: generated?.client };
+  return {
+    clientFiles,
+    ownPaths: generated?.ownPaths ?? [],
+    front: ready => new TlsFront(contexts, logger, ready),
+    credentials: generated?.client,
+  };
 }

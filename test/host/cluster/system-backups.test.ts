@@ -1,21 +1,26 @@
 /** Scheduled backups: timing, integrity and retention. Other files in their directory are not touched. */
 import assert from 'node:assert/strict';
-import { EventEmitter, once } from 'node:events';
-import { readdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { after, beforeEach, type TestContext, test } from 'node:test';
-import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { StartError, startCluster } from 'kvorum';
 import pino from 'pino';
+import { CHECK_INTERVAL_MS } from '../../../src/host/cluster/backup-policy.js';
 import { Backups } from '../../../src/host/cluster/backups.js';
+import { BackupFolder } from '../../../src/host/data/backup-folder.js';
+import { BACKUP_LIST_FILE, writeBackupList } from '../../../src/host/data/backup-list.js';
 import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
-import { allBackupCounts } from '../../../src/host/metrics/backup-counts.js';
+import { allBackupCounts, registerBackupCounts } from '../../../src/host/metrics/backup-counts.js';
+import { realClock } from '../../../src/runtime/real-clock.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile } from '../../../src/snapshot/file.js';
-import { withTestDefaults } from '../../support/cluster.js';
+import { startTestCluster, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { IMPOSSIBLE_PATH } from '../../support/platform.js';
-import { eventually, withDeadline } from '../../support/wait.js';
+import { eventually } from '../../support/wait.js';
 
 /** Scheduled backups do not keep the process alive, by design. */
 const keepAlive = setInterval(() => {}, 1_000);
@@ -28,79 +33,149 @@ beforeEach(t => {
 });
 
 const clusterId = 'abc123';
+const HOUR_MS = 3_600_000;
 
-/**
- * Schedules fake backups whose content is their number. `waitForAttempt(n)` resolves right after the n-th has succeeded
- * or failed; it must not be later, because on a slow machine several are due at once.
- */
-function scheduleBackups(intervalMs: number, retention: number, failures: ReadonlySet<number> = new Set()) {
-  const logged: { msg: string }[] = [];
-  const logger = pino({ level: 'info' }, { write: (line: string) => void logged.push(JSON.parse(line)) });
-  let count = 0;
-  let ended = 0;
-  const events = new EventEmitter();
-  const save = async (path: string): Promise<SavedSnapshot> => {
-    await nextTurn();
-    count += 1;
-    setImmediate(() => {
-      ended += 1;
-      events.emit('ended');
-    });
-    if (failures.has(count)) throw new Error('no space');
-    writeFileSync(path, `${count}`);
-    return { bytes: 1, records: 1, revision: count, version: '' } as SavedSnapshot;
-  };
-  const backups = new Backups({ directory: base, intervalMs, retention }, clusterId, save, logger);
-  const countAttempts = async (number: number) => {
-    while (ended < number) await once(events, 'ended');
-  };
-  const waitForAttempt = (number: number) =>
-    withDeadline(countAttempts(number), () => `attempt ${number}, after ${ended}`);
-  return { backups, waitForAttempt, logged, count: () => count };
+interface FakeOptions {
+  readonly intervalMs?: number;
+  readonly retention?: number;
+  /** The name of the data directory. */
+  readonly project?: string;
+  /** Runs before the file of each attempt is written, and may throw. */
+  readonly beforeSave?: (attempt: number, path: string) => unknown;
 }
 
-test('Backups keeps the newest files, removes the partial files of a killed process, and ignores others', async () => {
-  const partial = `kvorum-${clusterId}-20200101T000000.000Z.db.part`;
-  const foreign = [
-    'kvorum-other-20200101T000000.000Z.db',
-    'notes.txt',
-    'kvorum-abc123-x.db',
-    'kvorum-abc123-x.db.part',
-  ];
-  for (const name of [partial, ...foreign]) writeFileSync(join(base, name), '');
-  const { backups, waitForAttempt, logged } = scheduleBackups(5, 3);
-  await waitForAttempt(6);
+const backupDir = (): string => join(base, 'backups');
+const listBackups = (): string[] => readdirSync(backupDir()).sort();
+
+/** Schedules fake backups, of which `attempts` end. Then it stops the schedule, and returns the saved names and the log. */
+async function runBackups(attempts: number, { intervalMs = 1, retention = 1, project = 'a', beforeSave }: FakeOptions) {
+  const logged: string[] = [];
+  const logger = pino({ level: 'info' }, { write: (line: string) => void logged.push(JSON.parse(line).msg) });
+  const saved: string[] = [];
+  let count = 0;
+  const save = async (path: string, signal: AbortSignal): Promise<SavedSnapshot> => {
+    count += 1;
+    await (count > attempts ? once(signal, 'abort') : nextTurn());
+    signal.throwIfAborted();
+    await beforeSave?.(count, path);
+    writeFileSync(path, randomBytes(64));
+    saved.push(basename(path));
+    return { bytes: 1, records: 1, revision: count, version: '' } as SavedSnapshot;
+  };
+  const directory = { path: join(base, project), checkOwned: () => {} };
+  mkdirSync(directory.path, { recursive: true });
+  const backups = new Backups(
+    { directory: backupDir(), intervalMs, retention },
+    { clusterId, directory, save, logger },
+  );
+  await eventually(() => logged.filter(message => /^backup (saved|failed)$/.test(message)).length >= attempts);
   await backups.stop();
-  const names = readdirSync(base);
-  for (const name of foreign) assert.ok(names.includes(name), name);
-  const own = names.filter(name => !foreign.includes(name)).sort();
-  assert.equal(own.length, 3, own.join());
-  for (const name of own) assert.match(name, /^kvorum-abc123-\d{8}T\d{6}\.\d{3}Z\.db$/);
-  assert.ok(logged.filter(({ msg }) => msg === 'backup saved').length >= 6);
+  return { saved, logged, started: count };
+}
+
+test('Backups keeps its latest files across a restart, and neither counts nor removes others', async () => {
+  const foreign = ['db', 'db.part'].map(suffix => `kvorum-${clusterId}-20200101T000000.000Z.${suffix}`);
+  mkdirSync(backupDir());
+  for (const name of foreign) writeFileSync(join(backupDir(), name), randomBytes(64));
+  const first = await runBackups(5, { retention: 3 });
+  assert.deepEqual(listBackups(), [...foreign, ...first.saved.slice(2)]);
+  const second = await runBackups(2, { retention: 3 });
+  assert.deepEqual(listBackups(), [...foreign, first.saved[4], ...second.saved]);
+  for (const name of second.saved) assert.match(name, /^kvorum-abc123-\d{8}T\d{6}\.\d{3}Z\.db$/);
+});
+
+test('two clusters with one id and one clock neither replace nor remove the backups of each other', async t => {
+  t.mock.method(realClock, 'wallMs', () => 1.8e12);
+  const both = await Promise.all(['a', 'b'].map(project => runBackups(4, { project, retention: 2 })));
+  assert.deepEqual(listBackups(), both.flatMap(({ saved }) => saved.slice(2)).sort());
+});
+
+test('a backup that the user has replaced with another file is not removed', async () => {
+  const [replaced = ''] = (await runBackups(1, {})).saved;
+  writeFileSync(join(backupDir(), replaced), randomBytes(64));
+  const { saved } = await runBackups(2, {});
+  assert.deepEqual(listBackups(), [replaced, saved[1]]);
+});
+
+test('a renamed data directory keeps rotating its backups, and a copy leaves those of the original', async () => {
+  const original = await runBackups(1, {});
+  cpSync(join(base, 'a'), join(base, 'copy'), { recursive: true });
+  const copy = await runBackups(2, { project: 'copy' });
+  assert.deepEqual(listBackups(), [original.saved[0], copy.saved[1]]);
+  renameSync(join(base, 'a'), join(base, 'moved'));
+  const moved = await runBackups(1, { project: 'moved' });
+  assert.deepEqual(listBackups(), [copy.saved[1], moved.saved[0]]);
+});
+
+test('a start after a kill removes the partial files of its attempt, or takes over its complete backup', async () => {
+  for (const isComplete of [false, true]) {
+    rmSync(backupDir(), { recursive: true, force: true });
+    const [name, project] = [`kvorum-${clusterId}-20200101T000000.000Z.db`, String(isComplete)];
+    for (const path of [backupDir(), join(base, project)]) mkdirSync(path);
+    writeBackupList(join(base, project), [{ name }]);
+    for (const suffix of ['.part', isComplete ? '' : '.kvorum-0123456789ab.part'])
+      writeFileSync(join(backupDir(), name + suffix), randomBytes(64));
+    const { saved, logged } = await runBackups(1, { project });
+    assert.deepEqual([listBackups(), logged.includes('old backup removed')], [saved, isComplete]);
+  }
 });
 
 test('a failed backup is retried and removes no older backup', async () => {
-  const { backups, waitForAttempt, logged } = scheduleBackups(5, 1, new Set([2, 3]));
-  await waitForAttempt(3);
-  assert.equal(readdirSync(base).length, 1);
-  await waitForAttempt(4);
-  await backups.stop();
-  const failed = logged.filter(({ msg }) => msg === 'backup failed');
-  assert.equal(failed.length, 2);
-  assert.equal(readdirSync(base).length, 1);
+  const beforeSave = (attempt: number) => assert.ok(attempt === 1, 'the disk is full');
+  const { saved, logged } = await runBackups(3, { beforeSave });
+  assert.deepEqual(listBackups(), saved);
+  assert.deepEqual(logged, ['backup saved', 'backup failed', 'backup failed']);
 });
 
-test('after a restart, the first backup waits for the rest of the interval', async () => {
-  const recent = new Date(Date.now() - 60_000).toISOString().replace(/[-:]/g, '');
-  writeFileSync(join(base, `kvorum-${clusterId}-${recent}.db`), '');
-  const early = scheduleBackups(3_600_000, 3);
-  await delay(20);
-  await early.backups.stop();
-  assert.equal(early.count(), 0);
-  const due = scheduleBackups(60_000, 3);
-  await due.waitForAttempt(1);
-  await due.backups.stop();
-  assert.equal(due.count(), 1);
+test('backups continue after their directory is deleted, and without a writable list', async () => {
+  mkdirSync(join(base, 'a', `${BACKUP_LIST_FILE}.new`), { recursive: true });
+  const beforeSave = (attempt: number) => attempt === 2 && rmSync(backupDir(), { recursive: true });
+  const { saved } = await runBackups(4, { beforeSave });
+  assert.deepEqual(listBackups(), saved.slice(2));
+});
+
+test("the first backup of a start waits for the rest of the interval only after the cluster's own", async () => {
+  await runBackups(1, { intervalMs: HOUR_MS });
+  assert.equal((await runBackups(0, { intervalMs: HOUR_MS })).started, 0);
+  assert.equal((await runBackups(0, { intervalMs: HOUR_MS, project: 'b' })).started, 1);
+});
+
+test('after a clock was set back, the next start saves a backup, and removes the one from the future', async t => {
+  const wrong = t.mock.method(realClock, 'wallMs', () => Date.now() + 9_000 * HOUR_MS);
+  await runBackups(1, { intervalMs: HOUR_MS });
+  wrong.mock.restore();
+  const { saved } = await runBackups(1, { intervalMs: HOUR_MS });
+  assert.deepEqual(listBackups(), saved);
+});
+
+test('a backup that became due while the machine slept is saved at the next check', async t => {
+  const { setTimeout } = realClock;
+  let sleptMs = 0;
+  t.mock.method(realClock, 'wallMs', () => Date.now() + sleptMs);
+  t.mock.method(realClock, 'setTimeout', (callback: () => void, delayMs: number) => {
+    if (delayMs !== CHECK_INTERVAL_MS) return setTimeout(callback, delayMs);
+    sleptMs += 10 * HOUR_MS;
+    return setTimeout(callback, 0);
+  });
+  const { saved } = await runBackups(2, { intervalMs: 24 * HOUR_MS });
+  const hours = saved.map(name => (new BackupFolder(base, clusterId).parseTime(name) ?? 0) / HOUR_MS);
+  assert.equal(Math.round((hours[1] ?? 0) - (hours[0] ?? 0)), 30);
+});
+
+test('a new or restored cluster in the directory of a deleted one leaves the backups of that one', async t => {
+  const dataDir = join(base, 'data');
+  const kept: string[] = [];
+  for (const isRestored of [false, false, true]) {
+    const source = isRestored ? { fromSnapshot: join(backupDir(), kept[0] as string) } : {};
+    const options = { dataDir, members: 1, backupDir: backupDir(), backupRetention: 1, ...source };
+    const cluster = await startTestCluster(t, options);
+    const isNew = (name: string): boolean => name.endsWith('.db') && !kept.includes(name);
+    kept.push(await eventually(() => listBackups().find(isNew)));
+    await cluster.close();
+    assert.deepEqual(listBackups(), kept);
+    for (const name of readdirSync(dataDir))
+      if (name !== BACKUP_LIST_FILE) rmSync(join(dataDir, name), { recursive: true });
+  }
 });
 
 test('a cluster with backupDir writes valid snapshots and reports them in its metrics', async () => {
@@ -166,10 +241,11 @@ test('startCluster rejects invalid backup options with a remedy', async () => {
   await assertRejected({ backupDir: IMPOSSIBLE_PATH }, /cannot write backups to .*nowhere/);
 });
 
-test('the backup counts of a cluster id are reported until its last schedule stops', async () => {
-  const [first, second] = [scheduleBackups(60_000, 1), scheduleBackups(60_000, 1)];
-  await first.backups.stop();
+test('the backup counts of a cluster id are reported until its last schedule stops', () => {
+  const [first, second] = [new AbortController(), new AbortController()];
+  for (const { signal } of [first, second]) registerBackupCounts(clusterId, signal);
+  first.abort();
   assert.equal(allBackupCounts().has(clusterId), true);
-  await second.backups.stop();
+  second.abort();
   assert.equal(allBackupCounts().has(clusterId), false);
 });

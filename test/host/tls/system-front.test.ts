@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { copyFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -321,6 +321,8 @@ test('changed certificate files are reloaded for the next connection, unless inv
     return String(name);
   };
   assert.equal(await served(), 'server');
+  utimesSync(certFile, 1, 1);
+  assert.equal(await served(), 'server', 'new times alone are no change');
   copyFileSync(of.successor.certFile, certFile);
   assert.equal(await served(), 'server', 'a certificate without its key is not used');
   copyFileSync(of.successor.keyFile, keyFile);

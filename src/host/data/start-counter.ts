@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { START_NUMBER_MAX } from '../../transport/control.js';
 
 /** No member's folder begins with a dot. */
-const COUNTER_FILE = '.kvorum-starts';
+export const START_COUNTER_FILE = '.kvorum-starts';
 /** Lower numbers are those of a member without peers, which counts its starts in memory. */
 const START_NUMBER_MIN = 1_024;
 const DIGITS = String(START_NUMBER_MAX).length;
@@ -20,7 +20,7 @@ const DIGITS = String(START_NUMBER_MAX).length;
  */
 export function countStart(dataDir: string, durable: boolean): number {
   // The file is overwritten in place, which also works on a full disk.
-  const descriptor = openSync(join(dataDir, COUNTER_FILE), constants.O_RDWR | constants.O_CREAT, 0o600);
+  const descriptor = openSync(join(dataDir, START_COUNTER_FILE), constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     const bytes = Buffer.alloc(DIGITS);
     const previous = Number(bytes.toString('latin1', 0, readSync(descriptor, bytes, 0, DIGITS, 0)));

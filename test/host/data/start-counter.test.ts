@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { countStart } from '../../../src/host/peers/start-counter.js';
+import { countStart } from '../../../src/host/data/start-counter.js';
 import { Reads } from '../../../src/member/pending/reads.js';
 import type { Raft } from '../../../src/member/raft/raft.js';
 import { START_NUMBER_MAX } from '../../../src/transport/control.js';
