@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { startCluster } from 'kvorum';
 import { memberCommand } from '../../../src/cli/member/command.js';
 import { restoreCommand } from '../../../src/cli/snapshot/restore.js';
+import { requireEtcd } from '../../support/etcd.js';
 import { MemberProcesses } from '../../support/member-processes.js';
 import { runSubcommand } from '../../support/subcommand.js';
 
@@ -30,6 +31,34 @@ test('a damaged member exits with the remedy, and the last intact member recover
   await cluster.startAll([1, 2]);
   assert.equal(await cluster.read(2, 'greeting'), 'hello');
 });
+
+for (const server of ['etcd', 'kvorum']) {
+  test(`${server}: members take the --name of each start, also a swapped, a duplicate and the default one`, async t => {
+    const etcd = server === 'etcd' ? await requireEtcd(t) : undefined;
+    if (server === 'etcd' && etcd === undefined) return;
+    const cluster = await MemberProcesses.create(t, etcd?.server);
+    await cluster.startAll(ALL);
+    await cluster.call(0, client => client.put('greeting', 'hello'));
+    for (const names of [
+      ['n1', 'n0', 'n0'],
+      ['a', 'b', 'default'],
+    ]) {
+      await cluster.end(ALL, 'SIGKILL');
+      await cluster.startAll(ALL, at => [`--name=${names[at]}`]);
+      const members = await cluster.call(0, client => client.memberList());
+      assert.deepEqual(
+        cluster.peerUrls.slice(0, 3).map(url => members.find(({ peerUrls }) => peerUrls[0] === url)?.name),
+        names,
+      );
+    }
+    if (server === 'etcd') return;
+    await cluster.end(ALL, 'SIGTERM');
+    cluster.removeData(2);
+    await runSubcommand(memberCommand, 'recover', ...ALL.map(at => `--data-dir=${cluster.dataDir(at)}`));
+    await cluster.startAll([1, 2], at => [`--name=new${at}`]);
+    assert.deepEqual([await cluster.read(2, 'greeting'), await cluster.list(2)], ['hello', ['a', 'new1', 'new2']]);
+  });
+}
 
 test('recover from a process that has missed a removal keeps that member removed', async t => {
   const cluster = await MemberProcesses.create(t);

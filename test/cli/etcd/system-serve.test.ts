@@ -46,8 +46,24 @@ test(
     await start(t, ['--data-dir', 'n1.etcd', ...initial, ...flags], { cwd: path });
     await using client = connect({ endpoints: [url] });
     assert.equal((await client.get('greeting'))?.value, 'hello');
+    assert.equal((await client.memberList())[0]?.name, 'default');
   },
 );
+
+test('a member that runs its added members takes a new --name, and keeps its folder', async t => {
+  const cwd = temporaryDirectory(t);
+  for (const name of ['host-a', 'host-b']) {
+    const server = await start(t, ['--name', name, '--data-dir=d', '--start-added-members', ...LOOPBACK_FLAGS], {
+      cwd,
+    });
+    const [endpoint = ''] = /http:[^"]+/.exec(await server.waitForLine('listening for client requests')) ?? [];
+    await using client = connect({ endpoints: [endpoint] });
+    assert.equal((await client.memberList())[0]?.name, name);
+    assert.equal(JSON.parse(await server.waitForLine('started an etcd server')).name, name);
+    assert.equal((await client.put('key', name)).revision, name === 'host-a' ? 2 : 3);
+    await server.stop();
+  }
+});
 
 test("kvorum-etcd does not create a cluster over etcd's data", async t => {
   const path = temporaryDirectory(t);

@@ -1,5 +1,6 @@
 /** Membership changes in a running cluster, through the library and through the Cluster service. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import {
   connect,
   type EtcdClient,
 } from 'kvorum';
+import pino from 'pino';
 import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { scrape } from '../../support/exposition.js';
@@ -103,6 +105,30 @@ test('an added member gets a metrics URL, and all members keep theirs across a r
     without.members.map(({ metricsUrl }) => metricsUrl),
     [undefined, undefined, undefined],
   );
+});
+
+test('an added member whose ports are taken starts on others with a warning, and returns to its own later', async t => {
+  const options = { dataDir: temporaryDirectory(t), members: 1, listenMetricsUrls: ['http://127.0.0.1:0'] };
+  const first = await start(t, options);
+  const { name, endpoint, metricsUrl = '' } = await first.addMember({ learner: true });
+  await first.close();
+  const ports = [endpoint, metricsUrl].map(url => Number(new URL(url).port));
+  const holders = ports.map(port => createServer().listen(port, '127.0.0.1').unref());
+  await Promise.all(holders.map(holder => once(holder, 'listening')));
+  const warnings: string[] = [];
+  const logger = pino({ level: 'warn' }, { write: line => void warnings.push(JSON.parse(line).msg) });
+  const second = await start(t, { ...options, logger, logLevel: 'warn' });
+  const moved = second.member(name);
+  assert.ok(
+    warnings.some(text => text.startsWith(`ports ${ports.join(', ')} in use`)),
+    warnings.join('\n'),
+  );
+  assert.equal((await fetch(`${moved.metricsUrl}/metrics`)).status, 200);
+  assert.equal((await clientOf(moved).status()).isLearner, true);
+  assert.deepEqual((await second.client().memberList()).find(each => each.name === name)?.clientUrls, [moved.endpoint]);
+  await second.close();
+  await Promise.all(holders.map(holder => once(holder.close(), 'close')));
+  assert.equal((await start(t, options)).member(name).endpoint, endpoint);
 });
 
 test('a removed leader stops, its data are deleted, and its id is not reused, even after a restart', async t => {

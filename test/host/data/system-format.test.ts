@@ -1,14 +1,10 @@
-/**
- * Compatibility with data of the first release and of future releases. format-1.json.gz holds a data directory in
- * format 1 (each file's bytes in base64): three members that were killed while serving.
- */
+/** Compatibility with data of the first release, whose members were killed while serving, and of future releases. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { beforeEach, type TestContext, test } from 'node:test';
-import { gunzipSync } from 'node:zlib';
 import { type ClusterOptions, startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, type Stamp } from '../../../src/base/format.js';
 import { memberCommand } from '../../../src/cli/member/command.js';
@@ -18,19 +14,15 @@ import { saveStopped } from '../../cli/snapshot-stopped-support.js';
 import { withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { MemberProcesses } from '../../support/member-processes.js';
-import { packageRoot } from '../../support/package-root.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { ONE_THREAD } from '../threads.js';
+import { unpackFormat1 } from './format-1.js';
 
 let directory = '';
 
 beforeEach(t => {
   directory = temporaryDirectory(t as TestContext);
-  const packed = gunzipSync(readFileSync(join(packageRoot, 'test/host/data/format-1.json.gz')));
-  for (const [name, bytes] of Object.entries(JSON.parse(packed.toString()) as Record<string, string>)) {
-    mkdirSync(dirname(join(directory, name)), { recursive: true });
-    writeFileSync(join(directory, name), Buffer.from(bytes, 'base64'));
-  }
+  unpackFormat1(directory);
 });
 
 /** Returns the modification time and content of every file. */
