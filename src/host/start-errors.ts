@@ -19,7 +19,9 @@ export function explainStartError(error: unknown, dataDir: string | undefined): 
   const { kind, message, path = directory } = classifyError(error);
   const remedy = findRemedy(kind) ?? findNodeRemedy(error);
   if (remedy === undefined || message.includes(remedy)) return error;
-  const cause = message.includes(path) ? message : `${message} (${path})`;
+  // Node appends a list of modules to some messages.
+  const line = message.replace(/\n.*/s, '');
+  const cause = line.includes(path) ? line : `${line} (${path})`;
   if (error instanceof StartError) {
     if (hasRemedy(error, kind)) return error;
     return new StartError(error.code, `${cause}; ${remedy}`, { cause: error.cause });
@@ -58,9 +60,8 @@ function findRemedy(kind: FailureKind): string | undefined {
 }
 
 function findNodeRemedy(error: unknown): string | undefined {
-  const code = listCauses(error).find(each => String(each.code).startsWith('ERR_'))?.code;
+  const code = listCauses(error).find(each => /^(ERR_|MODULE_NOT_FOUND)/.test(String(each.code)))?.code;
   if (code === undefined) return undefined;
-  return code === 'ERR_ACCESS_DENIED'
-    ? `Node.js reports ${code}, so run it without its permission model`
-    : `Node.js reports ${code}, so check the paths in the options, and the flags of Node.js`;
+  if (code === 'ERR_ACCESS_DENIED') return `Node.js reports ${code}, so run it without its permission model`;
+  return `Node.js reports ${code}, so check the paths in the options, the flags of Node.js and the installation of kvorum`;
 }
