@@ -248,10 +248,8 @@ function openFile(path: string): number {
   try {
     return openSync(path, 'a');
   } catch (error) {
-    throw new StartError(
-      'KVORUM_FILE_ACCESS',
-      `cannot open the log output ${path}: ${(error as NodeJS.ErrnoException).code}`,
-    );
+    const cause = `cannot open the log output ${path}: ${(error as NodeJS.ErrnoException).code}`;
+    throw new StartError('KVORUM_FILE_ACCESS', `${cause}; name a writable file in ${nameOf('logOutputs')}`);
   }
 }
 
