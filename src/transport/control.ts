@@ -253,8 +253,8 @@ export interface MemberControl {
 /** How the run of a member has ended. */
 export interface RunEnd {
   readonly failure: Failure | undefined;
-  /** Whether the member's files are still open, so that the host must end the thread. */
-  readonly mustExit: boolean;
+  /** Whether the thread is about to exit, because the member's files are still open. */
+  readonly exits: boolean;
 }
 
 /** The control calls of a thread that runs members. */
@@ -268,7 +268,7 @@ export interface ThreadControl {
   run(number: number, isShared: boolean): Promise<RunEnd>;
   /** Returns whether the thread uses little enough memory to be pooled for another cluster. */
   isPoolable(): boolean;
-  /** Terminates a thread that runs no member, or that must exit. */
+  /** Terminates a thread that runs no member. */
   end(): void;
 }
 

@@ -78,7 +78,7 @@ export class Thread {
     return (this.#control.members as unknown as RemoteMemberControl[])[number] as RemoteMemberControl;
   }
 
-  /** Makes the thread exit. It exits before it responds. */
+  /** Makes a thread without members exit. It exits before it responds. */
   end(): void {
     void this.#control.end();
   }
@@ -93,9 +93,9 @@ export class Thread {
 
   async #onMemberExit(number: number, end: RunEnd): Promise<void> {
     const failure = end.failure && new FailureError(end.failure);
-    if (end.mustExit) {
+    if (end.exits) {
       this.#exitCause ??= failure;
-      return this.end();
+      return;
     }
     const isReusable = await this.#control.isPoolable();
     if (failure !== undefined) this.#hasFailed = true;

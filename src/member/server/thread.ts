@@ -2,7 +2,7 @@
  * The entry of a thread that runs members: one at a time, or all members of a cluster (`threads: 'one'`).
  *
  *     a member stops             it closes its store, and the thread can run another member, of any cluster
- *     it crashes or fails        the host ends a dedicated thread with its store open; a shared one closes its files
+ *     it crashes or fails        a dedicated thread exits and leaves the store; a shared thread closes its files
  *
  * Nothing is committed after a crash or a failure: what is durable is correct, and the rest is lost.
  */
@@ -11,7 +11,8 @@ import * as Comlink from 'comlink';
 import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { assert } from '../../base/assert.js';
 import { conserveAddressSpace } from '../../transport/address-space.js';
-import type { ThreadControl } from '../../transport/control.js';
+import type { RunEnd, ThreadControl } from '../../transport/control.js';
+import type { Failure } from '../../transport/failure.js';
 import { classifyFailure } from '../store/damage.js';
 import { MemberRun } from './run.js';
 
@@ -33,10 +34,11 @@ export function runMemberThread(): void {
       members[number] = run;
       const { isClosed, failure } = await run.ended;
       delete members[number];
-      if (isClosed || !isShared) return { failure, mustExit: !isClosed };
+      if (isClosed) return { failure, exits: false };
+      if (!isShared) return endThread(failure);
       return await run.abandon().then(
-        () => ({ failure, mustExit: false }),
-        error => ({ failure: classifyFailure(error), mustExit: true }),
+        () => ({ failure, exits: false }),
+        error => endThread(classifyFailure(error)),
       );
     },
     isPoolable() {
@@ -46,4 +48,10 @@ export function runMemberThread(): void {
     end: () => process.exit(0),
   };
   Comlink.expose(control, nodeEndpoint(parentPort));
+}
+
+/** Exits the thread once the responses to the host's calls are sent, including the one that this function returns. */
+function endThread(failure: Failure | undefined): RunEnd {
+  setImmediate(() => process.exit(0));
+  return { failure, exits: true };
 }
