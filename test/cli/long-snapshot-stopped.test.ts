@@ -100,7 +100,8 @@ test('a member whose commits fail is exported, but does not pass the test of mem
   await appendRequests(dataDir, [name], [putRequest('k', 'new')]);
   const member = { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), name, directory: join(dataDir, name) };
   t.mock.method(StateStore.prototype, 'commit', () => assert.fail('MDB_PAGE_FULL'));
-  assert.deepEqual(await verifyMember(member), { value: 'MDB_PAGE_FULL' });
+  const verified = await verifyMember(member);
+  assert.equal('value' in verified && verified.value?.message, 'MDB_PAGE_FULL');
   const path = join(newDirectory(), 'rescue.db');
   await exportMember({ member, newerLogs: [], path });
   const restored = await startTestCluster(t, { members: 1, fromSnapshot: path });
