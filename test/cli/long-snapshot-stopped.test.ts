@@ -99,7 +99,12 @@ test('a member whose commits fail is exported, but does not pass the test of mem
   const { id, name } = members[0] ?? assert.fail('no member');
   await appendRequests(dataDir, [name], [putRequest('k', 'new')]);
   const member = { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), name, directory: join(dataDir, name) };
-  t.mock.method(StateStore.prototype, 'commit', () => assert.fail('MDB_PAGE_FULL'));
+  const commit = t.mock.method(StateStore.prototype, 'commit', (): void => {
+    throw Object.assign(new Error('cannot write'), { code: 'ENOSPC', syscall: 'write' });
+  });
+  const unverified = await verifyMember(member);
+  assert.equal('failure' in unverified && unverified.failure.kind, 'noSpace', 'a full disk is no damage');
+  commit.mock.mockImplementation(() => assert.fail('MDB_PAGE_FULL'));
   const verified = await verifyMember(member);
   assert.equal('value' in verified && verified.value?.message, 'MDB_PAGE_FULL');
   const path = join(newDirectory(), 'rescue.db');
