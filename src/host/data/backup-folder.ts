@@ -5,7 +5,7 @@
  *     kvorum-<cluster id>-20261121T233301.123Z.db.part              reserves that name until the backup exists
  *     kvorum-<cluster id>-20261121T233301.123Z.db.kvorum-<id>.part  the backup while it is written (snapshot/file.ts)
  */
-import { closeSync, existsSync, lstatSync, openSync, readdirSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, lstatSync, openSync, readdirSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { attempt } from '../../runtime/file-errors.js';
 import { makeDirectories } from './files.js';
@@ -48,7 +48,8 @@ export class BackupFolder {
       const name = `${this.#prefix}${new Date(timeMs).toISOString().replace(/[-:]/g, '')}.db`;
       const path = join(this.path, name);
       if (!tryCreate(`${path}.part`)) continue;
-      if (!existsSync(path)) return name;
+      // A test's stub of `existsSync` could report every name as taken, and the loop would never end.
+      if (!readdirSync(this.path).includes(name)) return name;
       rmSync(`${path}.part`);
     }
   }

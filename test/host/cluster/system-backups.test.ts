@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { after, beforeEach, type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -17,6 +17,7 @@ import { allBackupCounts, registerBackupCounts } from '../../../src/host/metrics
 import { realClock } from '../../../src/runtime/real-clock.js';
 import { checkSnapshot } from '../../../src/snapshot/check.js';
 import { SnapshotFile } from '../../../src/snapshot/file.js';
+import { withStubs } from '../../support/built-in-stub.js';
 import { startTestCluster, withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { IMPOSSIBLE_PATH } from '../../support/platform.js';
@@ -88,6 +89,14 @@ test('two clusters with one id and one clock neither replace nor remove the back
   t.mock.method(realClock, 'wallMs', () => 1.8e12);
   const both = await Promise.all(['a', 'b'].map(project => runBackups(4, { project, retention: 2 })));
   assert.deepEqual(listBackups(), both.flatMap(({ saved }) => saved.slice(2)).sort());
+});
+
+test("a test's stub of existsSync does not make BackupFolder skip a free name", () => {
+  let calls = 0;
+  // Bounded, so that a search which trusts the stub fails instead of hanging.
+  const existsSync = (): boolean => ++calls < 10;
+  const name = withStubs(fs, { existsSync }, () => new BackupFolder(base, clusterId).reserve(0));
+  assert.equal(name, `kvorum-${clusterId}-19700101T000000.000Z.db`);
 });
 
 test('a backup that the user has replaced with another file is not removed', async () => {
