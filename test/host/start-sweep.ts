@@ -2,14 +2,14 @@
  * Starts clusters below `FAULTY_ROOT`, with the preload of failing-files.ts. Each start has one failing call, a later
  * one each time. Prints the errors as JSON.
  *
- *     node start-sweep.js new|restart|restore FIRST STEP
+ *     node start-sweep.js new|restart|restore STEP
  */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { setEnvironmentData } from 'node:worker_threads';
 import { type ClusterOptions, StartError, startCluster } from 'kvorum';
 
-const [scenario, first, step] = process.argv.slice(2);
+const [scenario, step] = process.argv.slice(2);
 const root = process.env.FAULTY_ROOT as string;
 const countdown = new Int32Array(new SharedArrayBuffer(4));
 setEnvironmentData('countdown', countdown);
@@ -21,7 +21,7 @@ await original.snapshot(snapshot);
 await original.close();
 
 const errors: { code: unknown; message: string }[] = [];
-for (let call = Number(first), isReached = true; isReached; call += Number(step)) {
+for (let call = 1, isReached = true; isReached; call += Number(step)) {
   const dataDir = join(root, String(call));
   if (scenario === 'restart') cpSync(original.dataDir, dataDir, { recursive: true });
   const options = scenario === 'restore' ? { fromSnapshot: snapshot, initialKeys: { a: '1' } } : {};

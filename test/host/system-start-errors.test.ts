@@ -25,7 +25,7 @@ for (const scenario of ['new', 'restart', 'restore']) {
   test(`startCluster explains an EIO of any thread in one line: ${scenario}`, async t => {
     const root = temporaryDirectory(t);
     const env = { ...preloadIn(t), FAULTY_ROOT: root };
-    const output = await readOutput(process.execPath, [SWEEP, scenario, '1', STEP], { env });
+    const output = await readOutput(process.execPath, [SWEEP, scenario, STEP], { env });
     const errors: { code: string | null; message: string }[] = JSON.parse(output);
     for (const { code, message } of errors) {
       assert.match(code ?? '', /^KVORUM_/, message);

@@ -14,9 +14,9 @@ import type { CallListener, StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { SnapshotFailure, type SpooledSnapshot, spoolSnapshot } from '../member/snapshots.js';
+import { DIGEST_BYTES } from '../output/snapshot-digest.js';
 
 const SNAPSHOT_CHUNK_BYTES = 32_768;
-const DIGEST_BYTES = 32;
 const FIELDS = etcdserverpb['etcdserverpb.SnapshotResponse'];
 /** Size of one file read: a multiple of the chunk size. */
 const READ_BYTES = 16 * SNAPSHOT_CHUNK_BYTES;

@@ -16,9 +16,9 @@ export const CHECK_INTERVAL_MS = 10_000;
 
 /** A reading of both clocks. */
 export interface Instant {
-  /** Stands still while the machine sleeps. */
+  /** The monotonic clock, which does not advance while the machine is suspended. */
   readonly monotonicMs: number;
-  /** May be set to any value. */
+  /** The wall clock, which may be set to any value. */
   readonly wallMs: number;
 }
 

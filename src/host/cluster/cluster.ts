@@ -207,7 +207,7 @@ export class Cluster implements TestCluster {
       get: () => currentPath(resolved.baseDirectory, dataDir),
     });
     this.members = membership.members;
-    const { electionTimeoutMs, durable } = resolved.settings;
+    const { electionTimeoutMs } = resolved.settings;
     this.#controls = new ClusterControls({
       clock: realClock,
       clockOffset,
@@ -261,7 +261,6 @@ export class Cluster implements TestCluster {
       requests,
       damage: this.#damage,
       directory,
-      durable,
       logger,
     });
     for (const { identity, endpoint } of bootstrap.members) createMember(identity, endpoint);

@@ -34,7 +34,6 @@ interface ReplacerContext {
   readonly requests: LabRequests<MemberSupervisor>;
   readonly damage: DamageReport;
   readonly directory: DataDirectory;
-  readonly durable: boolean;
   readonly logger: Logger;
 }
 
@@ -109,12 +108,12 @@ export class Replacer {
   }
 
   async #rebuild(member: MemberSupervisor): Promise<string | undefined> {
-    const { requests, directory, durable, logger } = this.#context;
+    const { requests, directory, logger } = this.#context;
     const path = directory.memberDirectory(member.storedName);
     try {
       const source = await requests.withLeader(leader => this.#copy(leader, member, path));
       directory.checkOwned();
-      const previousFiles = installStaging(path, durable);
+      const previousFiles = installStaging(path, directory.isDurable);
       logger.warn({ member: member.name, from: source.name, 'previous-files': previousFiles }, 'rebuilt the member');
       return previousFiles;
     } catch (cause) {

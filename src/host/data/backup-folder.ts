@@ -8,11 +8,11 @@
 import { closeSync, lstatSync, openSync, readdirSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { attempt } from '../../runtime/file-errors.js';
+import { DIGEST_BYTES } from '../output/snapshot-digest.js';
 import { makeDirectories } from './files.js';
 
 const TIME_AND_EXTENSION = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z\.db$/;
 const PART_SUFFIX = /(\.kvorum-[0-9a-f]{12})?\.part$/;
-const DIGEST_BYTES = 32;
 
 export class BackupFolder {
   readonly path: string;

@@ -2,7 +2,7 @@
  * The file that lists the scheduled backups which a cluster has saved. It is the only proof that a backup is the
  * cluster's own: clusters with the same options have the same id, and so give their backups the same names.
  *
- * The list records its own inode and that of its directory. It stays valid if the directory is renamed, and is void in a
+ * The list records its own inode and that of its directory. It stays valid if the directory is renamed, but not in a
  * copy, which must leave the backups of the original alone. Device numbers are left out, because a reboot changes them.
  *
  * The file needs no sync: a backup that it lacks is only kept. Its name is not hidden, so that `rm -r DIR/*` removes it

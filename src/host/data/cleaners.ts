@@ -37,9 +37,14 @@ export function refreshFileTimes(
   ownPaths: readonly string[],
   memberDirectories: readonly string[],
 ): void {
+  const roots = [tmpdir(), '/tmp', platform.diskTemporaryDirectory].flatMap(root => resolveDirectory(root) ?? []);
+  const isTemporary = (path: string): boolean => {
+    const real = resolveDirectory(path);
+    return roots.some(root => real?.startsWith(root));
+  };
   // With the final separator, the system follows a symbolic link to a folder.
-  if (isInTemporaryDirectory(dataDir)) for (const path of [dataDir + sep, ...ownPaths]) attempt(() => refresh(path));
-  for (const directory of memberDirectories.filter(isInTemporaryDirectory)) refreshTree(directory + sep);
+  if (isTemporary(dataDir)) for (const path of [dataDir + sep, ...ownPaths]) attempt(() => refresh(path));
+  for (const directory of memberDirectories.filter(isTemporary)) refreshTree(directory + sep);
 }
 
 /** Ignores errors: a member may have just removed a file, or another user may own it. */
@@ -58,9 +63,7 @@ function refresh(path: string): Stats {
   return stats;
 }
 
-function isInTemporaryDirectory(path: string): boolean {
-  const resolveLinks = (each: string) => attempt(() => realpathSync.native(each) + sep);
-  const real = resolveLinks(path);
-  const roots = [tmpdir(), '/tmp', platform.diskTemporaryDirectory].flatMap(root => resolveLinks(root) ?? []);
-  return roots.some(root => real?.startsWith(root));
+/** Returns the real path with a final separator; undefined if the directory cannot be reached. */
+function resolveDirectory(path: string): string | undefined {
+  return attempt(() => realpathSync.native(path) + sep);
 }

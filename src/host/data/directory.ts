@@ -153,7 +153,8 @@ export class DataDirectory {
     if (ephemeral) void sweepTemporaryDirectories();
     try {
       // A new cluster must not take over the backups of the deleted one that was here before.
-      if (![DESCRIPTION_FILE, COPY_FILE].some(name => existsSync(join(path, name)))) removeBackupList(path);
+      const exists = (name: string): boolean => existsSync(join(path, name));
+      if (!ephemeral && !exists(DESCRIPTION_FILE) && !exists(COPY_FILE)) removeBackupList(path);
       return new DataDirectory(path, lock, options);
     } catch (error) {
       lock.release(path);
@@ -208,7 +209,8 @@ export class DataDirectory {
 
   /** Keeps the files of the host and of `members`, which may change, recent until the directory is closed. */
   keepFilesRecent(members: readonly { readonly storedName: string }[]): void {
-    this.addOwnPaths([...HOST_FILES.map(name => join(this.#path, name)), ...findOwnGitIgnore(this.#path)]);
+    this.addOwnPaths(HOST_FILES.map(name => join(this.#path, name)));
+    if (!this.#isEphemeral) this.addOwnPaths(findOwnGitIgnore(this.#path));
     const refresh = (): void => {
       const directories = members.map(({ storedName }) => this.memberDirectory(storedName));
       if (this.findLoss() === undefined) refreshFileTimes(this.#path, this.#ownPaths, directories);

@@ -52,7 +52,7 @@ export function stageInEmptyDirectory(dataDir: string, durable = true): Staging 
 
 /** Opens a staging directory in an existing data directory. `check` runs under the lock, before anything is built. */
 export function stageInside(dataDir: string, durable: boolean, check: () => void): Staging {
-  const directory = DataDirectory.lock(dataDir, { ephemeral: false });
+  const directory = DataDirectory.lock(dataDir, { ephemeral: false, durable });
   const path = join(dataDir, newStagingName());
   try {
     removeUnfinishedRestores(dataDir, durable);

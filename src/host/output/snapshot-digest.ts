@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 
 const SECTOR_BYTES = 512;
-const DIGEST_BYTES = 32;
+export const DIGEST_BYTES = 32;
 /** Hashing this much blocks the thread for about 0.3 ms. */
 const CHUNK_BYTES = 256 * 1024;
 

@@ -105,7 +105,7 @@ export class MemberProcess implements RemoteMembers {
       bootConfig: {
         mayBootstrap: !description.complete,
         forcesNewCluster: this.#isForcing,
-        countStart: () => (hasPeers() ? countStart(directory.path, settings.durable) : undefined),
+        countStart: () => (hasPeers() ? countStart(directory.path, directory.isDurable) : undefined),
       },
     };
   }

@@ -62,7 +62,7 @@ test('refreshFileTimes changes only files in temporary directories, also behind 
   const paths = ['lock', 'm1/stamp', 'm2/stamp'].map(name => join(project, name));
   for (const path of paths) writeFileSync(path, '');
   for (const path of paths) utimesSync(path, LONG_AGO, LONG_AGO);
-  // The checkout may itself be in a temporary directory, so the project is moved out of it by a stub.
+  // Tests write only to temporary directories, so a stub gives the project a real path elsewhere.
   const { native } = realpathSync;
   const real = native(project);
   t.mock.method(realpathSync, 'native', (path: string) => native(path).replace(real, '/home/project'));
