@@ -13,6 +13,7 @@ import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { NO_ELECTIONS, SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+import { withIdleCpus } from './bench-idle-cpus.js';
 
 const TINY = ['--warmup', '0', '--total', '5', '--clients', '1'];
 
@@ -23,11 +24,7 @@ async function readReport(args: readonly string[], nodeFlags: readonly string[] 
   return JSON.parse(stdout);
 }
 
-/** Returns the limit without the load of the CPUs, which depends on the tests that run at the same time. */
-function findLimitOnIdleCpus(outcome: Outcome) {
-  const resources = { ...outcome.resources, ownLoad: 0, otherLoad: 0, throttled: 0 };
-  return findLimit({ ...outcome, resources }, true);
-}
+const findLimitOnIdleCpus = (outcome: Outcome) => findLimit(withIdleCpus(outcome), true);
 
 test('a disk delay is the limit of puts, and their time is spent in persist', async t => {
   const cluster = await startTestCluster(t, { members: 1, dataDir: join(temporaryDirectory(t), 'data') });

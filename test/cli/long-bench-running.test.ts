@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type ClusterOptions, connect, type EtcdClient } from 'kvorum';
 import { parseArguments } from '../../src/cli/args/parse.js';
+import { findCauses } from '../../src/cli/bench/causes.js';
 import { benchCommand } from '../../src/cli/bench/command.js';
 import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
 import { measure, type Outcome } from '../../src/cli/bench/measure.js';
@@ -18,6 +19,7 @@ import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { FAST_ELECTIONS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
+import { withIdleCpus } from './bench-idle-cpus.js';
 
 const SHORT_GOAL = ['--rate', '50', '--seconds', '0.5', '--warmup', '0.1', '--clients', '4'];
 
@@ -143,7 +145,11 @@ test('bench names a slow disk as the cause of a missed goal, from the metrics of
   cluster.member('m1').disk({ delayMs: 40 });
   const { code, report } = await bench(['--running', ...SHORT_GOAL, '--max-p99', '30']);
   const { causes, offered } = report.verdicts![0]!;
-  assert.deepEqual([code, causes.some(({ kind }) => kind === 'fsync')], [1, true]);
+  const onIdleCpus = findCauses({ goal: report.goal!, offered: withIdleCpus(offered), warmUps: [] });
+  assert.deepEqual([code, onIdleCpus.some(({ kind }) => kind === 'fsync')], [1, true]);
+  // The report names either the disk, or the shortage of CPUs that makes the time of an fsync meaningless.
+  const blamed = causes.filter(({ kind }) => ['fsync', 'cpus', 'other-programs'].includes(kind));
+  assert.notDeepEqual(blamed, [], JSON.stringify(causes));
   const { meanFsyncMs = 0, longestSyncMs = 0, ...others } = offered.resources ?? {};
   assert.ok(meanFsyncMs >= 39 && longestSyncMs >= 32, JSON.stringify(offered.resources));
   for (const name of ['ownLoad', 'otherLoad', 'memberThread']) assert.ok(name in others, name);
