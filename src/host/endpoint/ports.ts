@@ -50,11 +50,16 @@ export async function tryRandomPort(listen: (port: number) => Promise<void>): Pr
 /** Free ports of 127.0.0.1, for servers that must be told where to listen. They stay reserved until the process ends. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();
-  while (ports.size < count) {
-    const reservation = await tryRandomPort(listenAndClose);
-    if (reservation !== undefined) ports.add(reservation.port);
-  }
+  while (ports.size < count) ports.add((await reserveFreePort()).port);
   return [...ports];
+}
+
+/** Reserves a random port of 127.0.0.1 on which no server listens. */
+export async function reserveFreePort(): Promise<PortReservation> {
+  for (;;) {
+    const reservation = await tryRandomPort(listenAndClose);
+    if (reservation !== undefined) return reservation;
+  }
 }
 
 async function listenAndClose(port: number): Promise<void> {
