@@ -92,6 +92,13 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
       from: "t.mock.method(Checkpoints.prototype, 'findBackup', async () => void cluster.heal());",
       to: 'void Checkpoints; queueMicrotask(() => cluster.heal());',
     },
+    {
+      file: 'test/cli/drill/system-command.test.ts',
+      kind: 'internal detail',
+      reason: 'the test lists all variables of a drill, which has a new one',
+      from: "assert.deepEqual(names, await listNames('exec'));",
+      to: "assert.deepEqual(names, [...(await listNames('exec')), 'KVORUM_DRILL_PORT'].sort());",
+    },
   ],
 };
 

@@ -2,7 +2,7 @@
 import { bytesToHex, equalBytes } from '../../base/bytes.js';
 import { escapeBytes } from '../../base/escape.js';
 import { formatRange, type PendingRequest, type RequestKey, type RequestMethod } from '../../base/trace-record.js';
-import type { Observer, Passage, WatcherState } from '../../host/intercept/registry.js';
+import type { Observer, Origin, Passage, WatcherState } from '../../host/intercept/registry.js';
 import type { RequestSummary } from '../../host/intercept/request.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { parentOf, toPattern, topFolderOf } from './names.js';
@@ -77,7 +77,7 @@ interface Second {
 
 type Request = Pick<PendingRequest, 'method' | 'keys'>;
 
-/** The proxy through which the probe reaches the cluster. Its requests are not the program's. */
+/** The proxy through which the probe and the check reach the cluster. Their requests are not the program's. */
 export const PROBE_PROXY = 'drill-probe';
 
 const INVALID_TOKEN = etcdError(EtcdErrorCode.InvalidAuthToken).message;
@@ -86,9 +86,9 @@ const LEASE_NOT_FOUND = etcdError(EtcdErrorCode.LeaseNotFound);
 const LONG_CALLS = new Set<RequestMethod>(['Watch', 'LeaseKeepAlive', 'Lock', 'Campaign', 'Observe', 'Snapshot']);
 /** Watches, leases and logins have their own records. */
 const NOT_IN_SERIES = new Set<RequestMethod>(['Watch', 'LeaseKeepAlive', 'Authenticate']);
-/** A request without a response after this time counts as timing out. */
+/** A request without a response after this time counts as timing out. A healthy member needs milliseconds. */
 const STALLED_MS = 1_000;
-/** Maximum number of series, and of written keys, that are remembered. */
+/** Maximum number of series, and of written keys, that are remembered. It bounds the memory of a busy trial. */
 const NAMES_MAX = 10_000;
 
 export class Activity implements Observer {
@@ -122,10 +122,27 @@ export class Activity implements Observer {
   isolatedMember: string | undefined;
   readonly #nowMs: () => number;
   readonly #writtenKeys = new Set<string>();
+  /** By member: the arrival of the first call that it did not serve, or that was a stream when the incident began. */
+  readonly #triedMs = new Map<string, number>();
   #unsampled: Watcher[] = [];
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
+  }
+
+  /** When the program first used the isolated member since the incident began. */
+  get triedIsolatedMs(): number | undefined {
+    return this.#triedMs.get(this.isolatedMember ?? '');
+  }
+
+  hasWritten(name: string): boolean {
+    return this.#writtenKeys.has(name) || this.keys.has(name);
+  }
+
+  /** Receives the origins of the open streams when the incident begins. */
+  onIncident(streams: readonly Pick<Origin, 'member' | 'proxy'>[]): void {
+    this.#triedMs.clear();
+    for (const { member, proxy } of streams) if (proxy !== PROBE_PROXY) this.#recordTry(member, this.#nowMs());
   }
 
   onWatcher(state: WatcherState): void {
@@ -148,6 +165,8 @@ export class Activity implements Observer {
     const { request, response, origin, arrivedMs } = passage;
     const { kind, method, isInternal } = request;
     if (kind === 'event' || origin.proxy === PROBE_PROXY) return;
+    // The name of the isolated member is known only after the incident, so the failures at all members are recorded.
+    if (status !== undefined || origin.member === this.isolatedMember) this.#recordTry(origin.member, arrivedMs);
     if (status?.grpcCode === GrpcCode.Canceled && LONG_CALLS.has(method)) return;
     const failure = response?.isLeaseGone === true ? LEASE_NOT_FOUND : status;
     if (status?.grpcCode !== GrpcCode.Canceled) this.#count(method, failure);
@@ -164,6 +183,7 @@ export class Activity implements Observer {
   onPending(requests: readonly Pick<PendingRequest, 'method' | 'keys' | 'member' | 'durationMs'>[]): void {
     for (const request of requests) {
       const { method, member, durationMs } = request;
+      if (member === this.isolatedMember) this.#recordTry(member, this.#nowMs() - durationMs);
       if (durationMs < STALLED_MS || LONG_CALLS.has(method)) continue;
       this.#recordFailure(request, this.#nowMs() - durationMs, `${method} at ${member}: no response`);
     }
@@ -188,6 +208,10 @@ export class Activity implements Observer {
       }
     }
     for (const key of previous.values()) if (!this.keys.has(key.name)) this.deletedKeys.push(key);
+  }
+
+  #recordTry(member: string, atMs: number): void {
+    if (!this.#triedMs.has(member)) this.#triedMs.set(member, atMs);
   }
 
   #createKey(name: string, lease: Lease, sinceMs: number): LeasedKey {
@@ -223,12 +247,12 @@ export class Activity implements Observer {
     this.succeededMs.set(method, Math.max(arrivedMs, this.succeededMs.get(method) ?? NEVER));
     for (const series of isInternal ? [] : this.#listSeries(request)) series.successes.add(arrivedMs, origin.member);
     for (const range of isProbe ? [] : keys) {
-      const id = idOf(range);
       if (range.operation === 'get') {
+        const id = idOf(range);
         this.reads.set(id, { range, firstMs: this.reads.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
         this.hasReadData ||= response?.isEmpty !== true;
-      } else if (range.operation === 'put' && !this.#writtenKeys.has(id)) {
-        if (this.#writtenKeys.size < NAMES_MAX) this.#writtenKeys.add(id);
+      } else if (range.operation === 'put' && !this.#writtenKeys.has(formatRange(range))) {
+        if (this.#writtenKeys.size < NAMES_MAX) this.#writtenKeys.add(formatRange(range));
         this.changedMs = nowMs;
       }
     }

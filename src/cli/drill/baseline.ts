@@ -1,16 +1,19 @@
 /** Decides when a program is steady, and which of its activity must work again after an incident. Pure. */
 import type { Activity, Lease, Named } from './activity.js';
 import { type Expectation, type Observation, START_MS_MAX, STEADY_MS } from './expectations/expectation.js';
-import { awaitsRenewal, exists, expectLeases, type LeaseBaseline } from './expectations/leases.js';
+import { awaitsRenewal, exists, expectLeases, isDueWithin, type LeaseBaseline } from './expectations/leases.js';
 import { expectLogin } from './expectations/login.js';
 import { expectAnyRequest, expectRegularRequests, listRequests } from './expectations/requests.js';
 import { expectWatches, listEndedRanges } from './expectations/watches.js';
-import { notApplicable, type Outcome } from './outcome.js';
+import { type Finding, finding } from './findings.js';
 import type { ActivityKind, Plan } from './plans.js';
 
-export interface Baseline extends Omit<LeaseBaseline, 'expectations'> {
+export interface Baseline extends Omit<LeaseBaseline, 'ignoredKeys'> {
   readonly atMs: number;
-  readonly expectations: readonly Expectation[];
+  /** The names of the leased keys that the program renews too rarely for a verdict, or never. */
+  readonly ignoredKeys: readonly string[];
+  /** Those of them that a longer timeout may get tested. */
+  readonly slowKeys: readonly string[];
   /** The names of the requests that recur too rarely for a verdict. */
   readonly rareRequests: readonly string[];
   /** The watches and keys that the program had already ended. */
@@ -34,6 +37,7 @@ export function findBaseline(
   const { activity, startMs, nowMs, timeoutMs } = observation;
   const elapsedMs = nowMs - startMs;
   const mayBeStarting = elapsedMs < START_MS_MAX;
+  // A program that uses a new watch or key for each job never pauses, so this wait has a limit.
   if (mayBeStarting && nowMs - Math.max(startMs, activity.changedMs) < STEADY_MS) return undefined;
   // The program needs one interval to notice a loss, and one more to renew the new lease.
   const waitMs = Math.max(timeoutMs / 2, START_MS_MAX);
@@ -43,12 +47,17 @@ export function findBaseline(
   const leases = expectLeases(observation);
   const work = [...leases.expectations, ...expectWatches(observation), ...expectRegularRequests(observation)];
   if (work.length === 0 && !hasProbe) {
+    // Only a probe tells an idle program from one that has not finished its start.
     if (mayBeStarting) return undefined;
     work.push(...expectAnyRequest(observation));
   }
   return {
     ...leases,
     atMs: nowMs,
+    ignoredKeys: leases.ignoredKeys.map(({ name }) => name),
+    slowKeys: leases.ignoredKeys
+      .filter(({ lease }) => lease.renewals.hasOccurred || !isDueWithin(lease, waitMs))
+      .map(({ name }) => name),
     expectations: [...expectLogin(observation), ...work],
     rareRequests: [...listRequests('rare', observation), ...undecided],
     ended: [...listEndedRanges(activity), ...activity.deletedKeys],
@@ -67,14 +76,20 @@ export function listExpectations({ expectations }: Baseline, ...kinds: readonly 
   return expectations.filter(({ kind }) => kinds.includes(kind));
 }
 
-/** Returns the outcome of an incident that would show nothing about the program; undefined if it applies. */
-export function findSkip({ target }: Plan, baseline: Baseline, asksService: boolean): Outcome | undefined {
+/** Returns whether the program has no work of its own, so that only a probe or a check can make it use the cluster. */
+export function isIdle({ expectations }: Baseline): boolean {
+  return expectations.every(({ kind }) => kind === 'login');
+}
+
+/** Returns why an incident would show nothing about the program; empty if it applies. */
+export function explainSkip({ target, losesLeases }: Plan, baseline: Baseline, asksService: boolean): Finding[] {
   if (target !== undefined && listExpectations(baseline, ...target.kinds).length === 0) {
-    if (!target.kinds.includes('lease') || !baseline.hasSlowLease) return notApplicable(target.missing);
-    return { ...notApplicable('the program renews its leases too rarely; raise --timeout'), isInconclusive: true };
+    if (!losesLeases || baseline.unrenewedLeases.length === 0) return finding('unaffected', target.missing);
+    const text = 'the drill has not seen the program renew a lease in time; test it with --probe, or raise --timeout';
+    return asksService ? [] : finding('unknown', text);
   }
-  if (asksService || baseline.expectations.some(({ kind }) => kind !== 'login')) return undefined;
-  return { ...notApplicable('the program is idle after its start; test it with --probe'), isInconclusive: true };
+  if (asksService || !isIdle(baseline)) return [];
+  return finding('unknown', 'the program is idle after its start; test it with --probe');
 }
 
 /** Returns the member that serves most of the tested watches, or else of the leases, or else of the requests. */

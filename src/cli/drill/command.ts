@@ -1,7 +1,8 @@
 /**
  * `kvorum drill [flags] -- COMMAND …`: reports from which incidents a long-running program recovers.
  *
- * trial.ts runs one incident. activity.ts records the program's requests, from which baseline.ts and recovery.ts decide.
+ * trial.ts runs one incident. activity.ts records the program's requests, baseline.ts and recovery.ts derive findings
+ * from them, and findings.ts decides the verdict.
  */
 
 import { INCIDENT_NAMES, INCIDENTS, type IncidentName } from '../../base/incidents.js';
@@ -60,7 +61,7 @@ const ownFlags = {
     kind: 'integer',
     default: 1,
     min: 1,
-    help: 'trials at once, if COMMAND has no fixed port or shared files',
+    help: 'trials at once; COMMAND must not share a port or files',
   },
   json: { kind: 'boolean', help: 'print the results as JSON' },
   tls: execFlags.tls,
@@ -79,7 +80,8 @@ const help: HelpText = {
   usage: ['drill [flags] -- COMMAND [ARGUMENT…]'],
   about:
     'For each incident, starts a cluster and COMMAND, causes the incident, and reports whether its watches, leases, ' +
-    'requests and probe work again. COMMAND gets the variables of exec. The exit code is 1 if an incident failed.',
+    'requests and probe work again. COMMAND gets the variables of exec, and a free port in KVORUM_DRILL_PORT. The ' +
+    'exit code is 1 if an incident failed.',
   examples: [
     "kvorum drill --strict --probe 'curl -f localhost:8080/orders' -- ./my-service",
     'kvorum drill --incident lose-leases --timeout 20s -- node service.js',
@@ -107,6 +109,7 @@ export async function drillCommand(
   const options = await withServer(given);
   const signal = trapSignals({ alwaysCleansUp: true });
   allowManyListeners(signal);
+  const names = listIncidents(values.incident, values['allow-failure']);
   const drill: Drill = {
     options,
     command: [program, ...rest],
@@ -115,6 +118,7 @@ export async function drillCommand(
     check: values.check,
     timeoutMs: values.timeout,
     wantsLab: readLabFlags(texts) ?? false,
+    isParallel: values.parallel > 1 && names.length > 1,
     ignoredKeys: new Set(),
     signal,
   };
@@ -126,7 +130,6 @@ export async function drillCommand(
   };
   const printLines = (lines: readonly string[]): void => print.out(`${lines.join('\n')}\n`);
   terminateDescendantsOnExit();
-  const names = listIncidents(values.incident, report.allowedFailures);
   const all = await runTrials(names, values.parallel, async (name, showProgress) => {
     const result = await runTrial(name, drill, showProgress);
     signal.throwIfAborted();

@@ -4,7 +4,9 @@ import { escapeLine } from '../../base/escape.js';
 import { INCIDENT_NAMES } from '../../base/incidents.js';
 
 const NAME_WIDTH = Math.max(...INCIDENT_NAMES.map(({ length }) => length)) + 2;
+/** A program can have thousands of watches or keys. The JSON has all. */
 const ITEMS_SHOWN = 5;
+/** A line of a JSON log must not fill the screen. */
 const LINE_LENGTH_MAX = 300;
 
 export function formatRow(name: string, text: string): string {

@@ -4,19 +4,29 @@ import type { IncidentResult } from '../../host/cluster/incidents/types.js';
 
 export const VERDICTS = ['recovered', 'failed', 'exited', 'not-applicable'] as const;
 
-export interface Outcome {
+/** The part of an outcome that follows from the findings of a trial. */
+export interface Judgment {
   readonly verdict: (typeof VERDICTS)[number];
-  /** Whether the program may have a bug that this incident is meant to find, although the drill has seen none. */
+  /** Whether the verdict rests on a guess, on missing evidence, or on a cluster that was starved of CPU. */
   readonly isInconclusive: boolean;
-  /** With `recovered`: the time from the end of the incident. */
-  readonly recoveryMs?: number;
-  /** The reasons for any other verdict. */
+  /** The reasons for any verdict but `recovered`, beginning with the cause. */
   readonly reasons: readonly string[];
   readonly warnings: readonly string[];
   /** The watches, keys, leases and requests for which the drill has accepted others. */
   readonly substitutions: readonly string[];
-  /** The activity about which the verdict says nothing, each with the next step. */
-  readonly untested: readonly string[];
+}
+
+/** Activity about which a verdict says nothing. Its sentence is `subject`, the names, and `explanation`. */
+export interface Gap {
+  readonly subject: string;
+  readonly names: readonly string[];
+  readonly explanation: string;
+}
+
+export interface Outcome extends Judgment {
+  /** With `recovered`: the time from the end of the incident. */
+  readonly recoveryMs?: number;
+  readonly gaps: readonly Gap[];
   /** Replaces the usual remedy of the incident. */
   readonly remedy?: string;
   /** The last lines of a check or a probe that has failed. */
@@ -43,14 +53,6 @@ export interface TrialResult extends Outcome {
 export interface Policy {
   readonly isStrict: boolean;
   readonly allowedFailures: readonly IncidentName[];
-}
-
-export function createOutcome(verdict: Outcome['verdict'], reasons: readonly string[]): Outcome {
-  return { verdict, isInconclusive: false, reasons, warnings: [], substitutions: [], untested: [] };
-}
-
-export function notApplicable(reason: string): Outcome {
-  return createOutcome('not-applicable', [reason]);
 }
 
 export function hasFailedOrExited({ verdict }: Outcome): boolean {

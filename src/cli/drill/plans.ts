@@ -13,6 +13,8 @@ export interface Plan {
   readonly timeoutMs?: number;
   /** Describes a watch that the incident has interrupted, and that has not returned. */
   readonly lostWatch?: string;
+  /** With a probe or a check, the incident also applies to leases that the drill has not seen renewed. */
+  readonly losesLeases?: true;
   /** The drill chooses the member, whose responses then prove nothing. */
   readonly isolatesMember?: true;
   /** The drill takes a backup before the program starts. */
@@ -21,13 +23,15 @@ export interface Plan {
   readonly expiresTokens?: true;
 }
 
+/** The baseline waits for half of it, which covers the first renewal of a Go session, after 20 s. */
 export const DEFAULT_TIMEOUT_MS = 60_000;
 
 export const PLANS: Readonly<Record<IncidentName, Plan>> = {
   restart: {},
   'lose-leases': {
-    target: { kinds: ['key', 'lease'], missing: 'the program keeps no lease alive' },
+    target: { kinds: ['key', 'lease'], missing: 'the program has no lease' },
     hit: { count: 'leases', missing: 'the program had no lease at that moment' },
+    losesLeases: true,
   },
   'compact-watches': {
     target: { kinds: ['watch'], missing: 'the program has no lasting watch' },

@@ -6,16 +6,18 @@ import type { ShellResult } from './shell.js';
 
 type RunProbe = (signal: AbortSignal) => Promise<ShellResult>;
 
+/** Leaves CPU time for the service and the cluster, while ten runs still take only about a second. */
 const PAUSE_MS = 100;
 /** Fewer attempts give a service that fails at random fewer chances of a lucky series. */
 const PAUSE_AFTER_FAILURE_MS = 500;
 
 export class ProbeLoop implements ProbeState {
+  runs = 0;
+  failures = 0;
   successes = 0;
   streakStartMs: number | undefined;
   idleSinceMs: number | undefined = realClock.nowMs();
   failure: string | undefined;
-  /** The output of the last failure. */
   lastLines: readonly string[] = [];
   readonly #stopped = new AbortController();
   readonly #finished: Promise<void>;
@@ -40,16 +42,21 @@ export class ProbeLoop implements ProbeState {
       if (!isNeeded(this)) continue;
       this.idleSinceMs = undefined;
       this.streakStartMs ??= realClock.nowMs();
-      this.#record(
-        await run(signal).catch((error: Error) => ({ failure: `could not be run: ${error.message}`, lastLines: [] })),
-      );
+      const result = await run(signal).catch(({ message }) => ({
+        failure: `could not be run: ${message}`,
+        lastLines: [],
+      }));
+      signal.throwIfAborted();
+      this.#record(result);
     }
   }
 
   #record({ failure, lastLines }: ShellResult): void {
     this.idleSinceMs = realClock.nowMs();
+    this.runs += 1;
     this.successes += 1;
     if (failure === undefined) return;
+    this.failures += 1;
     this.successes = 0;
     this.streakStartMs = undefined;
     this.failure = failure;

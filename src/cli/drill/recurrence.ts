@@ -4,7 +4,9 @@ export const NEVER = Number.NEGATIVE_INFINITY;
 
 /** Events within this time are one occurrence, so that a burst of requests does not look like a loop. */
 const BURST_MS = 400;
+/** Bounds the memory of a series, and still lets its longest recent interval stand for its jitter. */
 const OCCURRENCES_MAX = 16;
+/** Two rounds of requests to three members. Older requests say little about the members that the program uses now. */
 const MEMBERS_MAX = 6;
 
 export class Recurrence {

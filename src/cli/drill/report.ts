@@ -16,6 +16,8 @@ import {
   type TrialResult,
   VERDICTS,
 } from './outcome.js';
+import { STARVATION_REMEDY } from './starvation.js';
+import { describeGaps } from './untested.js';
 
 export interface ReportOptions extends Policy {
   readonly paint: Paint;
@@ -50,7 +52,7 @@ export function formatSummary({ results, stopped }: DrillResult, policy: Policy)
   return [
     '',
     formatTested(results[0] as TrialResult),
-    ...new Set(results.flatMap(({ untested }) => untested.map(text => `Not tested: ${escapeLine(text)}.`))),
+    ...describeGaps(results.flatMap(({ gaps }) => gaps)).map(text => `Not tested: ${escapeLine(text)}.`),
     ...listUnneededAllowances(results, policy).map(name => `--allow-failure ${name} is no longer needed; remove it.`),
     `${hasTested(results) ? '' : 'Nothing was tested: '}${counts.join(', ')}`,
     ...(strict.length > 0 ? [`--strict fails the drill because of ${formatList(strict)}.`] : []),
@@ -61,6 +63,8 @@ export function formatSummary({ results, stopped }: DrillResult, policy: Policy)
 export function formatJson({ results, stopped }: DrillResult, options: ReportOptions): string {
   const incidents = results.map(result => ({
     ...result,
+    gaps: undefined,
+    untested: describeGaps(result.gaps),
     isAllowed: isAllowed(result, options),
     ...(hasFailedOrExited(result) && { remedy: remedyOf(result), command: options.formatCommand(result.name) }),
   }));
@@ -78,7 +82,8 @@ export function formatJson({ results, stopped }: DrillResult, options: ReportOpt
 function formatVerdict(result: TrialResult, options: ReportOptions): string[] {
   const { name, verdict, isInconclusive, recoveryMs = 0, reasons, warnings, substitutions } = result;
   const { paint } = options;
-  const [first, ...others] = shorten(reasons).map(escapeLine);
+  // The last reason may be the probe's line.
+  const [first, ...others] = [...shorten(reasons.slice(0, -1)), ...reasons.slice(-1)].map(escapeLine);
   const text = {
     recovered: `${paint(isInconclusive ? 'yellow' : 'green', 'recovered')} in ${(recoveryMs / 1_000).toFixed(1)} s`,
     failed: `${paint('red', 'FAILED')}  ${first}`,
@@ -121,6 +126,7 @@ function isAllowed(result: TrialResult, { isStrict, allowedFailures }: Policy): 
   return allowedFailures.includes(result.name) && countsAsFailure(result, isStrict);
 }
 
-function remedyOf({ name, remedy }: TrialResult): string {
-  return remedy ?? INCIDENTS[name].remedy;
+/** Only a starved cluster makes a failure or an exit inconclusive. */
+function remedyOf({ name, isInconclusive, remedy = INCIDENTS[name].remedy }: TrialResult): string {
+  return isInconclusive ? `First, ${STARVATION_REMEDY}. ${remedy}` : remedy;
 }

@@ -5,7 +5,9 @@ import { PROBE_PROXY } from './activity.js';
 
 type Request = TraceRecord | PendingRequest;
 
+/** With these limits, the requests of a trial fit on one screen. */
 const LINES_MAX = 10;
+/** The requests before and during the incident matter less than those after it. */
 const LINES_BEFORE_MARK_MAX = 5;
 
 export class RequestLog {

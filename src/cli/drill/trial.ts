@@ -3,8 +3,8 @@
  *
  *     setup -> start the program -> probe -> baseline -> incident -> recovery, with the probe -> check
  *
- * Every request between the setup and the check counts as the program's, so the program may use any endpoint. The
- * probe has a proxy's endpoints, which tell its requests from the program's.
+ * Every request after the setup counts as the program's, so the program may use any endpoint. The probe and the check
+ * have a proxy's endpoints, which tell their requests from the program's.
  */
 import type { IncidentName } from '../../base/incidents.js';
 import { StartError } from '../../base/start-error.js';
@@ -17,6 +17,7 @@ import type { IncidentResult } from '../../host/cluster/incidents/types.js';
 import { readRevision } from '../../host/cluster/revision.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { Command } from '../../host/data/watchdog.js';
+import { reserveFreePort } from '../../host/endpoint/ports.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
@@ -25,18 +26,20 @@ import { poll } from '../../runtime/retry.js';
 import { spawnUserCommand } from '../../runtime/user-command.js';
 import { environmentFor } from '../exec/environment.js';
 import { Activity, PROBE_PROXY } from './activity.js';
-import { type Baseline, chooseMember, findBaseline, findSkip, listExpectations } from './baseline.js';
+import { type Baseline, chooseMember, explainSkip, findBaseline, listExpectations } from './baseline.js';
 import { type CausedIncident, STEADY_MS } from './expectations/expectation.js';
-import { describeProbeFailure, type ProbeState } from './expectations/probe.js';
-import { createOutcome, hasFailedOrExited, notApplicable, type Outcome, type TrialResult } from './outcome.js';
+import type { ProbeState } from './expectations/probe.js';
+import { type Finding, finding, judge } from './findings.js';
+import type { Outcome, TrialResult } from './outcome.js';
 import { type ActivityKind, DEFAULT_TIMEOUT_MS, PLANS, type Plan } from './plans.js';
 import { ProbeLoop } from './probe-loop.js';
 import { Recovery } from './recovery.js';
 import { RequestLog } from './request-log.js';
-import { runShell } from './shell.js';
+import { runShell, type ShellResult } from './shell.js';
 import { commandFailed, explainFailedStart, PATH_ADVICE } from './start-errors.js';
+import { StarvationMonitor } from './starvation.js';
 import { ageBackup, sampleStore } from './store.js';
-import { listUntested } from './untested.js';
+import { listGaps } from './untested.js';
 
 /** What all trials of a drill share. */
 export interface Drill {
@@ -48,18 +51,23 @@ export interface Drill {
   /** Undefined for the default of each incident. */
   readonly timeoutMs: number | undefined;
   readonly wantsLab: boolean;
+  /** Whether several trials run at once. */
+  readonly isParallel: boolean;
   /** The leased keys that an earlier trial has ignored. Later trials do not wait for their renewal. */
   readonly ignoredKeys: Set<string>;
   /** Aborted when the user interrupts the drill. */
   readonly signal: AbortSignal;
 }
 
+/** The precision of the reported time of a recovery. A key that exists for less time can be missed. */
 const SAMPLE_INTERVAL_MS = 100;
-/** A short --timeout must not fail a program or a check that is compiled first. */
+/** A short --timeout must not fail a program that is compiled first. */
 const CONNECT_TIMEOUT_MS_MIN = 15_000;
+/** A check is often a test suite, which takes longer than the start of a program. */
 const CHECK_TIMEOUT_MS_MIN = 60_000;
 /** An incident is repeated if it falls between two short leases or watches. */
 const REPEAT_AFTER_MISS = { delayMs: 20, timeoutMs: 10_000 };
+/** The usual deadline of an etcd request, after which a correct service retries. */
 const PROBE_TIMEOUT_MS_MIN = 5_000;
 /** A probe that hangs must leave time for further runs. */
 const PROBE_RUNS_PER_TIMEOUT = 4;
@@ -74,11 +82,16 @@ export async function runTrial(
   await using workspace = new Workspace('drill');
   await using cluster = await Cluster.start(drill.options);
   const lab = drill.wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster) : undefined;
+  // The reservation is a UDP socket, which would keep a DNS server from using the port.
+  const { port, release } = await reserveFreePort();
+  release();
+  using starvation = new StarvationMonitor();
   try {
-    return await new Trial(name, drill, { workspace, cluster, lab, showProgress }).run();
+    return await new Trial(name, drill, { workspace, cluster, lab, port, starvation, showProgress }).run();
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
-    const message = `the cluster failed during ${name}: ${cause.message}; run with --log-level info to see why`;
+    const advice = starvation.describe() ?? 'run with --log-level info to see why';
+    const message = `the cluster failed during ${name}: ${cause.message}; ${advice}`;
     throw new StartError('KVORUM_COMMAND_FAILED', message, { cause });
   } finally {
     // A program that deregisters at its exit needs a cluster that responds.
@@ -91,6 +104,9 @@ interface Resources {
   readonly workspace: Workspace;
   readonly cluster: Cluster;
   readonly lab: LabServer | undefined;
+  /** A free port for the program. */
+  readonly port: number;
+  readonly starvation: StarvationMonitor;
   showProgress(text: string): void;
 }
 
@@ -127,14 +143,14 @@ class Trial {
       this.#exit = exit;
     });
     const baseline = await this.#waitUntilSteady(program);
-    const outcome =
-      findSkip(this.#plan, baseline, this.#asksService) ??
-      (await this.#testIncident(baseline, backupRevision, program));
+    const { probe, check } = this.#drill;
+    const skip = explainSkip(this.#plan, baseline, probe !== undefined || check !== undefined);
+    const outcome = skip.length > 0 ? toOutcome(skip) : await this.#testIncident(baseline, backupRevision, program);
     const listNames = (kind: ActivityKind): string[] => listExpectations(baseline, kind).map(({ name }) => name);
     return {
       name: this.#name,
       ...outcome,
-      untested: [...outcome.untested, ...listUntested(baseline, this.#activity, this.#drill.probe !== undefined)],
+      gaps: [...outcome.gaps, ...listGaps(baseline, this.#activity, probe !== undefined)],
       affected: this.#affected,
       watches: listNames('watch'),
       keys: listNames('key'),
@@ -174,8 +190,8 @@ class Trial {
   }
 
   async #waitUntilSteady(program: Subprocess): Promise<Baseline> {
-    const { command, check, ignoredKeys } = this.#drill;
-    const { cluster, showProgress } = this.#resources;
+    const { command, check, ignoredKeys, isParallel } = this.#drill;
+    const { cluster, starvation, showProgress } = this.#resources;
     const activity = this.#activity;
     const limitMs = Math.max(this.#timeoutMs, CONNECT_TIMEOUT_MS_MIN);
     const deadlineMs = realClock.nowMs() + limitMs;
@@ -202,6 +218,8 @@ class Trial {
           probe,
           isConnected,
           limitMs,
+          isParallel,
+          starvation: starvation.describe(),
         };
         throw commandFailed(
           explainFailedStart(start),
@@ -224,25 +242,28 @@ class Trial {
     this.#resources.showProgress('causing the incident');
     const revision = backupRevision ?? (await readRevision(this.#client));
     const beganMs = realClock.nowMs();
+    this.#resources.starvation.reset();
     try {
       // In production, a service has traffic during an outage too. These runs may fail.
       await using _traffic = this.#startProbe(() => true);
       await orAborted(Promise.race([this.#causeIncident(baseline), program.exited]), this.#drill.signal);
     } catch (error) {
       if (error instanceof StartError && error.code === 'KVORUM_INCIDENT_IMPOSSIBLE')
-        return notApplicable(error.message);
+        return toOutcome(finding('unaffected', error.message));
       throw error;
     }
     const endedMs = realClock.nowMs();
     const incident = { plan, activity: this.#activity, beganMs, endedMs, revision, timeoutMs: this.#timeoutMs };
     const recovery = new Recovery(incident, baseline);
-    const outcome = await this.#check(await this.#waitForRecovery(recovery, incident), endedMs);
-    const hasSimpleTokens = this.#drill.options.authToken?.startsWith('jwt') !== true;
-    if (hasFailedOrExited(outcome)) return recovery.explain(outcome, realClock.nowMs(), hasSimpleTokens);
-    // Decided last, because the next of a program's short watches or leases can fail all the same.
-    if (plan.hit === undefined || !this.#hasMissed) return outcome;
-    if (plan.target !== undefined) return { ...notApplicable(plan.hit.missing), isInconclusive: true };
-    return this.#asksService || outcome.isInconclusive ? outcome : notApplicable(plan.hit.missing);
+    await this.#waitForRecovery(recovery, incident);
+    const check = recovery.hasFailed || this.#exit !== undefined ? undefined : await this.#check();
+    return recovery.conclude(realClock.nowMs(), {
+      exit: this.#exit?.description,
+      check,
+      starvation: this.#resources.starvation.describe(),
+      hasMissed: this.#hasMissed,
+      hasSimpleTokens: this.#drill.options.authToken?.startsWith('jwt') !== true,
+    });
   }
 
   async #causeIncident(baseline: Baseline): Promise<void> {
@@ -250,6 +271,7 @@ class Trial {
     const { target, isolatesMember, expiresTokens } = this.#plan;
     this.#log?.mark(`the incident ${this.#name} began`);
     const member = isolatesMember && chooseMember(baseline, this.#activity);
+    this.#activity.onIncident(cluster.internals.interceptor.streams.map(({ origin }) => origin));
     const cause = async (): Promise<boolean> => {
       const affected = await cluster.incident(this.#name, { member });
       if (isolatesMember) this.#activity.isolatedMember = affected.members[0];
@@ -269,47 +291,21 @@ class Trial {
     return { ...affected, summary: `${affected.summary}, and canceled ${formatWatches(count)} as compacted` };
   }
 
-  async #waitForRecovery(recovery: Recovery, { endedMs, timeoutMs }: CausedIncident): Promise<Outcome> {
+  async #waitForRecovery(recovery: Recovery, { endedMs, timeoutMs }: CausedIncident): Promise<void> {
     await using probe = this.#startProbe(() => recovery.needsProbe);
-    const outcome = await this.#sampleUntil(nowMs => {
+    await this.#sampleUntil(nowMs => {
       const seconds = `${Math.floor((nowMs - endedMs) / 1_000)} of ${timeoutMs / 1_000} s`;
       this.#resources.showProgress(`waiting for the recovery (${seconds})`);
-      return this.#exited ?? recovery.decide(nowMs, probe);
+      return this.#exit !== undefined || recovery.update(nowMs, probe) || undefined;
     });
-    // Another failure ends the wait even during a new run of the probe.
-    const reason = probe && outcome.verdict === 'failed' && describeProbeFailure(probe);
-    return reason
-      ? { ...outcome, reasons: [...new Set([reason, ...outcome.reasons])], probeOutput: probe.lastLines }
-      : outcome;
   }
 
-  /** Runs the user's check, unless the drill has found a failure. */
-  async #check(outcome: Outcome, endedMs: number): Promise<Outcome> {
+  async #check(): Promise<ShellResult | undefined> {
     const { check, signal } = this.#drill;
-    if (check === undefined || hasFailedOrExited(outcome)) return outcome;
-    const { workspace, cluster, showProgress } = this.#resources;
-    showProgress('running --check');
+    if (check === undefined) return undefined;
+    this.#resources.showProgress('running --check');
     this.#log?.mark('--check began');
-    // The check has the members' own endpoints, so its requests look like the program's.
-    cluster.internals.interceptor.setObserver(undefined);
-    const env = this.#createEnvironment(cluster.endpoints);
-    const timeoutMs = Math.max(this.#timeoutMs, CHECK_TIMEOUT_MS_MIN);
-    const { failure, lastLines } = await runShell(workspace, check, { env, signal, timeoutMs });
-    const { recoveryMs = Math.round(realClock.nowMs() - endedMs), ...observed } = outcome;
-    if (failure !== undefined) {
-      return {
-        ...observed,
-        verdict: 'failed',
-        isInconclusive: false,
-        reasons: [`--check ${failure}`],
-        checkOutput: lastLines,
-      };
-    }
-    // A check need not make the program use its token.
-    if (outcome.verdict === 'recovered' || this.#plan.expiresTokens) return this.#exited ?? outcome;
-    // The check has supplied the evidence that the program's requests did not.
-    const isInconclusive = outcome.untested.length > 0;
-    return this.#exited ?? { ...observed, verdict: 'recovered', isInconclusive, recoveryMs, reasons: [] };
+    return await this.#ask(check, signal, Math.max(this.#timeoutMs, CHECK_TIMEOUT_MS_MIN));
   }
 
   /** Calls `decide` after each sample of the store, and at once after the program's exit, until it has a result. */
@@ -328,32 +324,31 @@ class Trial {
 
   #startProbe(isNeeded: (state: ProbeState) => boolean): ProbeLoop | undefined {
     const { probe } = this.#drill;
-    const { workspace, cluster } = this.#resources;
     if (probe === undefined) return undefined;
     const timeoutMs = Math.max(this.#timeoutMs / PROBE_RUNS_PER_TIMEOUT, PROBE_TIMEOUT_MS_MIN);
-    return new ProbeLoop(async signal => {
-      const env = this.#createEnvironment((await cluster.proxy(PROBE_PROXY)).endpoints);
-      return await runShell(workspace, probe, { env, signal, timeoutMs });
-    }, isNeeded);
+    return new ProbeLoop(signal => this.#ask(probe, signal, timeoutMs), isNeeded);
+  }
+
+  /** Runs the probe or the check once. */
+  async #ask(line: string, signal: AbortSignal, timeoutMs: number): Promise<ShellResult> {
+    const { workspace, cluster } = this.#resources;
+    const env = this.#createEnvironment((await cluster.proxy(PROBE_PROXY)).endpoints);
+    return await runShell(workspace, line, { env, signal, timeoutMs });
   }
 
   /** A heal could rescue the program, so the probe and the check get only the members that have a quorum. */
   #createEnvironment(endpoints: readonly string[]): NodeJS.ProcessEnv {
-    const { cluster, lab } = this.#resources;
+    const { cluster, lab, port } = this.#resources;
     const serving = endpoints.filter((_, at) => cluster.members[at]?.name !== this.#activity.isolatedMember);
-    return environmentFor(cluster, serving, lab);
+    return { ...environmentFor(cluster, serving, lab), KVORUM_DRILL_PORT: `${port}` };
   }
 
   get #hasMissed(): boolean {
     const { hit } = this.#plan;
     return hit !== undefined && this.#affected?.[hit.count] === 0;
   }
+}
 
-  get #asksService(): boolean {
-    return this.#drill.probe !== undefined || this.#drill.check !== undefined;
-  }
-
-  get #exited(): Outcome | undefined {
-    return this.#exit && createOutcome('exited', [`the program ${this.#exit.description}`]);
-  }
+function toOutcome(findings: readonly Finding[]): Outcome {
+  return { ...judge(findings), gaps: [] };
 }

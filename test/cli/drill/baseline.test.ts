@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INCIDENT_NAMES } from '../../../src/base/incidents.js';
-import { chooseMember, findSkip } from '../../../src/cli/drill/baseline.js';
-import { differInIds } from '../../../src/cli/drill/names.js';
+import { chooseMember, explainSkip } from '../../../src/cli/drill/baseline.js';
+import { differOnlyInIds, mayDifferInIds } from '../../../src/cli/drill/names.js';
 import { PLANS } from '../../../src/cli/drill/plans.js';
-import { listUntested } from '../../../src/cli/drill/untested.js';
+import { describeGaps, listGaps } from '../../../src/cli/drill/untested.js';
 import { Script, type Steps, TIMEOUT_MS } from './script.js';
 
 const polling: Steps = s => s.every(500, () => s.read(), 6);
@@ -17,7 +17,7 @@ test('a program is not steady before the first renewal of its key, unless none c
   assert.deepEqual(script.baseline(TIMEOUT_MS, ['services/api/1'])?.ignoredKeys, ['services/api/1']);
   assert.deepEqual(listKinds(script.renew(1n)), ['key']);
   assert.deepEqual(script.baseline(5_000)?.ignoredKeys, ['services/api/1']);
-  assert.equal(findSkip(PLANS['lose-leases'], script.waitUntilSteady(5_000), true)?.isInconclusive, true);
+  assert.equal(explainSkip(PLANS['lose-leases'], script.waitUntilSteady(5_000), false)[0]?.level, 'unknown');
 });
 
 test('a program is not steady before the first renewal of a lease without keys', () => {
@@ -31,6 +31,19 @@ test('a program is not steady while it writes its initial data, which then is no
   assert.deepEqual(listKinds(script.wait(2_100)), ['watch']);
 });
 
+test('a program without work may still be starting, unless a probe has succeeded', () => {
+  const [unprobed, probed] = [new Script(), new Script().ask(true)].map(script => script.read().wait(5_000));
+  assert.deepEqual([listKinds(unprobed!), listKinds(probed!)], [undefined, []]);
+});
+
+test('a program that grants a lease for each write is steady before half the timeout', () => {
+  const script = new Script().watch();
+  script.every(1_000, turn => script.grant(BigInt(turn + 1)), 8);
+  assert.equal(script.baseline(), undefined);
+  script.every(1_000, turn => script.grant(BigInt(turn + 9)).revoke(BigInt(turn + 1)), 8);
+  assert.notEqual(script.baseline(), undefined);
+});
+
 test('short watches that the program has stopped are not part of its baseline', () => {
   const script = new Script().watch().end('closed').watch().end('closed');
   assert.deepEqual(listKinds(script.wait(10_000)), []);
@@ -39,7 +52,7 @@ test('short watches that the program has stopped are not part of its baseline', 
 test('only outages apply to a poller, and to an idle program only with a probe or a check', () => {
   const applicable = (steps: Steps, asksService: boolean) => {
     const baseline = steps(new Script()).waitUntilSteady();
-    return INCIDENT_NAMES.filter(name => findSkip(PLANS[name], baseline, asksService) === undefined);
+    return INCIDENT_NAMES.filter(name => explainSkip(PLANS[name], baseline, asksService).length === 0);
   };
   const idle: Steps = s => s.read();
   const outages = ['restart', 'lose-quorum', 'isolate-member', 'silent-connections', 'restore-backup'];
@@ -67,7 +80,8 @@ for (const [title, steps] of Object.entries<Steps>({
 test('a drill lists empty ranges, locks and the members that it has not isolated as untested', () => {
   const list = (steps: Steps, isolatedMember?: string): string => {
     const script = steps(new Script());
-    return listUntested(script.waitUntilSteady(), Object.assign(script.activity, { isolatedMember }), false).join();
+    const gaps = listGaps(script.waitUntilSteady(), Object.assign(script.activity, { isolatedMember }), false);
+    return describeGaps(gaps).join();
   };
   assert.equal(
     list(s => s.read().register(1n).renew(1n), 'm2'),
@@ -75,11 +89,11 @@ test('a drill lists empty ranges, locks and the members that it has not isolated
   );
   assert.match(
     list(s => s.set({ isEmpty: true }).read()),
-    /--setup/,
+    /config\/\*.*--setup/,
   );
   assert.match(
     list(s => s.campaign(1n)),
-    /lock\/.*--probe/,
+    /election lock;.*--probe/,
   );
   assert.match(
     list(s => s.watch().register(1n).renew(1n), 'm1'),
@@ -87,16 +101,39 @@ test('a drill lists empty ranges, locks and the members that it has not isolated
   );
 });
 
-test('names count as the same only if they differ in generated ids', () => {
-  const compare = (pair: string): boolean => differInIds(...(pair.split(' ') as [string, string]));
-  const same = ['a/9 a/10', 'a/7/* a/8/*', 'a/host-1:80 a/host-2:8080', 'a/3f2a-beef a/dead-0001', 'a/x7kq2m a/qwzrtp'];
-  const different = [
-    'a/config a/job-12',
-    'a/job1 a/shard1',
-    'a/b a/c',
-    'a/1 b/1',
-    'a/1 a/1/2',
-    'k8s/config k8s/routes',
-  ];
-  assert.deepEqual([...same, ...different].filter(compare), same);
+test('a drill advises a longer timeout only for a lease whose renewal was not due', () => {
+  const advisesTimeout = (timeoutMs: number): boolean[] => {
+    const script = new Script().register(1n);
+    const gaps = listGaps(script.waitUntilSteady(timeoutMs), script.activity, true);
+    return describeGaps(gaps).map(text => text.includes('--timeout'));
+  };
+  // The lease has a TTL of 60 s.
+  assert.deepEqual([advisesTimeout(10_000), advisesTimeout(TIMEOUT_MS)], [[true], [false]]);
+});
+
+const UUIDS = 'a/0b5e7c1d-beef-4a2c-9d11-5f3e8a7b6c90 a/f81d4fae-7dec-11d0-a765-00a0c91e6bf6';
+const IDS = [
+  'a/9 a/10',
+  'a/7/* a/8/*',
+  'a/host-1:80 a/host-2:8080',
+  'a/db9 a/db10',
+  'a/694d9f a/7587',
+  'a/x7kq2m a/p3zt9w',
+];
+const POSSIBLE_IDS = [
+  'a/3f2a-beef a/dead-0001',
+  'a/x7kq2m a/qwzrtp',
+  'a/database a/s3bucket',
+  'a/log4j a/s3bucket',
+  'a/cafe a/face',
+  'a/ec2 a/db1',
+  'a/v1beta1 a/v2alpha1',
+];
+const WORDS = ['a/config a/job-12', 'a/job1 a/shard1', 'a/b a/c', 'a/1 b/1', 'a/1 a/1/2', 'k8s/config k8s/routes'];
+
+test('names certainly differ only in ids if no differing part can be a word', () => {
+  const select = (compare: (left: string, right: string) => boolean): string[] =>
+    [UUIDS, ...IDS, ...POSSIBLE_IDS, ...WORDS].filter(pair => compare(...(pair.split(' ') as [string, string])));
+  assert.deepEqual(select(differOnlyInIds), [UUIDS, ...IDS]);
+  assert.deepEqual(select(mayDifferInIds), [UUIDS, ...IDS, ...POSSIBLE_IDS]);
 });

@@ -6,14 +6,12 @@
 import { once } from 'node:events';
 import { renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { follow, keepLease, type Loop, post, RETRY_MS, register, repeat } from './gateway.js';
 
 export type Kind = keyof typeof KINDS;
 
 export interface ServiceState {
-  readonly port: number;
   /** The member at which the service has done its job in the last seconds. */
   readonly member: string | undefined;
 }
@@ -84,13 +82,13 @@ function noteWork(member: string): void {
 
 function saveState(): void {
   const member = last && performance.now() - last.atMs < RECENT_MS ? last.member : undefined;
-  const state: ServiceState = { port: (server.address() as AddressInfo).port, member };
+  const state: ServiceState = { member };
   writeFileSync(`${stateFile}.new`, JSON.stringify(state));
   renameSync(`${stateFile}.new`, stateFile);
 }
 
 const server = createServer(async (_request, response) => response.writeHead((await serve()) ? 200 : 503).end());
-await once(server.listen(0, '127.0.0.1'), 'listening');
+await once(server.listen(Number(process.env.KVORUM_DRILL_PORT), '127.0.0.1'), 'listening');
 setInterval(saveState, RETRY_MS);
 // A first request starts the drill's wait for a steady program.
 await post(process.env.KVORUM_ENDPOINTS?.split(',')[0] ?? '', 'cluster/member/list', {}).catch(() => {});

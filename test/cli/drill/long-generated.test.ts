@@ -59,7 +59,7 @@ test('strict drills of generated services', CONCURRENT, async all => {
       const flags = [
         WITH_PROGRESS,
         ...(name === 'expire-tokens' ? WITH_USERS : []),
-        ...(needsProbe ? ['--probe', toLine([...script('generated-probe.js'), file])] : []),
+        ...(needsProbe ? ['--probe', toLine(script('generated-probe.js'))] : []),
         // The timeout also limits the start.
         ...(isSlow && isBroken ? ['--timeout=25s'] : []),
       ];

@@ -1,28 +1,11 @@
 /** The verdicts of a drill, as a table of scripted programs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { INCIDENTS, type IncidentName } from '../../../src/base/incidents.js';
+import { INCIDENTS } from '../../../src/base/incidents.js';
 import { PROBE_PROXY } from '../../../src/cli/drill/activity.js';
 import { EtcdErrorCode } from '../../../src/wire/errors.js';
 import { Script, type Steps, TIMEOUT_MS } from './script.js';
-
-type Case = readonly [title: string, incident: IncidentName, after: Steps, result: string];
-
-function testProgram(program: string, before: Steps, cases: readonly Case[]): void {
-  for (const [title, name, after, result] of cases) {
-    test(`after ${name}, ${program} that ${title} has the result: ${result}`, () => {
-      const outcome = before(new Script()).drill(name, after);
-      const words = [
-        outcome.verdict,
-        outcome.isInconclusive && 'inconclusive',
-        outcome.warnings.length > 0 && 'warning',
-        outcome.substitutions.length > 0 && 'substitution',
-        outcome.untested.length > 0 && 'untested',
-      ];
-      assert.equal(words.filter(Boolean).join(', '), result, JSON.stringify(outcome));
-    });
-  }
-}
+import { DOUBTFUL, GUESSED, testProgram, UNKNOWN } from './table.js';
 
 const watching: Steps = s => s.read().watch(11);
 testProgram('a watch', watching, [
@@ -53,12 +36,12 @@ testProgram('a watch', watching, [
   ['works after a retry storm', 'lose-quorum', s => s.every(5, () => s.fail(), 800), 'recovered, warning'],
   ['works after slow retries', 'lose-quorum', s => s.every(200, () => s.fail(), 20), 'recovered'],
   ['works while all requests fail', 'lose-quorum', s => s.every(500, () => s.fail()), 'failed'],
-  ['works while some requests fail', 'lose-quorum', s => s.every(500, () => s.fail().read()), 'recovered, warning'],
+  ['works while some requests fail', 'lose-quorum', s => s.every(500, () => s.fail().read()), DOUBTFUL],
   ['resumes just in time', 'restart', s => s.wait(TIMEOUT_MS - 100).watch(11), 'recovered'],
   ['resumes too late', 'restart', s => s.wait(TIMEOUT_MS + 100).watch(11), 'failed'],
   ['is resumed only by the probe', 'restart', s => s.set({ proxy: PROBE_PROXY }).watch(11), 'failed'],
-  ['is joined by a new one', 'lose-quorum', s => s.watch(11, 'routes/'), 'recovered, inconclusive, untested'],
-  ['is joined by a key', 'lose-quorum', s => s.register(1n), 'recovered, inconclusive, untested'],
+  ['is joined by a new one', 'lose-quorum', s => s.watch(11, 'routes/'), `${DOUBTFUL}, untested`],
+  ['is joined by a key', 'lose-quorum', s => s.register(1n), `${DOUBTFUL}, untested`],
 ]);
 
 testProgram('a watch on one key', s => s.watch(11, 'app/config'), [
@@ -68,7 +51,7 @@ testProgram('a watch on one key', s => s.watch(11, 'app/config'), [
     'ends after its event, before the next',
     'lose-quorum',
     s => s.deliver().end('closed').watch(12, 'app/routes'),
-    'recovered, substitution',
+    GUESSED,
   ],
 ]);
 
@@ -77,7 +60,7 @@ const loggedIn: Steps = s => watching(s.send('Authenticate'));
 testProgram('a client', loggedIn, [
   ['logs in again', 'expire-tokens', s => loggedIn(rejected(s)), 'recovered'],
   ['logs in, but keeps its old stream', 'expire-tokens', s => rejected(s).send('Authenticate').wait(20_000), 'failed'],
-  ['ignores the cancellation', 'expire-tokens', s => s.send('Authenticate'), 'recovered, inconclusive, warning'],
+  ['ignores the cancellation', 'expire-tokens', s => s.send('Authenticate'), DOUBTFUL],
   ['never uses its token', 'expire-tokens', s => s.wait(20_000), 'not-applicable, inconclusive, warning'],
 ]);
 
@@ -212,16 +195,11 @@ testProgram('a poller', polling, [
   ['stops after two requests', 'restart', s => s.read().wait(500).read(), 'failed'],
   ['keeps failing', 'restart', s => s.every(500, () => s.fail()), 'failed'],
   ['fails once more', 'restart', s => keepPolling(s.read().wait(500).fail()), 'recovered'],
-  [
-    'fails a third of its requests',
-    'isolate-member',
-    s => s.every(500, turn => (turn % 3 ? s.read() : s.fail())),
-    'recovered, warning',
-  ],
-  ['keeps timing out', 'isolate-member', s => s.every(100, () => s.read().stall(7_000)), 'recovered, warning'],
+  ['fails a third of its requests', 'isolate-member', s => s.every(500, turn => s.readAt((turn % 3) + 1)), DOUBTFUL],
+  ['keeps timing out', 'isolate-member', s => s.every(100, () => s.read().stall(7_000)), DOUBTFUL],
   ['reads from the isolated member', 'isolate-member', s => keepPolling(s.set({ member: 'm1' })), 'failed'],
   ['stops while the probe reads', 'restart', s => keepPolling(s.set({ proxy: PROBE_PROXY })), 'failed'],
-  ['has only waited to begin a watch', 'restart', watching, 'not-applicable, inconclusive, untested'],
+  ['has only waited to begin a watch', 'restart', watching, 'not-applicable, inconclusive, warning, untested'],
 ]);
 
 testProgram('a watch with two pollers', s => s.watch(11).every(500, () => s.read().read('jobs/'), 6), [
@@ -230,11 +208,11 @@ testProgram('a watch with two pollers', s => s.watch(11).every(500, () => s.read
 
 testProgram('a program with occasional requests', s => s.read().wait(2_500).read(), [
   ['sends another', 'restart', s => s.read(), 'recovered'],
-  ['sends nothing', 'restart', s => s, 'not-applicable, inconclusive'],
+  ['sends nothing', 'restart', s => s, UNKNOWN],
   ['keeps failing', 'restart', s => s.every(500, () => s.fail()), 'failed'],
 ]);
 
-const keepAsking: Steps = s => s.every(100, () => s.ask(true));
+const keepAsking: Steps = s => s.every(100, () => s.ask(true, 50, () => s.read()));
 testProgram('a probe', s => s.read().ask(true), [
   ['succeeds', 'restart', keepAsking, 'recovered'],
   ['fails at first', 'restart', s => keepAsking(s.ask(false, 15_000)), 'recovered'],
@@ -257,7 +235,9 @@ testProgram('a poller with a probe', s => polling(s.ask(true)), [
 
 test('the failure of a token names JWT only if the token is simple and in constant use', () => {
   const namesJwt = (before: Steps, isSimple: boolean) =>
-    /JWT/.test(before(loggedIn(new Script())).drill('expire-tokens', rejected, isSimple).reasons.join());
+    /JWT/.test(
+      before(loggedIn(new Script())).drill('expire-tokens', rejected, { hasSimpleTokens: isSimple }).reasons.join(),
+    );
   assert.deepEqual(
     [namesJwt(registered, true), namesJwt(registered, false), namesJwt(s => s, true)],
     [true, false, false],

@@ -2,15 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INCIDENT_NAMES, type IncidentName } from '../../../src/base/incidents.js';
-import {
-  createOutcome,
-  hasPassed,
-  listUnneededAllowances,
-  type Outcome,
-  type TrialResult,
-} from '../../../src/cli/drill/outcome.js';
-import { formatSummary } from '../../../src/cli/drill/report.js';
+import { hasPassed, listUnneededAllowances, type Outcome, type TrialResult } from '../../../src/cli/drill/outcome.js';
+import { formatSummary, formatTrial } from '../../../src/cli/drill/report.js';
 import { runTrials } from '../../../src/cli/drill/schedule.js';
+import { createPaint } from '../../../src/cli/terminal/style.js';
 import { createDeferred } from '../../../src/runtime/deferred.js';
 
 const DEFAULT = { isStrict: false, allowedFailures: [] };
@@ -19,7 +14,8 @@ const ALLOWING = { isStrict: true, allowedFailures: ['restart'] } as const;
 
 function createResult(name: IncidentName, verdict: Outcome['verdict'], isInconclusive = false): TrialResult {
   const lists = { watches: [], keys: [], leases: [], recurringRequests: [], ignoredKeys: [], requests: [], output: [] };
-  return { name, ...createOutcome(verdict, []), isInconclusive, affected: undefined, ...lists };
+  const remarks = { reasons: [], warnings: [], substitutions: [], gaps: [] };
+  return { name, verdict, ...remarks, isInconclusive, affected: undefined, ...lists };
 }
 
 for (const [verdict, isInconclusive, passes, passesStrict] of [
@@ -48,6 +44,21 @@ test('a drill that has tested nothing says so, and fails under --strict', () => 
     [true, false, false],
   );
   assert.match(formatSummary({ results, stopped: undefined }, DEFAULT).at(-1) ?? '', /^Nothing was tested/);
+});
+
+test('the summary has each gap once, although the trials have other ids and names in it', () => {
+  const results = [['jobs/1'], ['jobs/2', 'status'], ['status']].map(names => ({
+    ...createResult('restart', 'recovered'),
+    gaps: [{ subject: 'the keys ', names, explanation: '; do this' }],
+  }));
+  const lines = formatSummary({ results, stopped: undefined }, DEFAULT).filter(line => line.startsWith('Not tested'));
+  assert.deepEqual(lines, ['Not tested: the keys jobs/2, status; do this.']);
+});
+
+test("the report of a failure with many causes keeps the probe's line", () => {
+  const reasons = [...'abcdefgh', '--probe failed'];
+  const options = { ...DEFAULT, paint: createPaint(false), formatCommand: String };
+  assert.match(formatTrial({ ...createResult('restart', 'failed'), reasons }, options).join('\n'), /more\n +--probe/);
 });
 
 test('parallel trials keep their order, and after an error the running ones finish and no other starts', async () => {

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import type { IncidentName } from '../../../src/base/incidents.js';
 import type { RequestKey, RequestMethod } from '../../../src/base/trace-record.js';
 import { Activity } from '../../../src/cli/drill/activity.js';
-import { type Baseline, findBaseline } from '../../../src/cli/drill/baseline.js';
+import { type Baseline, explainSkip, findBaseline } from '../../../src/cli/drill/baseline.js';
 import type { ProbeState } from '../../../src/cli/drill/expectations/probe.js';
+import { judge } from '../../../src/cli/drill/findings.js';
 import type { Outcome } from '../../../src/cli/drill/outcome.js';
 import { PLANS } from '../../../src/cli/drill/plans.js';
-import { Recovery } from '../../../src/cli/drill/recovery.js';
+import { type Ending, Recovery } from '../../../src/cli/drill/recovery.js';
 import { parseRange } from '../../../src/client/kv/ranges.js';
 import type { WatcherState } from '../../../src/host/intercept/registry.js';
 import { createSummary, type RequestSummary } from '../../../src/host/intercept/request.js';
@@ -15,8 +16,20 @@ import { EtcdErrorCode, etcdError } from '../../../src/wire/errors.js';
 
 export type Steps = (script: Script) => Script;
 
+/** `check` has the requests that a successful check makes the program send. */
+export type ScriptEnding = Partial<Omit<Ending, 'check'>> & { readonly check?: Steps };
+
 export const TIMEOUT_MS = 60_000;
 const SAMPLE_INTERVAL_MS = 100;
+const NEW_PROBE: ProbeState = {
+  runs: 0,
+  failures: 0,
+  successes: 0,
+  streakStartMs: undefined,
+  idleSinceMs: undefined,
+  failure: undefined,
+  lastLines: [],
+};
 
 function toKey(operation: RequestKey['operation'], key: string): RequestKey {
   return { operation, ...parseRange(key.endsWith('/') ? { prefix: key } : key) };
@@ -34,7 +47,8 @@ export class Script {
   readonly #keys = new Map<string, bigint>();
   readonly #leases = new Set<bigint>();
   readonly #watchers = new Map<WatcherState, string>();
-  #recovery: Recovery | undefined;
+  /** Present while the drill waits for the recovery. */
+  #recovery: { readonly recovery: Recovery; conclude(): Outcome } | undefined;
   #outcome: Outcome | undefined;
 
   set(values: Partial<Pick<Script, 'revision' | 'member' | 'proxy' | 'isEmpty'>>): this {
@@ -56,6 +70,12 @@ export class Script {
 
   fail(): this {
     return this.send('Range', { keys: [toKey('get', 'config/')] }, EtcdErrorCode.NoLeader);
+  }
+
+  /** Reads from the member with this number. The read fails at the isolated member. */
+  readAt(number: number): this {
+    this.member = `m${number}`;
+    return this.member === this.activity.isolatedMember ? this.fail() : this.read();
   }
 
   /** Sends a read that gets no response for `durationMs`. */
@@ -133,13 +153,14 @@ export class Script {
 
   /** Runs the probe once, unless the drill has paused it. `during` are the requests that it causes. */
   ask(succeeds: boolean, durationMs = 50, during: Steps = s => s): this {
-    if (this.#recovery?.needsProbe === false) return this;
-    const { successes = 0, streakStartMs = this.nowMs, failure } = this.probe ?? {};
-    this.probe = { successes, streakStartMs, failure, idleSinceMs: undefined };
-    const idleSinceMs = during(this).wait(durationMs).nowMs;
+    if (this.#recovery?.recovery.needsProbe === false) return this;
+    const before = this.probe ?? NEW_PROBE;
+    const { runs, failures, successes, streakStartMs = this.nowMs } = before;
+    this.probe = { ...before, streakStartMs, idleSinceMs: undefined };
+    const finished = { ...this.probe, runs: runs + 1, idleSinceMs: during(this).wait(durationMs).nowMs };
     this.probe = succeeds
-      ? { successes: successes + 1, streakStartMs, failure, idleSinceMs }
-      : { successes: 0, streakStartMs: undefined, failure: 'exited with code 1', idleSinceMs };
+      ? { ...finished, successes: successes + 1 }
+      : { ...finished, failures: failures + 1, successes: 0, streakStartMs: undefined, failure: 'exited with code 1' };
     return this;
   }
 
@@ -159,7 +180,10 @@ export class Script {
       const listKeys = (id: bigint) => [...this.#keys.keys()].filter(key => this.#keys.get(key) === id);
       const leases = [...this.#leases].map(id => ({ id, ttlMs: 60_000, keys: listKeys(id) }));
       this.activity.onSample({ atMs: this.nowMs, revision: this.revision, leases });
-      this.#outcome ??= this.#recovery?.decide(this.nowMs, this.probe);
+      const waiting = this.#recovery;
+      if (!waiting?.recovery.update(this.nowMs, this.probe)) continue;
+      this.#recovery = undefined;
+      this.#outcome = waiting.conclude();
     }
     return this;
   }
@@ -174,20 +198,27 @@ export class Script {
   }
 
   /** Causes an incident, continues the program with `after`, and waits for the verdict. */
-  drill(name: IncidentName, after: Steps, hasSimpleTokens = true): Outcome {
+  drill(name: IncidentName, after: Steps, { check, ...ending }: ScriptEnding = {}): Outcome {
     const baseline = this.waitUntilSteady();
+    const plan = PLANS[name];
+    const skip = explainSkip(plan, baseline, this.probe !== undefined || check !== undefined);
+    if (skip.length > 0) return { ...judge(skip), gaps: [] };
     const { activity, nowMs: beganMs } = this.wait(1);
     const revision = name === 'restore-backup' ? 5 : 10;
+    activity.onIncident([...this.#watchers.keys()]);
     if (name === 'lose-leases') this.#leases.clear();
     else if (name === 'isolate-member') activity.isolatedMember = 'm1';
     else if (name !== 'lose-quorum') this.end(name === 'expire-tokens' ? 'canceled' : 'broken');
     const endedMs = this.set({ revision: name === 'compact-watches' ? 12 : revision }).wait(1_000).nowMs;
-    this.probe &&= { successes: 0, streakStartMs: undefined, failure: undefined, idleSinceMs: endedMs };
-    this.#recovery = new Recovery(
-      { plan: PLANS[name], activity, beganMs, endedMs, revision, timeoutMs: TIMEOUT_MS },
-      baseline,
-    );
+    this.probe &&= { ...NEW_PROBE, idleSinceMs: endedMs };
+    const recovery = new Recovery({ plan, activity, beganMs, endedMs, revision, timeoutMs: TIMEOUT_MS }, baseline);
+    const conclude = (): Outcome => {
+      const result = check && !recovery.hasFailed ? { failure: undefined, lastLines: [] } : undefined;
+      if (result) check?.(this);
+      return recovery.conclude(this.nowMs, { hasSimpleTokens: true, check: result, ...ending });
+    };
+    this.#recovery = { recovery, conclude };
     after(this).every(SAMPLE_INTERVAL_MS, () => {});
-    return this.#recovery.explain(this.#outcome as Outcome, this.nowMs, hasSimpleTokens);
+    return this.#outcome as Outcome;
   }
 }

@@ -6,12 +6,15 @@ import { describe, test } from 'node:test';
 import { drillCommand } from '../../../src/cli/drill/command.js';
 import type { TrialResult } from '../../../src/cli/drill/outcome.js';
 import { shellQuote } from '../../../src/host/data/files.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { KVORUM, runKvorum, startKvorum } from '../../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
 import { needsPosix, temporaryDirectoryVariables } from '../../support/platform.js';
 import { eventually } from '../../support/wait.js';
 
 const SERVICE = ['--', process.execPath, join(import.meta.dirname, 'gateway-service.js')];
+const PORT_SERVICE = ['--', process.execPath, join(import.meta.dirname, 'port-service.js')];
+const TWO_TRIALS = ['--members=1', '--parallel=2', '--incident=restart', '--incident=restart'];
 const node = (...args: string[]): string => [process.execPath, ...args].map(shellQuote).join(' ');
 
 async function drill(...args: string[]): Promise<TrialResult & { readonly code: number | null }> {
@@ -22,14 +25,14 @@ async function drill(...args: string[]): Promise<TrialResult & { readonly code: 
 
 describe('kvorum drill', { concurrency: 5 }, () => {
   test('reports a failure with its requests, output, remedy and command', async () => {
-    const flags = ['--incident=expire-tokens', '--incident', 'restart', '--timeout=3s'];
+    const flags = ['--incident=expire-tokens', '--incident', 'restart', '--timeout=3s', '--members=1'];
     const { code, stdout } = await runKvorum(['drill', ...flags, ...SERVICE, 'restart']);
     assert.equal(code, 1);
     assert.match(stdout, /^expire-tokens {7}not applicable: the program does not log in\nrestart {13}FAILED {2}\w/);
     assert.match(stdout, /Last requests:\n.* Watch config\/\*.*Last output:\n.*Usual remedy:\n/s);
     assert.match(stdout, / Watch config\/\*.*--- the incident restart began ---/s);
     assert.match(stdout, /^Not tested: .*empty ranges/m);
-    assert.match(stdout, /^ +kvorum drill --incident restart \S*--timeout=3s\S* -- .* restart$/m);
+    assert.match(stdout, /^ +kvorum drill --incident restart \S*--timeout=3s\S* \S+ -- .* restart$/m);
   });
 
   test(
@@ -48,7 +51,7 @@ describe('kvorum drill', { concurrency: 5 }, () => {
         ...SERVICE,
       );
       assert.deepEqual([code, probeOutput], [1, ['hangs']]);
-      assert.match(reasons.join(), /^--probe .* within 5 s/);
+      assert.match(reasons.at(-1) ?? '', /^--probe .* within 5 s/);
       assert.doesNotMatch(requests.join(), /probed/);
     },
   );
@@ -56,6 +59,7 @@ describe('kvorum drill', { concurrency: 5 }, () => {
   test('runs allowed failures in parallel, folds their requests, and names the unneeded allowance', async () => {
     const flags = [
       '--parallel=2',
+      '--members=1',
       '--timeout=4s',
       '--incident=lose-leases',
       '--allow-failure=lose-leases',
@@ -66,6 +70,46 @@ describe('kvorum drill', { concurrency: 5 }, () => {
     assert.match(stdout, /^lose-leases +FAILED .*\(allowed\)$/m);
     assert.match(stdout, /LeaseKeepAlive .*\(\d+ times\)$/m);
     assert.deepEqual(stdout.match(/--allow-failure.\S+/g), ['--allow-failure expire-tokens']);
+  });
+
+  test('gives the setup, the program, the probe and the check of each parallel trial one free port', async t => {
+    const note = node('-e', 'fs.appendFileSync(path.join(process.argv[1], process.env.KVORUM_DRILL_PORT), "x")');
+    const folder = temporaryDirectory(t);
+    const hook = `${note} ${shellQuote(folder)}`;
+    const probe = node(join(import.meta.dirname, 'generated-probe.js'));
+    const flags = ['--strict', '--json', ...TWO_TRIALS, '--setup', hook, '--probe', probe, '--check', hook];
+    const { code, stdout } = await runKvorum(['drill', ...flags, ...PORT_SERVICE]);
+    assert.equal(code, 0, stdout);
+    const ports = (JSON.parse(stdout).incidents as TrialResult[]).map(({ output }) => output[0] ?? '');
+    assert.deepEqual(
+      ports.map(port => readFileSync(join(folder, port), 'utf8')),
+      ['xx', 'xx'],
+    );
+  });
+
+  test('names a fixed port as a likely cause if a parallel trial does not start', async () => {
+    const [port] = await freePorts(1);
+    // The reservation of the port is a UDP socket, so both trials find the port taken.
+    const { code, stderr } = await runKvorum(['drill', ...TWO_TRIALS, ...PORT_SERVICE, `${port}`]);
+    assert.equal(code, 1);
+    assert.match(stderr, /^kvorum: .*--parallel.*KVORUM_DRILL_PORT/);
+  });
+
+  test("does not take the requests of --check for the program's", async () => {
+    const flags = ['--strict', '--members=1', '--incident=restart', '--check', node(KVORUM, 'get', 'k')];
+    const readsOnce = `fetch(process.env.KVORUM_ENDPOINTS + '/v3/kv/range', { method: 'POST', body: '{"key":"YQ=="}' });
+      setInterval(() => {}, 1000)`;
+    const { code, verdict, isInconclusive } = await drill(...flags, '--', process.execPath, '-e', readsOnce);
+    assert.deepEqual([code, verdict, isInconclusive], [1, 'not-applicable', true]);
+  });
+
+  test('begins a failure with the starvation of its own cluster', needsPosix('sends SIGSTOP'), async () => {
+    // The check keeps the drill, which is the parent of its shell, from running.
+    const check = 'kill -STOP $PPID; sleep 2.5; kill -CONT $PPID; exit 1';
+    const flags = ['--members=1', '--incident=lose-leases', '--check', check];
+    const { code, isInconclusive, reasons } = await drill(...flags, ...SERVICE);
+    assert.deepEqual([code, isInconclusive, reasons.length], [1, true, 2]);
+    assert.match(reasons[0] ?? '', /starved of CPU/);
   });
 
   test('keeps the earlier results after an error in a trial', async t => {
@@ -84,7 +128,7 @@ describe('kvorum drill', { concurrency: 5 }, () => {
       check,
       ...SERVICE,
     );
-    assert.deepEqual([code, verdict, reasons, checkOutput], [1, 'failed', ['--check exited with code 3'], ['2']]);
+    assert.deepEqual([code, verdict, reasons.at(-1), checkOutput], [1, 'failed', '--check exited with code 3', ['2']]);
   });
 
   test('keeps the data of --setup in the backup', async () => {
@@ -118,13 +162,13 @@ describe('kvorum drill', { concurrency: 5 }, () => {
     ['has a failing setup', ['--setup', 'exit 4', ...SERVICE], /--setup exited with code 4/],
   ] as const) {
     test(`fails without a verdict if the program ${title}`, async () => {
-      const { code, stdout, stderr } = await runKvorum(['drill', ...args]);
+      const { code, stdout, stderr } = await runKvorum(['drill', '--members=1', ...args]);
       assert.deepEqual([code, stdout], [1, '']);
       assert.match(stderr, message);
     });
   }
 
-  test('gives the program the same variables as exec does', async t => {
+  test('gives the program the variables of exec, and a port', async t => {
     const file = join(temporaryDirectory(t), 'names');
     const program = [
       process.execPath,
@@ -139,7 +183,7 @@ describe('kvorum drill', { concurrency: 5 }, () => {
     };
     const names = await listNames('drill');
     assert.ok(names.includes('app.log-level'));
-    assert.deepEqual(names, await listNames('exec'));
+    assert.deepEqual(names, [...(await listNames('exec')), 'KVORUM_DRILL_PORT'].sort());
   });
 
   test('rejects invalid flags, and the flags of exec that would falsify it', async () => {

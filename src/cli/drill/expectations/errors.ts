@@ -1,20 +1,30 @@
 /** The failed requests after an incident, whichever activity they belong to. */
-import { secondOf } from '../activity.js';
-import { type Evidence, type Finding, problem, warning } from './expectation.js';
 
-/** Requests have stopped failing after this time without a failure. */
+import { secondOf } from '../activity.js';
+import { type Finding, finding } from '../findings.js';
+import type { Evidence } from './expectation.js';
+
+/** Requests have stopped failing after this time without a failure. It exceeds the pause of a backoff's first retries. */
 export const ERROR_FREE_MS = 4_000;
+/** More than one failure in 20 ms means that the program retries without a backoff. */
 const STORM_FAILURES_PER_SECOND = 50;
 
-/** Reports requests that have kept failing since `sinceMs`. If others succeed, the program may be retrying them. */
-export function checkFailingRequests({ activity, beganMs, nowMs }: Evidence, sinceMs: number): Finding[] {
+/**
+ * Reports requests that have kept failing since `sinceMs`. If others succeed, the program may be retrying them, which
+ * only a probe can show. `isUnprobed` is true if they have failed until the timeout, and there is no probe.
+ */
+export function checkFailingRequests(evidence: Evidence, sinceMs: number, isUnprobed = false): Finding[] {
+  const { activity, beganMs, nowMs } = evidence;
   const { lastFailure, allRequests, seconds } = activity;
-  if (lastFailure.arrivedMs <= sinceMs || nowMs - lastFailure.seenMs >= ERROR_FREE_MS) return [];
+  const isFailing = lastFailure.arrivedMs > sinceMs && nowMs - lastFailure.seenMs < ERROR_FREE_MS;
   const { successes, failures, lastError } = allRequests;
+  // The incident is not the cause of failures that began before it.
   const hasFailedBefore = [...seconds].some(([number, { failed }]) => failed > 0 && number < secondOf(beganMs));
-  const doAllFail = successes.lastMs < sinceMs && failures.listIntervalsMs(sinceMs).length > 0;
-  if (doAllFail && !hasFailedBefore) return problem(`every request failed (${lastError})`);
-  return warning(`some requests keep failing or timing out (${lastFailure.text})`);
+  const doAllFail = isFailing && successes.lastMs < sinceMs && failures.listIntervalsMs(sinceMs).length > 0;
+  if (doAllFail && !hasFailedBefore) return finding('problem', `every request failed (${lastError})`);
+  const text = `some requests keep failing or timing out (${lastFailure.text})`;
+  if (isUnprobed) return finding('doubt', `${text}; add --probe to find out if the program retries them`);
+  return isFailing ? finding('warning', text) : [];
 }
 
 /** A storm lasts more than a second, which tells it from the burst of errors when many calls end at once. */
@@ -31,5 +41,5 @@ export function checkStorm({ activity: { seconds }, beganMs, nowMs }: Evidence):
   const shown = isOngoing ? seconds.get(lastFull) : worst;
   if (shown === undefined) return [];
   const text = `a retry storm: ${shown.failed} requests failed in one second (${shown.lastError})`;
-  return isOngoing ? problem(text) : warning(text);
+  return isOngoing ? finding('problem', text) : finding('warning', text);
 }

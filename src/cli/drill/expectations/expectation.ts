@@ -3,7 +3,8 @@
  * incident, and a function that looks for the proof that it works afterward. All modules in this folder are pure.
  */
 import type { Activity, Named } from '../activity.js';
-import { areSiblings, differInIds } from '../names.js';
+import { type Finding, finding } from '../findings.js';
+import { areSiblings, differOnlyInIds, mayDifferInIds, toPattern } from '../names.js';
 import type { ActivityKind, Plan } from '../plans.js';
 
 export interface Expectation {
@@ -12,6 +13,8 @@ export interface Expectation {
   readonly name: string;
   /** The members that have served it before the incident. */
   readonly members: readonly string[];
+  /** For requests that go to several members in turn: the time in which they reach every member. */
+  readonly rotationMs?: number | undefined;
   /** Returns the evidence that is still missing, and the remarks on the evidence that exists. */
   prove(evidence: Evidence): Finding[];
 }
@@ -48,36 +51,20 @@ export interface Evidence extends CausedIncident {
   isStillStarting(): boolean;
 }
 
-export interface Finding {
-  /**
-   * - `problem`: makes the verdict `failed` if it remains until the timeout.
-   * - `unknown`: makes it `not-applicable` then.
-   * - `pending`: the recovery has begun, and its confirmation may outlast the timeout.
-   * - `canceled`: a warning about a watch that has not survived the drill's own cancellation.
-   * - `warning` and `substitution`: are only reported.
-   */
-  readonly level: 'problem' | 'unknown' | 'pending' | 'canceled' | 'warning' | 'substitution';
-  readonly text: string;
-}
-
-/** A program is steady after this time without a new watch or key. */
+/** A program is steady after this time without a new watch or key. It exceeds the usual first retry, after 1 s. */
 export const STEADY_MS = 2_000;
-/** The wait for a program that has no watch or leased key yet, or that keeps using new ones. */
+/** The wait for a program that has no watch or leased key yet, or that keeps using new ones. A JVM needs seconds. */
 export const START_MS_MAX = 8_000;
 /** A program may replace a watcher or a key once, as after its start. From this number on, it uses them in turn. */
 export const TURNS_MIN = 2;
+/** Waiting for one more success of an activity up to this interval about doubles the confirmation, at most. */
 const FREQUENT_INTERVAL_MS_MAX = 2_500;
-
-export const problem = (text: string): Finding[] => [{ level: 'problem', text }];
-export const unknown = (text: string): Finding[] => [{ level: 'unknown', text }];
-export const warning = (text: string): Finding[] => [{ level: 'warning', text }];
-export const substitution = (text: string): Finding[] => [{ level: 'substitution', text }];
 
 /** Returns a problem, unless the recovery has begun within the timeout, and less than `neededMs` ago. */
 export function pendingOrProblem(text: string, begunMs: number, neededMs: number, evidence: Evidence): Finding[] {
   const { beganMs, endedMs, timeoutMs, nowMs } = evidence;
   const isPending = begunMs >= beganMs && begunMs <= endedMs + timeoutMs && nowMs - begunMs < neededMs;
-  return [{ level: isPending ? 'pending' : 'problem', text }];
+  return finding(isPending ? 'pending' : 'problem', text);
 }
 
 export function isLasting({ sinceMs }: Pick<Named, 'sinceMs'>, { nowMs }: Observation): boolean {
@@ -97,15 +84,31 @@ export function followsSiblings(item: Named, ended: readonly Named[]): boolean {
 }
 
 /**
- * Returns the test for a replacement of `lost`. A replacement is new, and its name differs only in ids. The next job, or
- * the work of another replica, may also have a sibling's name, unless that continues a numbered series of its own.
+ * Returns the `candidates` that can replace `lost`, beginning with those whose names differ only in ids. The others are
+ * guesses, without which a correct program would fail:
+ *
+ * - A name that the program has generated for its own key can look like a word.
+ * - The next job, or the work of another replica, may have a sibling's name, unless that is of another numbered series.
  */
-export function matchReplacement(lost: Named, isJob: boolean, evidence: Evidence): (other: Named) => boolean {
-  const { beganMs, claimed, mayHaveNewHolder } = evidence;
+export function listReplacements<Item extends Named>(
+  lost: Named,
+  candidates: Iterable<Item>,
+  isJob: boolean,
+  { activity, beganMs, claimed, mayHaveNewHolder }: Evidence,
+): Item[] {
   const countIds = (name: string): number => name.split('/').filter(segment => /\d/.test(segment)).length;
-  const isSibling = (name: string): boolean => areSiblings(lost.name, name) && countIds(lost.name) === countIds(name);
-  return other =>
-    other.sinceMs >= beganMs &&
-    !claimed.has(other) &&
-    (differInIds(lost.name, other.name) || ((isJob || mayHaveNewHolder) && isSibling(other.name)));
+  const isPossible = ({ name }: Named): boolean =>
+    toPattern(lost.name) === toPattern(name) ||
+    (activity.hasWritten(name) && mayDifferInIds(lost.name, name)) ||
+    ((isJob || mayHaveNewHolder) && areSiblings(lost.name, name) && countIds(lost.name) === countIds(name));
+  const unclaimed = [...candidates].filter(other => other.sinceMs >= beganMs && !claimed.has(other));
+  const certain = unclaimed.filter(({ name }) => differOnlyInIds(lost.name, name));
+  return [...new Set([...certain, ...unclaimed.filter(isPossible)])];
+}
+
+/** Reports a replacement with `text`, and as a guess unless the names differ only in ids. */
+export function substitute(lost: Named, { name }: Named, text: string): Finding[] {
+  const advice = 'keep the name, or vary only a number or a UUID in it';
+  const guess = `the drill can only guess that ${name} replaces ${lost.name}; ${advice}`;
+  return [...finding('substitution', text), ...finding('doubt', differOnlyInIds(lost.name, name) ? undefined : guess)];
 }

@@ -1,30 +1,31 @@
 /** A lease works again when it or its successor is renewed. Its lasting keys must exist too. */
+
 import { formatLeaseId } from '../../../base/lease-id.js';
 import type { Activity, Lease, LeasedKey } from '../activity.js';
+import { type Finding, finding } from '../findings.js';
 import { NEVER, type Recurrence } from '../recurrence.js';
 import {
   type Evidence,
   type Expectation,
-  type Finding,
   followsSiblings,
   isLasting,
-  matchReplacement,
+  listReplacements,
   type Observation,
   pendingOrProblem,
   requiredSinceMs,
   START_MS_MAX,
   STEADY_MS,
-  substitution,
+  substitute,
   TURNS_MIN,
 } from './expectation.js';
 
 export interface LeaseBaseline {
   /** The keys precede the leases, so that they claim their own leases first. */
   readonly expectations: readonly Expectation[];
-  /** The names of the leased keys that the program renews too rarely for a verdict, or never. */
-  readonly ignoredKeys: readonly string[];
-  /** Whether the program renews a lease too rarely for a verdict. */
-  readonly hasSlowLease: boolean;
+  /** The leased keys that the program renews too rarely for a verdict, or never. */
+  readonly ignoredKeys: readonly LeasedKey[];
+  /** The leases that the program renews too rarely for a verdict, or never. */
+  readonly unrenewedLeases: readonly Lease[];
 }
 
 /** Clients renew a lease after a third of its TTL. */
@@ -33,57 +34,67 @@ const RENEWALS_PER_TTL = 3;
 export function expectLeases(observation: Observation): LeaseBaseline {
   const { activity, nowMs, timeoutMs } = observation;
   const expectations: Expectation[] = [];
-  const ignoredKeys: string[] = [];
+  const ignoredKeys: LeasedKey[] = [];
   const keys = [...activity.keys.values()].filter(key => isLasting(key, observation));
   for (const key of keys) {
     const intervalMs = estimateIntervalMs(renewalsOf(key), key.lease, nowMs);
     if (intervalMs < timeoutMs) expectations.push(expectKey(key, intervalMs, activity));
-    else ignoredKeys.push(key.name);
+    else ignoredKeys.push(key);
   }
   const withKeys = new Set(keys.map(({ lease }) => lease));
-  let hasSlowLease = false;
-  for (const lease of [...activity.leases.values()].filter(isKeptAlive)) {
+  const unrenewedLeases: Lease[] = [];
+  for (const lease of [...activity.leases.values()].filter(exists)) {
     const intervalMs = estimateIntervalMs(lease.renewals, lease, nowMs);
-    if (intervalMs >= timeoutMs) hasSlowLease = true;
+    if (intervalMs >= timeoutMs) unrenewedLeases.push(lease);
     else if (!withKeys.has(lease)) expectations.push(expectLease(lease, intervalMs));
   }
   const lastOfJobs = findLastJobLease(observation);
   if (lastOfJobs !== undefined) expectations.push(expectLease(lastOfJobs, Number.POSITIVE_INFINITY));
-  return { expectations, ignoredKeys, hasSlowLease };
+  return { expectations, ignoredKeys, unrenewedLeases };
 }
 
 /** Returns whether the first renewal of a lease may come within `waitMs`. It does not come for the `ignored` keys. */
 export function awaitsRenewal(observation: Observation, waitMs: number, ignored: ReadonlySet<string>): boolean {
   const { activity, startMs, nowMs } = observation;
   const keys = [...activity.keys.values()].filter(key => isLasting(key, observation));
-  const isDueInTime = ({ ttlMs }: Lease): boolean => ttlMs !== undefined && ttlMs / RENEWALS_PER_TTL <= waitMs;
+  const isDueInTime = (lease: Lease): boolean => isDueWithin(lease, waitMs);
   if (keys.some(key => !renewalsOf(key).hasOccurred && isDueInTime(key.lease) && !ignored.has(key.name))) return true;
   const withKeys = new Set(keys.map(({ lease }) => lease));
   const others = [...activity.leases.values()].filter(lease => !withKeys.has(lease));
   return others.some(lease => {
     const { sinceMs, renewals, ttlMs = 0 } = lease;
     const isOverdue = nowMs - sinceMs > (2 * ttlMs) / RENEWALS_PER_TTL;
+    // Without the last condition, a program that grants a lease for each write would make every trial wait.
     return !renewals.hasOccurred && isDueInTime(lease) && !isOverdue && sinceMs - startMs < START_MS_MAX;
   });
+}
+
+export function isDueWithin({ ttlMs }: Lease, waitMs: number): boolean {
+  return ttlMs !== undefined && ttlMs / RENEWALS_PER_TTL <= waitMs;
+}
+
+/** Names the first of the `lost` leases without a successor. Only a successor shows that the program handles the loss. */
+export function describeUnreplacedLeases(lost: readonly Lease[], { activity, beganMs }: Evidence): string | undefined {
+  const later = [...activity.leases.values()].filter(({ sinceMs }) => sinceMs >= beganMs);
+  const folders = new Set(later.map(({ folder }) => folder));
+  const lease = lost.find(({ folder }) => (folder === undefined ? later.length === 0 : !folders.has(folder)));
+  if (lease === undefined) return undefined;
+  const advice = 'use a --probe that needs the lease, or raise --timeout if the program renews it';
+  return `the program did not replace the lease ${describeLease(lease)}, which it may still need; ${advice}`;
 }
 
 export function exists({ ttlMs, isRevoked }: Lease): boolean {
   return ttlMs !== undefined && !isRevoked;
 }
 
-/** Returns the last lease of a program that grants and revokes one for each job, unless it renews the next already. */
+/** Returns the last lease of a program that grants and revokes one for each job, and may have none at the moment. */
 function findLastJobLease({ activity, startMs, nowMs }: Observation): Lease | undefined {
   const leases = [...activity.leases.values()].filter(({ sinceMs }) => sinceMs >= startMs);
   const isRecent = ({ sinceMs, renewals }: Lease): boolean => nowMs - Math.max(sinceMs, renewals.lastMs) < STEADY_MS;
-  const last = findLastTurn(
+  return findLastTurn(
     leases.filter(({ isRevoked }) => isRevoked),
     isRecent,
   );
-  return leases.some(lease => isKeptAlive(lease) && lease.folder === last?.folder) ? undefined : last;
-}
-
-function isKeptAlive(lease: Lease): boolean {
-  return exists(lease) && lease.renewals.hasOccurred;
 }
 
 function expectKey(key: LeasedKey, intervalMs: number, activity: Activity): Expectation {
@@ -98,21 +109,21 @@ function expectKey(key: LeasedKey, intervalMs: number, activity: Activity): Expe
     const renewedMs = (other: LeasedKey): number => (isRegranted ? renewalsOf(other) : other.lease.renewals).lastMs;
     const isAlive = (other: LeasedKey): boolean => renewedMs(other) >= requiredSinceMs(intervalMs, evidence);
     const same = activity.keys.get(name);
-    // A key that is gone although its lease has survived was released by the program.
-    const isReplacement = matchReplacement(key, isJob || renewedMs(key) >= endedMs, evidence);
-    const matches = (other: LeasedKey): boolean => other === same || isReplacement(other);
+    // A key that is gone although its lease has survived was released by the program, as at the end of a job.
+    const mayBeJob = isJob || renewedMs(key) >= endedMs;
     const findPresent = (test: (other: LeasedKey) => boolean) =>
-      same && test(same) ? same : [...activity.keys.values()].find(other => test(other) && matches(other));
+      same && test(same) ? same : listReplacements(key, activity.keys.values(), mayBeJob, evidence).find(test);
     // A lock that the program takes and releases in turn need not be held at this moment.
-    const findReleased = () =>
-      findLastTurn(
-        activity.deletedKeys.filter(other => renewedMs(other) >= endedMs && matches(other)),
-        isAlive,
-      );
+    const findReleased = () => {
+      const released = activity.deletedKeys.filter(other => renewedMs(other) >= endedMs);
+      return findLastTurn(listReplacements(key, released, mayBeJob, evidence), isAlive);
+    };
     const successor = findPresent(isAlive) ?? findReleased();
     if (successor !== undefined) {
       claimed.add(successor).add(successor.lease);
-      return successor.name === name ? [] : substitution(`the key ${name} was replaced by ${successor.name}`);
+      return successor.name === name
+        ? []
+        : substitute(key, successor, `the key ${name} was replaced by ${successor.name}`);
     }
     const returned = findPresent(({ lease }) => lease.sinceMs >= evidence.beganMs);
     const present = returned ?? same;
@@ -128,8 +139,8 @@ function expectKey(key: LeasedKey, intervalMs: number, activity: Activity): Expe
 }
 
 function expectLease(lease: Lease, intervalMs: number): Expectation {
-  const { id, folder, member, ttlMs = 0 } = lease;
-  const name = folder ? `${formatLeaseId(id)} (for ${folder})` : formatLeaseId(id);
+  const { folder, member, ttlMs = 0 } = lease;
+  const name = describeLease(lease);
   const prove = (evidence: Evidence): Finding[] => {
     const { activity, claimed, beganMs, timeoutMs } = evidence;
     const sinceMs = requiredSinceMs(intervalMs, evidence);
@@ -144,7 +155,7 @@ function expectLease(lease: Lease, intervalMs: number): Expectation {
     const successor = later.find(isAlive) ?? findLastTurn(finished, other => other.sinceMs >= sinceMs);
     if (successor !== undefined) {
       claimed.add(successor);
-      return substitution(`the lease ${name} was replaced by ${formatLeaseId(successor.id)}`);
+      return finding('substitution', `the lease ${name} was replaced by ${formatLeaseId(successor.id)}`);
     }
     const text = `the lease ${name} was not renewed or replaced within ${timeoutMs / 1_000} s`;
     return pendingOrProblem(text, later.find(exists)?.sinceMs ?? NEVER, ttlMs, evidence);
@@ -152,6 +163,11 @@ function expectLease(lease: Lease, intervalMs: number): Expectation {
   return { kind: 'lease', name, members: [member], prove };
 }
 
+function describeLease({ id, folder }: Lease): string {
+  return folder ? `${formatLeaseId(id)} (for ${folder})` : formatLeaseId(id);
+}
+
+/** A single short use can be a failed attempt to return. Several show that the program does its jobs again. */
 function findLastTurn<Item>(turns: readonly Item[], isRecent: (item: Item) => boolean): Item | undefined {
   return turns.length >= TURNS_MIN ? turns.findLast(isRecent) : undefined;
 }

@@ -1,15 +1,8 @@
 /** A login works again when the program has replaced every token that a member has rejected. */
 import type { RequestMethod } from '../../../base/trace-record.js';
+import { type Finding, finding } from '../findings.js';
 import { NEVER } from '../recurrence.js';
-import {
-  type CausedIncident,
-  type Evidence,
-  type Expectation,
-  type Finding,
-  type Observation,
-  problem,
-  unknown,
-} from './expectation.js';
+import type { CausedIncident, Evidence, Expectation, Observation } from './expectation.js';
 
 export function expectLogin({ activity }: Observation): Expectation[] {
   return activity.succeededMs.has('Authenticate') ? [{ kind: 'login', name: 'login', members: [], prove }] : [];
@@ -25,7 +18,9 @@ function prove(evidence: Evidence): Finding[] {
   const { plan, activity, beganMs } = evidence;
   const loginMs = activity.succeededMs.get('Authenticate') ?? NEVER;
   const stuck = listRejectedMethods(evidence).find(([, atMs]) => atMs > loginMs);
-  if (stuck !== undefined) return problem(`${stuck[0]} failed with an invalid token, and no login followed`);
+  if (stuck !== undefined) return finding('problem', `${stuck[0]} failed with an invalid token, and no login followed`);
   const isUnused = plan.expiresTokens && Math.max(loginMs, ...activity.tokenRejectedMs.values()) < beganMs;
-  return isUnused ? unknown('the program did not use its token again; use a --probe that makes it send a request') : [];
+  return isUnused
+    ? finding('unknown', 'the program did not use its token again; use a --probe that makes it send a request')
+    : [];
 }

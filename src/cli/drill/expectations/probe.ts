@@ -1,7 +1,12 @@
 /** The service works again when the user's probe succeeds many times in a row. */
-import { type Evidence, type Finding, pendingOrProblem, problem } from './expectation.js';
+import { plural } from '../../../base/prose.js';
+import { type Finding, finding } from '../findings.js';
+import { type Evidence, pendingOrProblem } from './expectation.js';
 
 export interface ProbeState {
+  /** Number of finished runs, and of those that have failed. */
+  readonly runs: number;
+  readonly failures: number;
   /** Number of successes since the last failure. */
   readonly successes: number;
   /** The start of the first run after the last failure. */
@@ -10,22 +15,32 @@ export interface ProbeState {
   readonly idleSinceMs: number | undefined;
   /** How the last failure ended, such as `exited with code 1`. */
   readonly failure: string | undefined;
+  /** The output of the last failure. */
+  readonly lastLines: readonly string[];
 }
 
+/** More than one round of requests to the largest cluster, which has seven members. */
 const SUCCESSES_MIN = 10;
 
-/** Returns undefined unless the probe has failed, and has not succeeded often enough since. */
-export function describeProbeFailure({ successes, failure }: ProbeState): string | undefined {
-  if (failure === undefined || successes >= SUCCESSES_MIN) return undefined;
-  return `--probe did not succeed ${SUCCESSES_MIN} times in a row: it ${failure}`;
+/** Returns whether the probe has failed, and has not succeeded often enough since. */
+export function hasProbeFailed({ successes, failure }: ProbeState): boolean {
+  return failure !== undefined && successes < SUCCESSES_MIN;
+}
+
+export function describeProbe(probe: ProbeState): string {
+  const { runs, failures, failure } = probe;
+  if (runs === 0) return '--probe has not finished';
+  const count = `--probe succeeded in ${runs - failures} of ${plural(runs, 'run')}`;
+  if (!hasProbeFailed(probe)) return count;
+  return `${count}${runs > failures ? `, but not ${SUCCESSES_MIN} times in a row` : ''}: it ${failure}`;
 }
 
 export function proveProbe(probe: ProbeState, evidence: Evidence): Finding[] {
   const { successes, streakStartMs } = probe;
   if (successes >= SUCCESSES_MIN) return [];
-  const text = describeProbeFailure(probe) ?? '--probe has not finished';
+  const text = describeProbe(probe);
   // A run proves nothing before it ends, but the timeout does not cut it short.
   const hasBegun = successes > 0 || evidence.nowMs - evidence.endedMs >= evidence.timeoutMs;
-  if (!hasBegun || streakStartMs === undefined) return problem(text);
+  if (!hasBegun || streakStartMs === undefined) return finding('problem', text);
   return pendingOrProblem(text, streakStartMs, Number.POSITIVE_INFINITY, evidence);
 }

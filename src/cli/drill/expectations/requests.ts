@@ -1,22 +1,20 @@
 /** Recurring requests work again when they succeed at a member with a quorum. */
 import type { Series } from '../activity.js';
+import { type Finding, finding } from '../findings.js';
 import {
   type Evidence,
   type Expectation,
-  type Finding,
-  matchReplacement,
+  listReplacements,
   type Observation,
-  problem,
   requiredSinceMs,
   STEADY_MS,
-  substitution,
-  unknown,
+  substitute,
 } from './expectation.js';
 
 /** `undecided` requests may turn out to be `regular`, or to have ended. `rare` ones need a longer timeout. */
 type Rhythm = 'none' | 'undecided' | 'rare' | 'regular';
 
-/** Requests are regular after this number of intervals. */
+/** Requests are regular after this number of intervals. Fewer also occur in a start with a retry or two. */
 const INTERVALS_MIN = 3;
 
 export function expectRegularRequests(observation: Observation): Expectation[] {
@@ -39,6 +37,26 @@ export function listRequests(rhythm: Rhythm, observation: Observation): string[]
   return all.filter(series => findRhythm(series, observation) === rhythm).map(describeSeries);
 }
 
+/** A probe or a check that a cache answers is no evidence, so the cluster must have served the program itself. */
+export function proveServed(evidence: Evidence): Finding[] {
+  const text = describeUnserved(evidence);
+  const advice = 'use a --probe that makes it send one, and raise --timeout above the lifetime of its cache';
+  return finding('unknown', text && `${text}; ${advice}`);
+}
+
+export function describeUnserved({ activity, endedMs }: Evidence): string | undefined {
+  const isServed = activity.allRequests.successes.lastMs >= endedMs;
+  return isServed ? undefined : 'no request of the program succeeded after the incident';
+}
+
+/** Successes at the other members say nothing about a program that has yet to try the isolated one. */
+export function proveTried({ activity: { isolatedMember, triedIsolatedMs } }: Evidence): Finding[] {
+  if (isolatedMember === undefined || triedIsolatedMs !== undefined) return [];
+  const advice = 'use a --probe that makes it send requests, or raise --timeout';
+  return finding('unknown', `the program did not try the isolated member ${isolatedMember}; ${advice}`);
+}
+
+/** Timers jitter, so requests may be late by half an interval. A recovery needs the time of two intervals. */
 function findRhythm(series: Series, observation: Observation): Rhythm {
   const { startMs, nowMs, timeoutMs } = observation;
   const { length } = series.successes.listIntervalsMs(startMs);
@@ -57,28 +75,37 @@ function findLongestIntervalMs({ successes }: Series, { startMs }: Observation):
 
 function expectSeries(series: Series, intervalMs: number | undefined): Expectation {
   const name = describeSeries(series);
+  const members = [...series.successes.members];
+  const { size } = new Set(members);
+  // The baseline may have missed one of the members.
+  const rotationMs = size > 1 && intervalMs !== undefined ? (size + 1) * intervalMs : undefined;
   const prove = (evidence: Evidence): Finding[] => {
-    const { activity, claimed, endedMs, nowMs } = evidence;
+    const { plan, activity, claimed, endedMs, nowMs } = evidence;
     const { method, successes, failures, lastError } = series;
-    const sinceMs = intervalMs === undefined ? endedMs : requiredSinceMs(intervalMs, evidence);
+    // However slow the loop is, its next request to the isolated member can end it.
+    const isAtRisk = plan.isolatesMember && rotationMs !== undefined;
+    const sinceMs = isAtRisk ? evidence.sinceMs : requiredSinceMs(intervalMs ?? Number.POSITIVE_INFINITY, evidence);
     if (successes.lastMs >= sinceMs) return [];
-    const matches = matchReplacement(series, false, evidence);
     const works = (other: Series): boolean => other.method === method && other.successes.lastMs >= sinceMs;
-    const replacement = [...activity.series.values()].find(other => works(other) && matches(other));
+    const replacement = listReplacements(series, [...activity.series.values()].filter(works), false, evidence)[0];
     if (replacement !== undefined) {
       claimed.add(replacement);
-      return substitution(`${name} was replaced by ${describeSeries(replacement)}`);
+      return substitute(series, replacement, `${name} was replaced by ${describeSeries(replacement)}`);
     }
     const subject = method === undefined ? 'request' : `request ${name}`;
     const quietSinceMs = Math.max(endedMs, successes.lastMs);
-    if (failures.listIntervalsMs(quietSinceMs).length > 0) return problem(`every ${subject} failed (${lastError})`);
+    if (failures.listIntervalsMs(quietSinceMs).length > 0)
+      return finding('problem', `every ${subject} failed (${lastError})`);
     if (intervalMs === undefined)
-      return unknown('no request of the program arrived afterward; add --probe to find out if it hangs');
+      return finding('unknown', 'no request of the program arrived afterward; add --probe to find out if it hangs');
     const seconds = Math.round((nowMs - quietSinceMs) / 1_000);
     const text = `no ${subject} succeeded for ${seconds} s, although it was regular before`;
-    return evidence.isStillStarting() ? unknown(`${text}; it may belong to the program's start`) : problem(text);
+    // A program may poll until its start can continue, as for a key that another service creates.
+    return evidence.isStillStarting()
+      ? finding('unknown', `${text}; it may belong to the program's start`)
+      : finding('problem', text);
   };
-  return { kind: 'requests', name, members: [...series.successes.members], prove };
+  return { kind: 'requests', name, members, rotationMs, prove };
 }
 
 function describeSeries({ method, name }: Series): string {

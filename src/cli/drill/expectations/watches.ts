@@ -1,21 +1,20 @@
 /** A watch works again when a sound watcher continues it without a gap. */
+
 import { covers, overlaps } from '../../../host/intercept/matcher.js';
 import type { Activity, LeasedKey, WatchedRange, Watcher } from '../activity.js';
+import { type Finding, finding } from '../findings.js';
 import { parentOf } from '../names.js';
 import {
   type Evidence,
   type Expectation,
-  type Finding,
   followsSiblings,
   isLasting,
-  matchReplacement,
+  listReplacements,
   type Observation,
   pendingOrProblem,
-  problem,
   STEADY_MS,
-  substitution,
+  substitute,
   TURNS_MIN,
-  warning,
 } from './expectation.js';
 
 interface ExpectedWatch {
@@ -34,14 +33,14 @@ interface ExpectedWatch {
 const WATCHER_AGE_MS_MIN = 300;
 /** The time in which a new watcher has that age, and has been compared with the store's revision. */
 const WATCHER_CONFIRMATION_MS = 2_000;
-/** The time in which a program must replace a watcher that the drill has canceled to make it use its token. */
+/** The time for a program to replace a watcher that the drill has canceled. It allows a few retries with backoff. */
 const REWATCH_MS = 10_000;
 
 export function expectWatches(observation: Observation): Expectation[] {
   const { activity } = observation;
   const ranges = [...activity.ranges.values()];
   const ended = listEndedRanges(activity);
-  // Of the ranges that the program watches briefly and in turn, the last stands for all.
+  // None of the ranges that the program watches briefly and in turn is lasting, so the last stands for all.
   const lastJob = ranges.findLast(watched => !isLasting(watched, observation) && followsSiblings(watched, ended));
   return ranges
     .filter(watched => isLasting(watched, observation) || watched === lastJob)
@@ -80,45 +79,49 @@ function proveWatch(expected: ExpectedWatch, evidence: Evidence): Finding[] {
   const { plan, activity, endedMs, nowMs, timeoutMs } = evidence;
   const { watched } = expected;
   if (works(expected, evidence)) return plan.expiresTokens ? [] : checkContinuity(expected, evidence);
-  const replacement = (isInQueue(watched, activity) ? explainEndOfWait : claimReplacement)(expected, evidence);
-  if (replacement !== undefined) return substitution(`${describeWatch(watched)} ${replacement}`);
+  const replaced = (isInQueue(watched, activity) ? explainEndOfWait : claimReplacement)(expected, evidence);
+  if (replaced.length > 0) return replaced;
   const text = `${describeWatch(watched)} ${explainLoss(expected, evidence)}`;
   // `compact-watches` reports a program that ignores a cancellation.
   const isOtherBug = plan.expiresTokens && !activity.tokenRejectedMs.has('Watch');
-  if (isOtherBug && nowMs - endedMs >= Math.min(REWATCH_MS, timeoutMs)) return [{ level: 'canceled', text }];
+  if (isOtherBug && nowMs - endedMs >= Math.min(REWATCH_MS, timeoutMs)) return finding('doubt', text);
   const last = watched.watchers.at(-1) as Watcher;
   const mayWork = isOpen(last) && !isStuck(last, evidence);
-  return mayWork ? pendingOrProblem(text, last.createdMs, WATCHER_CONFIRMATION_MS, evidence) : problem(text);
+  return mayWork ? pendingOrProblem(text, last.createdMs, WATCHER_CONFIRMATION_MS, evidence) : finding('problem', text);
 }
 
 /** A candidate needs no watch after it has left the queue, or has learned that the key before its own is gone. */
-function explainEndOfWait({ watched, waiter }: ExpectedWatch, evidence: Evidence): string | undefined {
+function explainEndOfWait({ watched, waiter }: ExpectedWatch, evidence: Evidence): Finding[] {
   const { keys, ranges } = evidence.activity;
   const queue = [...ranges.values()].filter(({ name }) => keys.has(name) && parentOf(name) === parentOf(watched.name));
   // The candidate may wait for another key now.
-  if (queue.some(({ watchers }) => watchers.slice(-1).some(each => isOpen(each) && isStuck(each, evidence))))
-    return undefined;
-  if (waiter === undefined || keys.get(waiter.name) !== waiter) return 'ended, because its candidate left the queue';
+  if (queue.some(({ watchers }) => watchers.slice(-1).some(each => isOpen(each) && isStuck(each, evidence)))) return [];
+  const explain = (cause: string) =>
+    finding('substitution', `${describeWatch(watched)} ended, because its candidate ${cause}`);
+  if (waiter === undefined || keys.get(waiter.name) !== waiter) return explain('left the queue');
   const last = watched.watchers.at(-1) as Watcher;
-  if (keys.has(watched.name) || isOpen(last)) return undefined;
+  if (keys.has(watched.name) || isOpen(last)) return [];
   const hasLearned = hasCompleted(last, evidence) || hasReadAgain(watched, evidence);
-  return hasLearned ? 'ended, because its candidate moved up in the queue' : undefined;
+  return hasLearned ? explain('moved up in the queue') : [];
 }
 
-function claimReplacement(expected: ExpectedWatch, evidence: Evidence): string | undefined {
+function claimReplacement(expected: ExpectedWatch, evidence: Evidence): Finding[] {
   const { watched, isJob } = expected;
   const last = watched.watchers.at(-1) as Watcher;
   // The program has not given up a watcher that is still open.
-  if (isOpen(last)) return undefined;
-  const matches = matchReplacement(watched, isJob || hasCompleted(last, evidence), evidence);
-  const ranges = [...evidence.activity.ranges.values()];
-  const lasting = ranges.find(other => matches(other) && works({ ...expected, watched: other }, evidence));
+  if (isOpen(last)) return [];
+  // A watcher that the program has closed after its event may be that of its first job.
+  const mayBeJob = isJob || hasCompleted(last, evidence);
+  const ranges = listReplacements(watched, evidence.activity.ranges.values(), mayBeJob, evidence);
+  const lasting = ranges.find(other => works({ ...expected, watched: other }, evidence));
+  // A single short watch can be a failed attempt to return. Several show that the program does its jobs again.
   const replacements = lasting
     ? [lasting]
-    : ranges.filter(other => matches(other) && listTurns(other.watchers, evidence).length > 0).slice(0, TURNS_MIN);
-  if (!lasting && replacements.length < TURNS_MIN) return undefined;
+    : ranges.filter(other => listTurns(other.watchers, evidence).length > 0).slice(0, TURNS_MIN);
+  if (!lasting && replacements.length < TURNS_MIN) return [];
   for (const each of replacements) evidence.claimed.add(each);
-  return `was replaced by ${describeWatch(replacements[0] as WatchedRange)}`;
+  const successor = replacements.at(-1) as WatchedRange;
+  return substitute(watched, successor, `${describeWatch(watched)} was replaced by ${describeWatch(successor)}`);
 }
 
 function isOpen({ state }: Watcher): boolean {
@@ -140,7 +143,7 @@ function hasCompleted(watcher: Watcher, evidence: Evidence): boolean {
   return watcher.state === 'closed' && isSound(watcher, evidence) && watcher.deliveredRevision > evidence.revision;
 }
 
-/** Returns whether the program closes and opens watchers in turn, and has not stopped that. */
+/** Returns whether the program still closes and opens watchers in turn, so that none may be open at the moment. */
 function continuesInTurn(all: readonly Watcher[], { startMs, nowMs }: Observation): boolean {
   const watchers = all.filter(({ createdMs }) => createdMs >= startMs);
   if (watchers.filter(({ state }) => state === 'closed').length < TURNS_MIN) return false;
@@ -155,6 +158,7 @@ function listTurns(watchers: readonly Watcher[], evidence: Evidence): Watcher[] 
   return watchers.filter(each => each.createdMs >= evidence.endedMs && !isOpen(each) && isSound(each, evidence));
 }
 
+/** A program that ends a watcher at its first event has short watchers only while there are events. */
 function isShortNow({ watched, isShort }: ExpectedWatch, evidence: Evidence): boolean {
   return isShort || listTurns(watched.watchers, evidence).length >= TURNS_MIN;
 }
@@ -200,11 +204,16 @@ function checkContinuity(expected: ExpectedWatch, evidence: Evidence): Finding[]
   const skipping = successors.find(skips);
   const isSuspect = skipping !== undefined || successors.some(({ isFromNow }) => isFromNow);
   if (!isSuspect || hasReadAgain(expected.watched, evidence)) return [];
+  // A program that never watches the time between its short watchers has lost nothing to the incident.
   const alwaysSkips = isShortNow(expected, evidence) && watchers.every(({ isFromNow }) => isFromNow);
   if (skipping === undefined || alwaysSkips) {
-    return warning(`${describeWatch(expected.watched)} restarts without a revision or a read, so it can miss events`);
+    return finding(
+      'warning',
+      `${describeWatch(expected.watched)} restarts without a revision or a read, so it can miss events`,
+    );
   }
-  return problem(
+  return finding(
+    'problem',
     `${describeWatch(expected.watched)} skipped to revision ${skipping.firstRevision} without reading the range again`,
   );
 }
