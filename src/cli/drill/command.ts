@@ -1,7 +1,7 @@
 /**
  * `kvorum drill [flags] -- COMMAND …`: reports from which incidents a long-running program recovers.
  *
- * trial.ts runs one incident. activity.ts records the program's requests, baseline.ts and recovery.ts derive findings
+ * trial.ts runs one incident. activity.ts records the program's requests, the rules in expectations/ derive findings
  * from them, and findings.ts decides the verdict.
  */
 

@@ -24,7 +24,6 @@ const ENDPOINTS_ADVICE =
   "make it read KVORUM_ENDPOINTS or ETCDCTL_ENDPOINTS, pass them with sh -c 'PROGRAM --endpoints $KVORUM_ENDPOINTS', " +
   'or serve its fixed port with --port 2379';
 const TRAFFIC_ADVICE = 'if it uses etcd only on demand, use a --probe that makes it do so';
-
 const PORT_ADVICE =
   'with --parallel, a likely cause is a fixed port that another trial uses, so make the program and the probe use ' +
   'KVORUM_DRILL_PORT, or remove --parallel';
@@ -36,10 +35,11 @@ export function explainFailedStart(start: FailedStart): string {
     return `cannot run ${program}: it ${exit.description}; ${PATH_ADVICE}`;
   }
   const [symptom, advice] = describeSymptom(start);
-  if (starvation !== undefined) return `${starvation}: ${symptom}; ${STARVATION_REMEDY}`;
-  return `${symptom}; ${isParallel ? `${PORT_ADVICE}. Otherwise, ` : ''}${advice}`;
+  const remedies = [starvation && STARVATION_REMEDY, isParallel && PORT_ADVICE, advice].filter(Boolean);
+  return `${starvation ? `${starvation}: ` : ''}${symptom}; ${remedies.join('. Otherwise, ')}`;
 }
 
+/** Returns what has happened, and the advice for its usual cause. */
 function describeSymptom({ program, exit, activity, probe, isConnected, limitMs }: FailedStart): [string, string] {
   const hasSucceeded = activity.firstSuccessMs !== undefined;
   if (!hasSucceeded && activity.lastFailure.text !== '') {
@@ -50,7 +50,7 @@ function describeSymptom({ program, exit, activity, probe, isConnected, limitMs 
   }
   if (exit !== undefined) {
     if (!hasSucceeded) return [`${program} did not connect and ${exit.description}`, ENDPOINTS_ADVICE];
-    return [`${program} ${exit.description} before the incident`, 'a drill needs a program that keeps running'];
+    return [`${program} ${exit.description} before the incident`, 'give the drill a program that keeps running'];
   }
   const within = `within ${limitMs / 1_000} s`;
   if (probe?.successes === 0) {

@@ -27,13 +27,14 @@ import { spawnUserCommand } from '../../runtime/user-command.js';
 import { environmentFor } from '../exec/environment.js';
 import { Activity, PROBE_PROXY } from './activity.js';
 import { type Baseline, chooseMember, explainSkip, findBaseline, listExpectations } from './baseline.js';
+import { conclude } from './conclusion.js';
 import { type CausedIncident, STEADY_MS } from './expectations/expectation.js';
 import type { ProbeState } from './expectations/probe.js';
 import { type Finding, finding, judge } from './findings.js';
 import type { Outcome, TrialResult } from './outcome.js';
 import { type ActivityKind, DEFAULT_TIMEOUT_MS, PLANS, type Plan } from './plans.js';
 import { ProbeLoop } from './probe-loop.js';
-import { Recovery } from './recovery.js';
+import { type Decision, Recovery } from './recovery.js';
 import { RequestLog } from './request-log.js';
 import { runShell, type ShellResult } from './shell.js';
 import { commandFailed, explainFailedStart, PATH_ADVICE } from './start-errors.js';
@@ -254,14 +255,16 @@ class Trial {
     }
     const endedMs = realClock.nowMs();
     const incident = { plan, activity: this.#activity, beganMs, endedMs, revision, timeoutMs: this.#timeoutMs };
-    const recovery = new Recovery(incident, baseline);
-    await this.#waitForRecovery(recovery, incident);
-    const check = recovery.hasFailed || this.#exit !== undefined ? undefined : await this.#check();
-    return recovery.conclude(realClock.nowMs(), {
+    const decision = await this.#waitForRecovery(incident, baseline);
+    const check = decision === undefined || decision.hasFailed ? undefined : await this.#check();
+    return conclude(incident, baseline, {
+      nowMs: realClock.nowMs(),
+      decision,
       exit: this.#exit?.description,
       check,
       starvation: this.#resources.starvation.describe(),
       hasMissed: this.#hasMissed,
+      hasProbe: this.#drill.probe !== undefined,
       hasSimpleTokens: this.#drill.options.authToken?.startsWith('jwt') !== true,
     });
   }
@@ -291,13 +294,17 @@ class Trial {
     return { ...affected, summary: `${affected.summary}, and canceled ${formatWatches(count)} as compacted` };
   }
 
-  async #waitForRecovery(recovery: Recovery, { endedMs, timeoutMs }: CausedIncident): Promise<void> {
+  /** Resolves with undefined if the program exits. */
+  async #waitForRecovery(incident: CausedIncident, baseline: Baseline): Promise<Decision | undefined> {
+    const { endedMs, timeoutMs } = incident;
+    const recovery = new Recovery(incident, baseline);
     await using probe = this.#startProbe(() => recovery.needsProbe);
-    await this.#sampleUntil(nowMs => {
+    const result = await this.#sampleUntil(nowMs => {
       const seconds = `${Math.floor((nowMs - endedMs) / 1_000)} of ${timeoutMs / 1_000} s`;
       this.#resources.showProgress(`waiting for the recovery (${seconds})`);
-      return this.#exit !== undefined || recovery.update(nowMs, probe) || undefined;
+      return this.#exit === undefined ? recovery.decide(nowMs, probe) : 'exited';
     });
+    return result === 'exited' ? undefined : result;
   }
 
   async #check(): Promise<ShellResult | undefined> {

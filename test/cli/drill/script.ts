@@ -4,11 +4,12 @@ import type { IncidentName } from '../../../src/base/incidents.js';
 import type { RequestKey, RequestMethod } from '../../../src/base/trace-record.js';
 import { Activity } from '../../../src/cli/drill/activity.js';
 import { type Baseline, explainSkip, findBaseline } from '../../../src/cli/drill/baseline.js';
+import { conclude, type Ending } from '../../../src/cli/drill/conclusion.js';
 import type { ProbeState } from '../../../src/cli/drill/expectations/probe.js';
 import { judge } from '../../../src/cli/drill/findings.js';
 import type { Outcome } from '../../../src/cli/drill/outcome.js';
 import { PLANS } from '../../../src/cli/drill/plans.js';
-import { type Ending, Recovery } from '../../../src/cli/drill/recovery.js';
+import { type Decision, Recovery } from '../../../src/cli/drill/recovery.js';
 import { parseRange } from '../../../src/client/kv/ranges.js';
 import type { WatcherState } from '../../../src/host/intercept/registry.js';
 import { createSummary, type RequestSummary } from '../../../src/host/intercept/request.js';
@@ -47,9 +48,8 @@ export class Script {
   readonly #keys = new Map<string, bigint>();
   readonly #leases = new Set<bigint>();
   readonly #watchers = new Map<WatcherState, string>();
-  /** Present while the drill waits for the recovery. */
-  #recovery: { readonly recovery: Recovery; conclude(): Outcome } | undefined;
-  #outcome: Outcome | undefined;
+  #recovery: Recovery | undefined;
+  #decision: Decision | undefined;
 
   set(values: Partial<Pick<Script, 'revision' | 'member' | 'proxy' | 'isEmpty'>>): this {
     return Object.assign(this, values);
@@ -153,7 +153,7 @@ export class Script {
 
   /** Runs the probe once, unless the drill has paused it. `during` are the requests that it causes. */
   ask(succeeds: boolean, durationMs = 50, during: Steps = s => s): this {
-    if (this.#recovery?.recovery.needsProbe === false) return this;
+    if (this.#recovery?.needsProbe === false) return this;
     const before = this.probe ?? NEW_PROBE;
     const { runs, failures, successes, streakStartMs = this.nowMs } = before;
     this.probe = { ...before, streakStartMs, idleSinceMs: undefined };
@@ -166,7 +166,7 @@ export class Script {
 
   /** Repeats `step` after each pause, `times` times or until the verdict. */
   every(pauseMs: number, step: (turn: number) => unknown, times = Number.POSITIVE_INFINITY): this {
-    for (let turn = 0; turn < times && this.#outcome === undefined; turn++) {
+    for (let turn = 0; turn < times && this.#decision === undefined; turn++) {
       this.wait(pauseMs);
       step(turn);
     }
@@ -180,10 +180,7 @@ export class Script {
       const listKeys = (id: bigint) => [...this.#keys.keys()].filter(key => this.#keys.get(key) === id);
       const leases = [...this.#leases].map(id => ({ id, ttlMs: 60_000, keys: listKeys(id) }));
       this.activity.onSample({ atMs: this.nowMs, revision: this.revision, leases });
-      const waiting = this.#recovery;
-      if (!waiting?.recovery.update(this.nowMs, this.probe)) continue;
-      this.#recovery = undefined;
-      this.#outcome = waiting.conclude();
+      this.#decision ??= this.#recovery?.decide(this.nowMs, this.probe);
     }
     return this;
   }
@@ -211,14 +208,17 @@ export class Script {
     else if (name !== 'lose-quorum') this.end(name === 'expire-tokens' ? 'canceled' : 'broken');
     const endedMs = this.set({ revision: name === 'compact-watches' ? 12 : revision }).wait(1_000).nowMs;
     this.probe &&= { ...NEW_PROBE, idleSinceMs: endedMs };
-    const recovery = new Recovery({ plan, activity, beganMs, endedMs, revision, timeoutMs: TIMEOUT_MS }, baseline);
-    const conclude = (): Outcome => {
-      const result = check && !recovery.hasFailed ? { failure: undefined, lastLines: [] } : undefined;
-      if (result) check?.(this);
-      return recovery.conclude(this.nowMs, { hasSimpleTokens: true, check: result, ...ending });
-    };
-    this.#recovery = { recovery, conclude };
-    after(this).every(SAMPLE_INTERVAL_MS, () => {});
-    return this.#outcome as Outcome;
+    const incident = { plan, activity, beganMs, endedMs, revision, timeoutMs: TIMEOUT_MS };
+    this.#recovery = new Recovery(incident, baseline);
+    const decision = after(this).every(SAMPLE_INTERVAL_MS, () => {}).#decision as Decision;
+    const checked = check && !decision.hasFailed ? check(this) : undefined;
+    return conclude(incident, baseline, {
+      nowMs: this.nowMs,
+      decision,
+      check: checked && { failure: undefined, lastLines: [] },
+      hasProbe: this.probe !== undefined,
+      hasSimpleTokens: true,
+      ...ending,
+    });
   }
 }

@@ -35,9 +35,9 @@ export function describeProbe(probe: ProbeState): string {
   return `${count}${runs > failures ? `, but not ${SUCCESSES_MIN} times in a row` : ''}: it ${failure}`;
 }
 
-export function proveProbe(probe: ProbeState, evidence: Evidence): Finding[] {
+export function proveProbe(probe: ProbeState | undefined, evidence: Evidence): Finding[] {
+  if (probe === undefined || probe.successes >= SUCCESSES_MIN) return [];
   const { successes, streakStartMs } = probe;
-  if (successes >= SUCCESSES_MIN) return [];
   const text = describeProbe(probe);
   // A run proves nothing before it ends, but the timeout does not cut it short.
   const hasBegun = successes > 0 || evidence.nowMs - evidence.endedMs >= evidence.timeoutMs;
