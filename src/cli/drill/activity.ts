@@ -120,6 +120,8 @@ export class Activity implements Observer {
   changedMs = NEVER;
   /** The member whose responses are stale. */
   isolatedMember: string | undefined;
+  /** The arrival of the last call that a member did not serve, and the number of requests that were served since. */
+  lastUnserved = { atMs: NEVER, servedSince: 0 };
   readonly #nowMs: () => number;
   readonly #writtenKeys = new Set<string>();
   /** By member: the arrival of the first call that it did not serve, or that was a stream when the incident began. */
@@ -212,6 +214,7 @@ export class Activity implements Observer {
 
   #recordTry(member: string, atMs: number): void {
     if (!this.#triedMs.has(member)) this.#triedMs.set(member, atMs);
+    this.lastUnserved = { atMs, servedSince: 0 };
   }
 
   #createKey(name: string, lease: Lease, sinceMs: number): LeasedKey {
@@ -244,6 +247,7 @@ export class Activity implements Observer {
     const { method, keys, isProbe, isInternal } = request;
     const nowMs = this.#nowMs();
     this.firstSuccessMs ??= nowMs;
+    if (!isInternal) this.lastUnserved.servedSince += 1;
     this.succeededMs.set(method, Math.max(arrivedMs, this.succeededMs.get(method) ?? NEVER));
     for (const series of isInternal ? [] : this.#listSeries(request)) series.successes.add(arrivedMs, origin.member);
     for (const range of isProbe ? [] : keys) {

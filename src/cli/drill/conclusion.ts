@@ -64,8 +64,10 @@ function completeFindings(baseline: Baseline, { findings, evidence }: Decision, 
   const { hit, target, losesLeases } = evidence.plan;
   const isAsked = hasProbe || check !== undefined;
   // A check can supply evidence that was missing, but only through the program's own requests.
-  const needsCheck = check !== undefined && (!isProven(findings) || isIdle(baseline));
-  const latest = needsCheck ? prove(baseline, gather(evidence, baseline, nowMs, evidence.sinceMs), true) : findings;
+  const needsCheck = check !== undefined && (!isProven(findings) || (isIdle(baseline) && !hasProbe));
+  const latest = needsCheck
+    ? prove(baseline, gather(evidence, baseline, nowMs, evidence.sinceMs), evidence.nowMs)
+    : findings;
   const hasLostLock = baseline.lockLeases.some(lease => !exists(lease) && !lease.isRevoked);
   const unreplaced = losesLeases && describeUnreplacedLeases(baseline.unrenewedLeases, evidence);
   return [

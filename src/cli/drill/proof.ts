@@ -24,15 +24,17 @@ export function gather(incident: CausedIncident, baseline: Baseline, nowMs: numb
   };
 }
 
-/** `isAsked` is true while a probe runs, and after the check. */
-export function prove(baseline: Baseline, evidence: Evidence, isAsked: boolean): Finding[] {
+/** `succeedsSinceMs` is the start of the probe's successes, or of the check. It is undefined if neither has run. */
+export function prove(baseline: Baseline, evidence: Evidence, succeedsSinceMs?: number): Finding[] {
   const findings = [...baseline.expectations.flatMap(each => each.prove(evidence)), ...checkStorm(evidence)];
-  // The check may be the first traffic of an idle program, so the drill does not wait for requests before it.
-  if (isIdle(baseline) && !isAsked) return findings;
+  if (isIdle(baseline)) {
+    // The check may be the first traffic of an idle program, so the drill does not wait for requests before it.
+    if (succeedsSinceMs === undefined) return findings;
+    findings.push(...proveServed(evidence, succeedsSinceMs));
+  }
   const hasOnlyUnrenewed = evidence.plan.losesLeases && listExpectations(baseline, 'key', 'lease').length === 0;
   return [
     ...findings,
-    ...(isIdle(baseline) ? proveServed(evidence) : []),
     ...proveTried(evidence),
     ...(hasOnlyUnrenewed ? finding('unknown', describeUnreplacedLeases(baseline.unrenewedLeases, evidence)) : []),
   ];

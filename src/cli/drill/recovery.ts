@@ -50,7 +50,7 @@ export class Recovery {
     this.#probe = probe;
     const evidence = gather(this.#incident, this.#baseline, nowMs);
     const { endedMs, timeoutMs } = evidence;
-    const findings = prove(this.#baseline, evidence, probe !== undefined);
+    const findings = this.#prove(evidence);
     const all = [...findings, ...proveProbe(probe, evidence)];
     this.needsProbe = true;
     this.#begunMs = has(all, 'problem', 'unknown') ? undefined : (this.#begunMs ?? nowMs);
@@ -58,7 +58,7 @@ export class Recovery {
     if (this.#provenMs !== undefined) return this.#confirm(evidence, this.#provenMs);
     const isConfirming = has(all, 'pending') && !has(all, 'problem');
     if (nowMs - endedMs < timeoutMs || isConfirming) return undefined;
-    return this.#finish(findings, checkFailingRequests(evidence, endedMs + timeoutMs / 2), evidence);
+    return this.#finish(findings, checkFailingRequests(evidence, findHalfTimeMs(evidence)), evidence);
   }
 
   #confirm({ activity, plan, nowMs, endedMs, timeoutMs }: Evidence, provenMs: number): Decision | undefined {
@@ -81,10 +81,14 @@ export class Recovery {
     if (idleSinceMs === undefined) return undefined;
     const sinceMs = Math.max(confirmedMs - STEADY_MS / 2, idleSinceMs);
     const evidence = gather(this.#incident, this.#baseline, nowMs, sinceMs);
-    const findings = prove(this.#baseline, evidence, hasProbe);
+    const findings = this.#prove(evidence);
     const errors = checkFailingRequests(evidence, provenMs, keepsFailing);
     const isOver = nowMs >= Math.max(endedMs + timeoutMs, sinceMs + waitMs) && !has(findings, 'pending');
     return isOver || isProven([...findings, ...errors]) ? this.#finish(findings, errors, evidence) : undefined;
+  }
+
+  #prove(evidence: Evidence): Finding[] {
+    return prove(this.#baseline, evidence, this.#probe && (this.#probe.streakStartMs ?? evidence.nowMs));
   }
 
   /** `errors` are about the failing requests, which one of the `proofs` may name already. */
@@ -96,7 +100,9 @@ export class Recovery {
     const decision = { hasFailed, findings, evidence, begunMs: this.#begunMs };
     if (probe === undefined || !hasFailed) return decision;
     // If only the probe has failed, the program's requests show the cause.
-    const cause = errors[0]?.text ?? (isIdle(this.#baseline) ? describeUnserved(evidence) : undefined);
+    const { arrivedMs, text } = evidence.activity.lastFailure;
+    const unserved = isIdle(this.#baseline) ? describeUnserved(evidence) : undefined;
+    const cause = arrivedMs > findHalfTimeMs(evidence) ? `requests of the program failed (${text})` : unserved;
     return {
       ...decision,
       findings: has(findings, 'problem') ? findings : [...proofs, ...finding('problem', cause)],
@@ -104,4 +110,9 @@ export class Recovery {
       probeOutput: hasProbeFailed(probe) ? probe.lastLines : undefined,
     };
   }
+}
+
+/** Failures in the first half of the timeout are part of a normal recovery. */
+function findHalfTimeMs({ endedMs, timeoutMs }: Evidence): number {
+  return endedMs + timeoutMs / 2;
 }

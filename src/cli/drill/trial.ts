@@ -254,7 +254,9 @@ class Trial {
       throw error;
     }
     const endedMs = realClock.nowMs();
-    const incident = { plan, activity: this.#activity, beganMs, endedMs, revision, timeoutMs: this.#timeoutMs };
+    const timeoutMs = this.#timeoutMs;
+    const memberCount = this.#resources.cluster.members.length;
+    const incident = { plan, activity: this.#activity, beganMs, endedMs, revision, timeoutMs, memberCount };
     const decision = await this.#waitForRecovery(incident, baseline);
     const check = decision === undefined || decision.hasFailed ? undefined : await this.#check();
     return conclude(incident, baseline, {

@@ -34,6 +34,17 @@ for (const name of OUTAGES) {
   ]);
 }
 
+const losing: Steps = s => s.ask(false, 50, () => s.readAt(1));
+testProgram('a server with a cache, which loses a request,', s => s.readAt(1).ask(true), [
+  ['refills its cache', 'isolate-member', s => probing(idle)(losing(s).readAt(2).readAt(3)), UNKNOWN],
+  [
+    'is served for a whole round',
+    'isolate-member',
+    s => probing(idle)(losing(s).readAt(2).readAt(3).readAt(2)),
+    'recovered',
+  ],
+]);
+
 test('a drill with only a check does not wait for the requests of an idle program', () => {
   const script = new Script().read();
   const startMs = script.wait(10_000).nowMs;
@@ -125,6 +136,7 @@ test("the reasons of a failure begin with its cause, and end with the probe's co
     [s => s.watch(11), failing, /^starved\nthe watch on .*\n--probe /, STARVED],
     [s => s.watch(11), s => failing(s.watch(11)), /^--probe succeeded in 0 of .*$/],
     [reading, failing, /^no request of the program succeeded[^;]*\n--probe /],
+    [reading, s => failing(s.read().wait(40_000).fail().read()), /^.*no leader.*\n--probe /],
     [reading, everyThird, /^.*lease not found.*\n--probe succeeded in 7\d of 1\d\d runs, but not 10 times in a row/],
   ] as const satisfies readonly (readonly [Steps, Steps, RegExp, object?])[]) {
     assert.match(before(new Script()).ask(true).drill('restart', after, ending).reasons.join('\n'), expected);

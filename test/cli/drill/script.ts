@@ -208,7 +208,7 @@ export class Script {
     else if (name !== 'lose-quorum') this.end(name === 'expire-tokens' ? 'canceled' : 'broken');
     const endedMs = this.set({ revision: name === 'compact-watches' ? 12 : revision }).wait(1_000).nowMs;
     this.probe &&= { ...NEW_PROBE, idleSinceMs: endedMs };
-    const incident = { plan, activity, beganMs, endedMs, revision, timeoutMs: TIMEOUT_MS };
+    const incident = { plan, activity, beganMs, endedMs, revision, timeoutMs: TIMEOUT_MS, memberCount: 3 };
     this.#recovery = new Recovery(incident, baseline);
     const decision = after(this).every(SAMPLE_INTERVAL_MS, () => {}).#decision as Decision;
     const checked = check && !decision.hasFailed ? check(this) : undefined;

@@ -37,6 +37,7 @@ export interface CausedIncident {
   /** The store's revision before the incident, or that of the restored backup. */
   readonly revision: number;
   readonly timeoutMs: number;
+  readonly memberCount: number;
 }
 
 export interface Evidence extends CausedIncident {

@@ -37,10 +37,17 @@ export function listRequests(rhythm: Rhythm, observation: Observation): string[]
   return all.filter(series => findRhythm(series, observation) === rhythm).map(describeSeries);
 }
 
-/** A probe or a check that a cache answers is no evidence, so the cluster must have served the program itself. */
-export function proveServed(evidence: Evidence): Finding[] {
-  const text = describeUnserved(evidence);
-  const advice = 'use a --probe that makes it send one, and raise --timeout above the lifetime of its cache';
+/**
+ * A probe or a check that a cache answers is no evidence, so the cluster must have served the program itself. The probe
+ * or the check has had no failure since `succeedsSinceMs`.
+ */
+export function proveServed(evidence: Evidence, succeedsSinceMs: number): Finding[] {
+  const { isolatedMember, lastUnserved } = evidence.activity;
+  // One request can refill the cache of a program that still loses its share of requests to the isolated member.
+  const avoidsOrRetries = lastUnserved.servedSince >= evidence.memberCount || lastUnserved.atMs >= succeedsSinceMs;
+  const tooFew = `too few requests followed to show that the program avoids the isolated member ${isolatedMember}`;
+  const text = describeUnserved(evidence) ?? (isolatedMember === undefined || avoidsOrRetries ? undefined : tooFew);
+  const advice = 'use a --probe that makes it send requests, or raise --timeout if it has a cache';
   return finding('unknown', text && `${text}; ${advice}`);
 }
 
