@@ -59,6 +59,9 @@ export interface Series extends Named {
   readonly successes: Recurrence;
   readonly failures: Recurrence;
   lastError: string;
+  /** The arrival of the last success with `name` itself, and the last other name that has its pattern. */
+  ownMs: number;
+  otherName?: string;
 }
 
 /** The state of the store, as read from `atMs` on. */
@@ -249,7 +252,12 @@ export class Activity implements Observer {
     this.firstSuccessMs ??= nowMs;
     if (!isInternal) this.lastUnserved.servedSince += 1;
     this.succeededMs.set(method, Math.max(arrivedMs, this.succeededMs.get(method) ?? NEVER));
-    for (const series of isInternal ? [] : this.#listSeries(request)) series.successes.add(arrivedMs, origin.member);
+    for (const series of isInternal ? [] : this.#listSeries(request)) {
+      series.successes.add(arrivedMs, origin.member);
+      const name = series === this.allRequests ? series.name : formatRange(keys[0] as RequestKey);
+      if (name === series.name) series.ownMs = arrivedMs;
+      else series.otherName = name;
+    }
     for (const range of isProbe ? [] : keys) {
       if (range.operation === 'get') {
         const id = idOf(range);
@@ -300,7 +308,15 @@ export function secondOf(timeMs: number): number {
 }
 
 function createSeries(method: RequestMethod | undefined, name: string, sinceMs: number): Series {
-  return { method, name, sinceMs, successes: new Recurrence(), failures: new Recurrence(), lastError: '' };
+  return {
+    method,
+    name,
+    sinceMs,
+    successes: new Recurrence(),
+    failures: new Recurrence(),
+    lastError: '',
+    ownMs: NEVER,
+  };
 }
 
 /** Besides etcd's queue of candidates, a conditional put of one leased key can be a lock. */

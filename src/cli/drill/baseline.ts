@@ -5,7 +5,7 @@ import { awaitsRenewal, exists, expectLeases, isDueWithin, type LeaseBaseline } 
 import { expectLogin } from './expectations/login.js';
 import { expectAnyRequest, expectRegularRequests, listRequests } from './expectations/requests.js';
 import { expectWatches, listEndedRanges } from './expectations/watches.js';
-import { type Finding, finding } from './findings.js';
+import { type Finding, report } from './findings.js';
 import type { ActivityKind, Plan } from './plans.js';
 
 export interface Baseline extends Omit<LeaseBaseline, 'ignoredKeys'> {
@@ -84,12 +84,12 @@ export function isIdle({ expectations }: Baseline): boolean {
 /** Returns why an incident would show nothing about the program; empty if it applies. */
 export function explainSkip({ target, losesLeases }: Plan, baseline: Baseline, asksService: boolean): Finding[] {
   if (target !== undefined && listExpectations(baseline, ...target.kinds).length === 0) {
-    if (!losesLeases || baseline.unrenewedLeases.length === 0) return finding('unaffected', target.missing);
+    if (!losesLeases || baseline.unrenewedLeases.length === 0) return report('unaffected', target.missing);
     const text = 'the drill has not seen the program renew a lease in time; test it with --probe, or raise --timeout';
-    return asksService ? [] : finding('unknown', text);
+    return asksService ? [] : report('unknown', text);
   }
   if (asksService || !isIdle(baseline)) return [];
-  return finding('unknown', 'the program is idle after its start; test it with --probe');
+  return report('unknown', 'the program is idle after its start; test it with --probe');
 }
 
 /** Returns the member that serves most of the tested watches, or else of the leases, or else of the requests. */

@@ -4,7 +4,7 @@ import { type Baseline, isIdle, listExpectations } from './baseline.js';
 import type { CausedIncident, Evidence } from './expectations/expectation.js';
 import { describeUnreplacedLeases, exists } from './expectations/leases.js';
 import { listRejectedMethods } from './expectations/login.js';
-import { type Finding, finding, has, isProven, judge } from './findings.js';
+import { type Finding, has, isProven, judge, report } from './findings.js';
 import type { Outcome } from './outcome.js';
 import { gather, prove } from './proof.js';
 import type { Decision } from './recovery.js';
@@ -42,11 +42,11 @@ export function conclude(incident: CausedIncident, baseline: Baseline, ending: E
   const late = kept ? listLateActivity(baseline, incident.activity, kept.evidence.claimed) : [];
   const tokens = hasFailed || !kept ? explainTokens(baseline, gather(incident, baseline, nowMs), ending) : undefined;
   const judgment = judge([
-    ...(kept ? completeFindings(baseline, kept, ending) : finding('exit', `the program ${exit}`)),
+    ...(kept ? completeFindings(baseline, kept, ending) : report('exit', `the program ${exit}`)),
     // A probe tells when the start is over. Without one, the incident may have come too early.
-    ...finding('doubt', late.length > 0 && !hasProbe && !hasFailed ? LATE_START : undefined),
-    ...[checkFailure, tokens, decision?.probeLine].flatMap(text => finding('problem', text)),
-    ...finding('starved', ending.starvation),
+    ...report('doubt', late.length > 0 && !hasProbe && !hasFailed ? LATE_START : undefined),
+    ...[checkFailure, tokens, decision?.probeLine].flatMap(text => report('problem', text)),
+    ...report('starved', ending.starvation),
   ]);
   const recoveryMs = Math.round((decision?.begunMs ?? nowMs) - incident.endedMs);
   return {
@@ -72,11 +72,11 @@ function completeFindings(baseline: Baseline, { findings, evidence }: Decision, 
   const unreplaced = losesLeases && describeUnreplacedLeases(baseline.unrenewedLeases, evidence);
   return [
     ...findings.filter(({ level }) => level !== 'unknown'),
-    ...latest.flatMap(each => (isProven([each]) ? [] : finding('unknown', each.text))),
-    ...finding('warning', hasLostLock && !hasProbe ? LOST_LOCK : undefined),
-    ...finding('doubt', isAsked ? undefined : unreplaced),
+    ...latest.flatMap(each => (isProven([each]) ? [] : report('unknown', each.text))),
+    ...report('warning', hasLostLock && !hasProbe ? LOST_LOCK : undefined),
+    ...report('doubt', isAsked ? undefined : unreplaced),
     // Decided last, because the next of a program's short watches or leases can fail all the same.
-    ...(hasMissed && (target || !isAsked) ? finding(target ? 'unknown' : 'unaffected', hit?.missing) : []),
+    ...(hasMissed && (target || !isAsked) ? report(target ? 'unknown' : 'unaffected', hit?.missing) : []),
   ];
 }
 

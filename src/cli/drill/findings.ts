@@ -33,7 +33,7 @@ export interface Finding {
 type Level = Finding['level'];
 
 /** Returns a list with one finding, or with none if `text` is undefined. */
-export function finding(level: Level, text: string | undefined): Finding[] {
+export function report(level: Level, text: string | undefined): Finding[] {
   return text === undefined ? [] : [{ level, text }];
 }
 

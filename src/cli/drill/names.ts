@@ -3,7 +3,7 @@
 /** Minimum length of a random name, which can lack digits by chance. Kubernetes generates five characters. */
 const RANDOM_LENGTH_MIN = 5;
 const UUID = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/gi;
-/** No word is a number, a hexadecimal one of four characters, or has two digits with at most three letters between. */
+/** A number, a hexadecimal number of at least four characters, or two digits with at most three letters between them. */
 const NO_WORD = /^\d+$|^(?=.*\d)[\da-f]{4,}$|\d[a-z]{1,3}\d/i;
 
 /** Replaces the parts of a name that may be ids: `jobs/17` and `jobs/3f2a` have the pattern `jobs/#`. */

@@ -4,7 +4,7 @@ import { checkStorm } from './expectations/errors.js';
 import type { CausedIncident, Evidence } from './expectations/expectation.js';
 import { describeUnreplacedLeases, exists } from './expectations/leases.js';
 import { proveServed, proveTried } from './expectations/requests.js';
-import { type Finding, finding } from './findings.js';
+import { type Finding, report } from './findings.js';
 import { NEVER } from './recurrence.js';
 import { listLateActivity } from './untested.js';
 
@@ -36,6 +36,6 @@ export function prove(baseline: Baseline, evidence: Evidence, succeedsSinceMs?: 
   return [
     ...findings,
     ...proveTried(evidence),
-    ...(hasOnlyUnrenewed ? finding('unknown', describeUnreplacedLeases(baseline.unrenewedLeases, evidence)) : []),
+    ...(hasOnlyUnrenewed ? report('unknown', describeUnreplacedLeases(baseline.unrenewedLeases, evidence)) : []),
   ];
 }

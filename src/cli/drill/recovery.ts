@@ -10,7 +10,7 @@ import { checkFailingRequests, ERROR_FREE_MS } from './expectations/errors.js';
 import { type CausedIncident, type Evidence, STEADY_MS } from './expectations/expectation.js';
 import { describeProbe, hasProbeFailed, type ProbeState, proveProbe } from './expectations/probe.js';
 import { describeUnserved } from './expectations/requests.js';
-import { type Finding, finding, has, isProven } from './findings.js';
+import { type Finding, has, isProven, report } from './findings.js';
 import { gather, prove } from './proof.js';
 import { NEVER } from './recurrence.js';
 
@@ -105,7 +105,7 @@ export class Recovery {
     const cause = arrivedMs > findHalfTimeMs(evidence) ? `requests of the program failed (${text})` : unserved;
     return {
       ...decision,
-      findings: has(findings, 'problem') ? findings : [...proofs, ...finding('problem', cause)],
+      findings: has(findings, 'problem') ? findings : [...proofs, ...report('problem', cause)],
       probeLine: describeProbe(probe),
       probeOutput: hasProbeFailed(probe) ? probe.lastLines : undefined,
     };

@@ -30,7 +30,7 @@ import { type Baseline, chooseMember, explainSkip, findBaseline, listExpectation
 import { conclude } from './conclusion.js';
 import { type CausedIncident, STEADY_MS } from './expectations/expectation.js';
 import type { ProbeState } from './expectations/probe.js';
-import { type Finding, finding, judge } from './findings.js';
+import { type Finding, judge, report } from './findings.js';
 import type { Outcome, TrialResult } from './outcome.js';
 import { type ActivityKind, DEFAULT_TIMEOUT_MS, PLANS, type Plan } from './plans.js';
 import { ProbeLoop } from './probe-loop.js';
@@ -250,7 +250,7 @@ class Trial {
       await orAborted(Promise.race([this.#causeIncident(baseline), program.exited]), this.#drill.signal);
     } catch (error) {
       if (error instanceof StartError && error.code === 'KVORUM_INCIDENT_IMPOSSIBLE')
-        return toOutcome(finding('unaffected', error.message));
+        return toOutcome(report('unaffected', error.message));
       throw error;
     }
     const endedMs = realClock.nowMs();

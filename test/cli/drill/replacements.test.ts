@@ -22,6 +22,7 @@ testProgram('a poller of a word', s => s.every(500, () => s.read('config/databas
 
 testProgram('a poller of a word with a digit', s => s.every(500, () => s.read('config/log4j'), 6), [
   ['continues', 'restart', s => s.every(500, () => s.read('config/log4j')), 'recovered'],
+  ['is followed by another', 'restart', s => s.every(500, () => s.read('config/s3bucket')), GUESSED],
 ]);
 
 const registerAs = (script: Script, lease: bigint, name: string): Script =>

@@ -1,7 +1,6 @@
 /** The failed requests after an incident, whichever activity they belong to. */
-
 import { secondOf } from '../activity.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import type { Evidence } from './expectation.js';
 
 /** Requests have stopped failing after this time without a failure. It exceeds the pause of a backoff's first retries. */
@@ -21,10 +20,10 @@ export function checkFailingRequests(evidence: Evidence, sinceMs: number, isUnpr
   // The incident is not the cause of failures that began before it.
   const hasFailedBefore = [...seconds].some(([number, { failed }]) => failed > 0 && number < secondOf(beganMs));
   const doAllFail = isFailing && successes.lastMs < sinceMs && failures.listIntervalsMs(sinceMs).length > 0;
-  if (doAllFail && !hasFailedBefore) return finding('problem', `every request failed (${lastError})`);
+  if (doAllFail && !hasFailedBefore) return report('problem', `every request failed (${lastError})`);
   const text = `some requests keep failing or timing out (${lastFailure.text})`;
-  if (isUnprobed) return finding('doubt', `${text}; add --probe to find out if the program retries them`);
-  return isFailing ? finding('warning', text) : [];
+  if (isUnprobed) return report('doubt', `${text}; add --probe to find out if the program retries them`);
+  return isFailing ? report('warning', text) : [];
 }
 
 /** A storm lasts more than a second, which tells it from the burst of errors when many calls end at once. */
@@ -41,5 +40,5 @@ export function checkStorm({ activity: { seconds }, beganMs, nowMs }: Evidence):
   const shown = isOngoing ? seconds.get(lastFull) : worst;
   if (shown === undefined) return [];
   const text = `a retry storm: ${shown.failed} requests failed in one second (${shown.lastError})`;
-  return isOngoing ? finding('problem', text) : finding('warning', text);
+  return isOngoing ? report('problem', text) : report('warning', text);
 }

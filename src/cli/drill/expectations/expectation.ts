@@ -3,7 +3,7 @@
  * incident, and a function that looks for the proof that it works afterward. All modules in this folder are pure.
  */
 import type { Activity, Named } from '../activity.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import { areSiblings, differOnlyInIds, mayDifferInIds, toPattern } from '../names.js';
 import type { ActivityKind, Plan } from '../plans.js';
 
@@ -65,7 +65,7 @@ const FREQUENT_INTERVAL_MS_MAX = 2_500;
 export function pendingOrProblem(text: string, begunMs: number, neededMs: number, evidence: Evidence): Finding[] {
   const { beganMs, endedMs, timeoutMs, nowMs } = evidence;
   const isPending = begunMs >= beganMs && begunMs <= endedMs + timeoutMs && nowMs - begunMs < neededMs;
-  return finding(isPending ? 'pending' : 'problem', text);
+  return report(isPending ? 'pending' : 'problem', text);
 }
 
 export function isLasting({ sinceMs }: Pick<Named, 'sinceMs'>, { nowMs }: Observation): boolean {
@@ -108,8 +108,8 @@ export function listReplacements<Item extends Named>(
 }
 
 /** Reports a replacement with `text`, and as a guess unless the names differ only in ids. */
-export function substitute(lost: Named, { name }: Named, text: string): Finding[] {
+export function substitute(lost: string, name: string, text: string): Finding[] {
   const advice = 'keep the name, or vary only a number or a UUID in it';
-  const guess = `the drill can only guess that ${name} replaces ${lost.name}; ${advice}`;
-  return [...finding('substitution', text), ...finding('doubt', differOnlyInIds(lost.name, name) ? undefined : guess)];
+  const guess = `the drill can only guess that ${name} replaces ${lost}; ${advice}`;
+  return [...report('substitution', text), ...report('doubt', differOnlyInIds(lost, name) ? undefined : guess)];
 }

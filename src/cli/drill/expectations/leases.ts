@@ -1,8 +1,7 @@
 /** A lease works again when it or its successor is renewed. Its lasting keys must exist too. */
-
 import { formatLeaseId } from '../../../base/lease-id.js';
 import type { Activity, Lease, LeasedKey } from '../activity.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import { NEVER, type Recurrence } from '../recurrence.js';
 import {
   type Evidence,
@@ -123,7 +122,7 @@ function expectKey(key: LeasedKey, intervalMs: number, activity: Activity): Expe
       claimed.add(successor).add(successor.lease);
       return successor.name === name
         ? []
-        : substitute(key, successor, `the key ${name} was replaced by ${successor.name}`);
+        : substitute(name, successor.name, `the key ${name} was replaced by ${successor.name}`);
     }
     const returned = findPresent(({ lease }) => lease.sinceMs >= evidence.beganMs);
     const present = returned ?? same;
@@ -155,7 +154,7 @@ function expectLease(lease: Lease, intervalMs: number): Expectation {
     const successor = later.find(isAlive) ?? findLastTurn(finished, other => other.sinceMs >= sinceMs);
     if (successor !== undefined) {
       claimed.add(successor);
-      return finding('substitution', `the lease ${name} was replaced by ${formatLeaseId(successor.id)}`);
+      return report('substitution', `the lease ${name} was replaced by ${formatLeaseId(successor.id)}`);
     }
     const text = `the lease ${name} was not renewed or replaced within ${timeoutMs / 1_000} s`;
     return pendingOrProblem(text, later.find(exists)?.sinceMs ?? NEVER, ttlMs, evidence);

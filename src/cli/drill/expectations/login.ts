@@ -1,6 +1,6 @@
 /** A login works again when the program has replaced every token that a member has rejected. */
 import type { RequestMethod } from '../../../base/trace-record.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import { NEVER } from '../recurrence.js';
 import type { CausedIncident, Evidence, Expectation, Observation } from './expectation.js';
 
@@ -18,9 +18,9 @@ function prove(evidence: Evidence): Finding[] {
   const { plan, activity, beganMs } = evidence;
   const loginMs = activity.succeededMs.get('Authenticate') ?? NEVER;
   const stuck = listRejectedMethods(evidence).find(([, atMs]) => atMs > loginMs);
-  if (stuck !== undefined) return finding('problem', `${stuck[0]} failed with an invalid token, and no login followed`);
+  if (stuck !== undefined) return report('problem', `${stuck[0]} failed with an invalid token, and no login followed`);
   const isUnused = plan.expiresTokens && Math.max(loginMs, ...activity.tokenRejectedMs.values()) < beganMs;
   return isUnused
-    ? finding('unknown', 'the program did not use its token again; use a --probe that makes it send a request')
+    ? report('unknown', 'the program did not use its token again; use a --probe that makes it send a request')
     : [];
 }

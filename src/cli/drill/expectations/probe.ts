@@ -1,6 +1,6 @@
 /** The service works again when the user's probe succeeds many times in a row. */
 import { plural } from '../../../base/prose.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import { type Evidence, pendingOrProblem } from './expectation.js';
 
 export interface ProbeState {
@@ -41,6 +41,6 @@ export function proveProbe(probe: ProbeState | undefined, evidence: Evidence): F
   const text = describeProbe(probe);
   // A run proves nothing before it ends, but the timeout does not cut it short.
   const hasBegun = successes > 0 || evidence.nowMs - evidence.endedMs >= evidence.timeoutMs;
-  if (!hasBegun || streakStartMs === undefined) return finding('problem', text);
+  if (!hasBegun || streakStartMs === undefined) return report('problem', text);
   return pendingOrProblem(text, streakStartMs, Number.POSITIVE_INFINITY, evidence);
 }

@@ -1,6 +1,6 @@
 /** Recurring requests work again when they succeed at a member with a quorum. */
 import type { Series } from '../activity.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import {
   type Evidence,
   type Expectation,
@@ -48,7 +48,7 @@ export function proveServed(evidence: Evidence, succeedsSinceMs: number): Findin
   const tooFew = `too few requests followed to show that the program avoids the isolated member ${isolatedMember}`;
   const text = describeUnserved(evidence) ?? (isolatedMember === undefined || avoidsOrRetries ? undefined : tooFew);
   const advice = 'use a --probe that makes it send requests, or raise --timeout if it has a cache';
-  return finding('unknown', text && `${text}; ${advice}`);
+  return report('unknown', text && `${text}; ${advice}`);
 }
 
 export function describeUnserved({ activity, endedMs }: Evidence): string | undefined {
@@ -60,7 +60,7 @@ export function describeUnserved({ activity, endedMs }: Evidence): string | unde
 export function proveTried({ activity: { isolatedMember, triedIsolatedMs } }: Evidence): Finding[] {
   if (isolatedMember === undefined || triedIsolatedMs !== undefined) return [];
   const advice = 'use a --probe that makes it send requests, or raise --timeout';
-  return finding('unknown', `the program did not try the isolated member ${isolatedMember}; ${advice}`);
+  return report('unknown', `the program did not try the isolated member ${isolatedMember}; ${advice}`);
 }
 
 /** Timers jitter, so requests may be late by half an interval. A recovery needs the time of two intervals. */
@@ -82,6 +82,7 @@ function findLongestIntervalMs({ successes }: Series, { startMs }: Observation):
 
 function expectSeries(series: Series, intervalMs: number | undefined): Expectation {
   const name = describeSeries(series);
+  const hasOneName = series.otherName === undefined;
   const members = [...series.successes.members];
   const { size } = new Set(members);
   // The baseline may have missed one of the members.
@@ -92,25 +93,30 @@ function expectSeries(series: Series, intervalMs: number | undefined): Expectati
     // However slow the loop is, its next request to the isolated member can end it.
     const isAtRisk = plan.isolatesMember && rotationMs !== undefined;
     const sinceMs = isAtRisk ? evidence.sinceMs : requiredSinceMs(intervalMs ?? Number.POSITIVE_INFINITY, evidence);
-    if (successes.lastMs >= sinceMs) return [];
+    const { ownMs, otherName } = series;
+    // Words such as `log4j` and `s3bucket` have the same pattern, so one loop can hide the end of another.
+    const isRenamed = hasOneName && otherName !== undefined && ownMs < endedMs;
+    if (successes.lastMs >= sinceMs) {
+      return isRenamed ? substitute(series.name, otherName, `${name} was replaced by ${method} ${otherName}`) : [];
+    }
     const works = (other: Series): boolean => other.method === method && other.successes.lastMs >= sinceMs;
     const replacement = listReplacements(series, [...activity.series.values()].filter(works), false, evidence)[0];
     if (replacement !== undefined) {
       claimed.add(replacement);
-      return substitute(series, replacement, `${name} was replaced by ${describeSeries(replacement)}`);
+      return substitute(series.name, replacement.name, `${name} was replaced by ${describeSeries(replacement)}`);
     }
     const subject = method === undefined ? 'request' : `request ${name}`;
     const quietSinceMs = Math.max(endedMs, successes.lastMs);
     if (failures.listIntervalsMs(quietSinceMs).length > 0)
-      return finding('problem', `every ${subject} failed (${lastError})`);
+      return report('problem', `every ${subject} failed (${lastError})`);
     if (intervalMs === undefined)
-      return finding('unknown', 'no request of the program arrived afterward; add --probe to find out if it hangs');
+      return report('unknown', 'no request of the program arrived afterward; add --probe to find out if it hangs');
     const seconds = Math.round((nowMs - quietSinceMs) / 1_000);
     const text = `no ${subject} succeeded for ${seconds} s, although it was regular before`;
     // A program may poll until its start can continue, as for a key that another service creates.
     return evidence.isStillStarting()
-      ? finding('unknown', `${text}; it may belong to the program's start`)
-      : finding('problem', text);
+      ? report('unknown', `${text}; it may belong to the program's start`)
+      : report('problem', text);
   };
   return { kind: 'requests', name, members, rotationMs, prove };
 }

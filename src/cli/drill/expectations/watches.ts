@@ -1,8 +1,7 @@
 /** A watch works again when a sound watcher continues it without a gap. */
-
 import { covers, overlaps } from '../../../host/intercept/matcher.js';
 import type { Activity, LeasedKey, WatchedRange, Watcher } from '../activity.js';
-import { type Finding, finding } from '../findings.js';
+import { type Finding, report } from '../findings.js';
 import { parentOf } from '../names.js';
 import {
   type Evidence,
@@ -84,10 +83,10 @@ function proveWatch(expected: ExpectedWatch, evidence: Evidence): Finding[] {
   const text = `${describeWatch(watched)} ${explainLoss(expected, evidence)}`;
   // `compact-watches` reports a program that ignores a cancellation.
   const isOtherBug = plan.expiresTokens && !activity.tokenRejectedMs.has('Watch');
-  if (isOtherBug && nowMs - endedMs >= Math.min(REWATCH_MS, timeoutMs)) return finding('doubt', text);
+  if (isOtherBug && nowMs - endedMs >= Math.min(REWATCH_MS, timeoutMs)) return report('doubt', text);
   const last = watched.watchers.at(-1) as Watcher;
   const mayWork = isOpen(last) && !isStuck(last, evidence);
-  return mayWork ? pendingOrProblem(text, last.createdMs, WATCHER_CONFIRMATION_MS, evidence) : finding('problem', text);
+  return mayWork ? pendingOrProblem(text, last.createdMs, WATCHER_CONFIRMATION_MS, evidence) : report('problem', text);
 }
 
 /** A candidate needs no watch after it has left the queue, or has learned that the key before its own is gone. */
@@ -97,7 +96,7 @@ function explainEndOfWait({ watched, waiter }: ExpectedWatch, evidence: Evidence
   // The candidate may wait for another key now.
   if (queue.some(({ watchers }) => watchers.slice(-1).some(each => isOpen(each) && isStuck(each, evidence)))) return [];
   const explain = (cause: string) =>
-    finding('substitution', `${describeWatch(watched)} ended, because its candidate ${cause}`);
+    report('substitution', `${describeWatch(watched)} ended, because its candidate ${cause}`);
   if (waiter === undefined || keys.get(waiter.name) !== waiter) return explain('left the queue');
   const last = watched.watchers.at(-1) as Watcher;
   if (keys.has(watched.name) || isOpen(last)) return [];
@@ -121,7 +120,11 @@ function claimReplacement(expected: ExpectedWatch, evidence: Evidence): Finding[
   if (!lasting && replacements.length < TURNS_MIN) return [];
   for (const each of replacements) evidence.claimed.add(each);
   const successor = replacements.at(-1) as WatchedRange;
-  return substitute(watched, successor, `${describeWatch(watched)} was replaced by ${describeWatch(successor)}`);
+  return substitute(
+    watched.name,
+    successor.name,
+    `${describeWatch(watched)} was replaced by ${describeWatch(successor)}`,
+  );
 }
 
 function isOpen({ state }: Watcher): boolean {
@@ -207,12 +210,12 @@ function checkContinuity(expected: ExpectedWatch, evidence: Evidence): Finding[]
   // A program that never watches the time between its short watchers has lost nothing to the incident.
   const alwaysSkips = isShortNow(expected, evidence) && watchers.every(({ isFromNow }) => isFromNow);
   if (skipping === undefined || alwaysSkips) {
-    return finding(
+    return report(
       'warning',
       `${describeWatch(expected.watched)} restarts without a revision or a read, so it can miss events`,
     );
   }
-  return finding(
+  return report(
     'problem',
     `${describeWatch(expected.watched)} skipped to revision ${skipping.firstRevision} without reading the range again`,
   );
