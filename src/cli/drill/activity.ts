@@ -61,7 +61,7 @@ export interface Series extends Named {
   lastError: string;
   /** The arrival of the last success with `name` itself, and the last other name that has its pattern. */
   ownMs: number;
-  otherName?: string;
+  otherName?: string | undefined;
 }
 
 /** The state of the store, as read from `atMs` on. */
@@ -239,7 +239,7 @@ export class Activity implements Observer {
 
   #recordFailure(request: Request, arrivedMs: number, text: string): void {
     this.lastFailure = { arrivedMs: Math.max(arrivedMs, this.lastFailure.arrivedMs), seenMs: this.#nowMs(), text };
-    for (const series of this.#listSeries(request)) {
+    for (const series of this.#listSeries(request.method, formatFirstKey(request))) {
       series.failures.add(arrivedMs);
       series.lastError = text;
     }
@@ -252,10 +252,10 @@ export class Activity implements Observer {
     this.firstSuccessMs ??= nowMs;
     if (!isInternal) this.lastUnserved.servedSince += 1;
     this.succeededMs.set(method, Math.max(arrivedMs, this.succeededMs.get(method) ?? NEVER));
-    for (const series of isInternal ? [] : this.#listSeries(request)) {
+    const name = formatFirstKey(request);
+    for (const series of isInternal ? [] : this.#listSeries(method, name)) {
       series.successes.add(arrivedMs, origin.member);
-      const name = series === this.allRequests ? series.name : formatRange(keys[0] as RequestKey);
-      if (name === series.name) series.ownMs = arrivedMs;
+      if (series === this.allRequests || name === series.name) series.ownMs = arrivedMs;
       else series.otherName = name;
     }
     for (const range of isProbe ? [] : keys) {
@@ -263,12 +263,15 @@ export class Activity implements Observer {
         const id = idOf(range);
         this.reads.set(id, { range, firstMs: this.reads.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
         this.hasReadData ||= response?.isEmpty !== true;
-      } else if (range.operation === 'put' && !this.#writtenKeys.has(formatRange(range))) {
-        if (this.#writtenKeys.size < NAMES_MAX) this.#writtenKeys.add(formatRange(range));
-        this.changedMs = nowMs;
-      }
+      } else if (range.operation === 'put') this.#recordWrite(formatRange(range), nowMs);
     }
     this.#recordLease(passage);
+  }
+
+  #recordWrite(name: string, nowMs: number): void {
+    if (this.#writtenKeys.has(name)) return;
+    if (this.#writtenKeys.size < NAMES_MAX) this.#writtenKeys.add(name);
+    this.changedMs = nowMs;
   }
 
   #recordLease({ request, response, origin: { member }, arrivedMs }: Passage): void {
@@ -292,12 +295,11 @@ export class Activity implements Observer {
     lease.attachedMs ??= arrivedMs;
   }
 
-  #listSeries({ method, keys: [first] }: Request): Series[] {
+  #listSeries(method: RequestMethod, name: string | undefined): Series[] {
     if (NOT_IN_SERIES.has(method)) return [];
-    if (first === undefined) return [this.allRequests];
-    const name = toPattern(formatRange(first));
-    const id = `${method} ${name}`;
-    const series = this.series.get(id) ?? createSeries(method, formatRange(first), this.#nowMs());
+    if (name === undefined) return [this.allRequests];
+    const id = `${method} ${toPattern(name)}`;
+    const series = this.series.get(id) ?? createSeries(method, name, this.#nowMs());
     if (this.series.size < NAMES_MAX) this.series.set(id, series);
     return [this.allRequests, series];
   }
@@ -305,6 +307,10 @@ export class Activity implements Observer {
 
 export function secondOf(timeMs: number): number {
   return Math.floor(timeMs / 1_000);
+}
+
+function formatFirstKey({ keys: [first] }: Request): string | undefined {
+  return first && formatRange(first);
 }
 
 function createSeries(method: RequestMethod | undefined, name: string, sinceMs: number): Series {

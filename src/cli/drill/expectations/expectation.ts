@@ -85,26 +85,31 @@ export function followsSiblings(item: Named, ended: readonly Named[]): boolean {
 }
 
 /**
- * Returns the `candidates` that can replace `lost`, beginning with those whose names differ only in ids. The others are
+ * Yields the `candidates` that can replace `lost`, beginning with those whose names differ only in ids. The others are
  * guesses, without which a correct program would fail:
  *
  * - A name that the program has generated for its own key can look like a word.
  * - The next job, or the work of another replica, may have a sibling's name, unless that is of another numbered series.
  */
-export function listReplacements<Item extends Named>(
+export function* findReplacements<Item extends Named>(
   lost: Named,
-  candidates: Iterable<Item>,
+  candidates: readonly Item[],
   isJob: boolean,
   { activity, beganMs, claimed, mayHaveNewHolder }: Evidence,
-): Item[] {
+): Generator<Item> {
   const countIds = (name: string): number => name.split('/').filter(segment => /\d/.test(segment)).length;
   const isPossible = ({ name }: Named): boolean =>
     toPattern(lost.name) === toPattern(name) ||
     (activity.hasWritten(name) && mayDifferInIds(lost.name, name)) ||
     ((isJob || mayHaveNewHolder) && areSiblings(lost.name, name) && countIds(lost.name) === countIds(name));
-  const unclaimed = [...candidates].filter(other => other.sinceMs >= beganMs && !claimed.has(other));
-  const certain = unclaimed.filter(({ name }) => differOnlyInIds(lost.name, name));
-  return [...new Set([...certain, ...unclaimed.filter(isPossible)])];
+  const unclaimed = candidates.filter(other => other.sinceMs >= beganMs && !claimed.has(other));
+  // Lazy, because comparing each of a program's lost keys with all new ones would stall the drill's cluster.
+  const others: Item[] = [];
+  for (const other of unclaimed) {
+    if (differOnlyInIds(lost.name, other.name)) yield other;
+    else others.push(other);
+  }
+  for (const other of others) if (isPossible(other)) yield other;
 }
 
 /** Reports a replacement with `text`, and as a guess unless the names differ only in ids. */

@@ -6,9 +6,9 @@ import { NEVER, type Recurrence } from '../recurrence.js';
 import {
   type Evidence,
   type Expectation,
+  findReplacements,
   followsSiblings,
   isLasting,
-  listReplacements,
   type Observation,
   pendingOrProblem,
   requiredSinceMs,
@@ -110,12 +110,15 @@ function expectKey(key: LeasedKey, intervalMs: number, activity: Activity): Expe
     const same = activity.keys.get(name);
     // A key that is gone although its lease has survived was released by the program, as at the end of a job.
     const mayBeJob = isJob || renewedMs(key) >= endedMs;
-    const findPresent = (test: (other: LeasedKey) => boolean) =>
-      same && test(same) ? same : listReplacements(key, activity.keys.values(), mayBeJob, evidence).find(test);
+    const findPresent = (test: (other: LeasedKey) => boolean): LeasedKey | undefined => {
+      if (same && test(same)) return same;
+      const [first] = findReplacements(key, [...activity.keys.values()].filter(test), mayBeJob, evidence);
+      return first;
+    };
     // A lock that the program takes and releases in turn need not be held at this moment.
     const findReleased = () => {
       const released = activity.deletedKeys.filter(other => renewedMs(other) >= endedMs);
-      return findLastTurn(listReplacements(key, released, mayBeJob, evidence), isAlive);
+      return findLastTurn([...findReplacements(key, released, mayBeJob, evidence)], isAlive);
     };
     const successor = findPresent(isAlive) ?? findReleased();
     if (successor !== undefined) {

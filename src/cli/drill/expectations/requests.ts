@@ -4,7 +4,7 @@ import { type Finding, report } from '../findings.js';
 import {
   type Evidence,
   type Expectation,
-  listReplacements,
+  findReplacements,
   type Observation,
   requiredSinceMs,
   STEADY_MS,
@@ -100,7 +100,7 @@ function expectSeries(series: Series, intervalMs: number | undefined): Expectati
       return isRenamed ? substitute(series.name, otherName, `${name} was replaced by ${method} ${otherName}`) : [];
     }
     const works = (other: Series): boolean => other.method === method && other.successes.lastMs >= sinceMs;
-    const replacement = listReplacements(series, [...activity.series.values()].filter(works), false, evidence)[0];
+    const [replacement] = findReplacements(series, [...activity.series.values()].filter(works), false, evidence);
     if (replacement !== undefined) {
       claimed.add(replacement);
       return substitute(series.name, replacement.name, `${name} was replaced by ${describeSeries(replacement)}`);

@@ -6,9 +6,9 @@ import { parentOf } from '../names.js';
 import {
   type Evidence,
   type Expectation,
+  findReplacements,
   followsSiblings,
   isLasting,
-  listReplacements,
   type Observation,
   pendingOrProblem,
   STEADY_MS,
@@ -111,12 +111,13 @@ function claimReplacement(expected: ExpectedWatch, evidence: Evidence): Finding[
   if (isOpen(last)) return [];
   // A watcher that the program has closed after its event may be that of its first job.
   const mayBeJob = isJob || hasCompleted(last, evidence);
-  const ranges = listReplacements(watched, evidence.activity.ranges.values(), mayBeJob, evidence);
-  const lasting = ranges.find(other => works({ ...expected, watched: other }, evidence));
+  const find = (test: (other: WatchedRange) => boolean) =>
+    findReplacements(watched, [...evidence.activity.ranges.values()].filter(test), mayBeJob, evidence);
+  const [lasting] = find(other => works({ ...expected, watched: other }, evidence));
   // A single short watch can be a failed attempt to return. Several show that the program does its jobs again.
   const replacements = lasting
     ? [lasting]
-    : ranges.filter(other => listTurns(other.watchers, evidence).length > 0).slice(0, TURNS_MIN);
+    : [...find(other => listTurns(other.watchers, evidence).length > 0)].slice(0, TURNS_MIN);
   if (!lasting && replacements.length < TURNS_MIN) return [];
   for (const each of replacements) evidence.claimed.add(each);
   const successor = replacements.at(-1) as WatchedRange;
