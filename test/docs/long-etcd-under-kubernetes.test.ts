@@ -1,6 +1,6 @@
 /**
- * Runs the `not-run=session` commands of docs/kubernetes.md in one shell. The output of a block must contain the lines of
- * the text block that follows it, in their order. `…` stands for any text.
+ * Runs the `not-run=session` commands of docs/kubernetes-storage.md in one shell. The output of a block must contain
+ * the lines of the text block that follows it, in their order. `…` stands for any text.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,7 +13,7 @@ const SEPARATOR = '== next block ==';
 /** After a failed command, a background job would keep the shell's output open. */
 const PROLOGUE = `exec 2>&1; trap 'code=$?; trap "" TERM; kill 0; exit $code' EXIT`;
 
-const blocks = pages.find(({ path }) => path === 'docs/kubernetes.md')?.blocks ?? [];
+const blocks = pages.find(({ path }) => path === 'docs/kubernetes-storage.md')?.blocks ?? [];
 
 function toPattern(line: string): RegExp {
   const escaped = line.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');

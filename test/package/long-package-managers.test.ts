@@ -1,6 +1,6 @@
 /**
- * Follows the testing guide with each package manager: installs the tarball, commits the project, and runs the CI job in
- * a clone. The commands are read from the guide. Downloads the dependencies.
+ * Follows the installation guide with each package manager: installs the tarball, commits the project, and runs the CI
+ * job in a clone. The commands are read from the guide. Downloads the dependencies.
  */
 import assert from 'node:assert/strict';
 import { cp, lstat, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -31,7 +31,7 @@ const PROGRAM = `
   client.close();
   await cluster.close();`;
 
-const guide = pages.find(({ path }) => path === 'docs/testing.md') as Page;
+const guide = pages.find(({ path }) => path === 'docs/installation.md') as Page;
 const directory = temporaryDirectory();
 const tarball = await packPackage(directory);
 

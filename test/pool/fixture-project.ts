@@ -14,7 +14,7 @@ import { eventually } from '../support/wait.js';
 /** Left by a developer who ran the example in place. */
 const GENERATED_FILES = ['kvorumtest', 'conftest.py', 'target', '.venv'];
 
-const GUIDES = ['docs/languages.md', 'docs/testing.md'];
+const GUIDES = ['docs/languages.md', 'docs/installation.md'];
 
 /** Returns the first code block of the guides that is in `language` and contains `text`. */
 export function findBlock(language: string, text: string): string {

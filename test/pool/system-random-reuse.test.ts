@@ -25,7 +25,7 @@ const STEPS_PER_TEST = 6;
 /** Observe would wait. */
 const CALLS = [...calls.keys()].filter(call => call !== 'Observe');
 
-/** The values that differ between two new clusters, or that continue in a reused one (docs/testing.md). */
+/** The values that differ between two new clusters, or that continue in a reused one (docs/testing-reference.md). */
 const UNCOMPARED_FIELDS: Partial<Record<CallName, readonly string[]>> = {
   Authenticate: ['token'],
   Hash: ['hash'],
