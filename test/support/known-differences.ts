@@ -19,7 +19,7 @@ export interface Mismatch {
 interface KnownDifference {
   readonly name: string;
   readonly reason: string;
-  /** Text that describes the difference in the section "Differences" of docs/etcd.md. A test looks for it there. */
+  /** Text that describes the difference in docs/differences.md. A test looks for it there. */
   readonly documentedAs: string;
   recognizes(mismatch: Mismatch): boolean;
 }
