@@ -11,7 +11,7 @@ import { GrpcCode } from '../wire/errors.js';
 import { EtcdError } from './channel.js';
 import { findEtcdError } from './errors.js';
 
-/** The messages, by the last part of their channel's name. docs/client.md explains the fields. */
+/** The messages, by the last part of their channel's name. docs/client-reference.md explains the fields. */
 interface Events {
   connected: { endpoint: string; address: string };
   connectError: { endpoint: string; error: string };

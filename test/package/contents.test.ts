@@ -31,7 +31,7 @@ test('a bundled package is not installed with kvorum, or is pinned to the bundle
 });
 
 test('each dependency in the table of private interfaces is pinned to one version', () => {
-  const guide = read('docs/architecture.md');
+  const guide = read('docs/how-to.md');
   const relied = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies }).filter(([name]) =>
     guide.includes(`| ${name}: `),
   );

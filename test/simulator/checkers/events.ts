@@ -1,6 +1,6 @@
 /**
  * Reconstructs the event log from the watchers of all keys, and checks the watch guarantees (W1 to W12 in
- * docs/architecture.md).
+ * docs/invariants.md).
  */
 
 import type { ModelChange } from '../../support/kv-model.js';
