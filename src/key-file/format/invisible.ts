@@ -1,6 +1,16 @@
 /**
  * The rules for characters that an editor does not show, as pasting and joining files leave them.
  *
+ *     position                                                     unprintable (U+200B)   unusual space (U+00A0)
+ *     in unquoted text: at either end, after a `:`, before a `#`   error                  error
+ *     elsewhere in a key, or in the name of a field                error                  warning
+ *     elsewhere in an unquoted value                               warning                stored
+ *     at the start of a block                                      warning                warning
+ *     elsewhere in a block, or in a quoted value                   stored                 stored
+ *
+ * Other blank characters, such as the Hangul filler U+3164, are stored, in a key or the name of a field with a warning.
+ * Outside quotes, U+0085, U+2028, U+2029 and a byte order mark that does not start a line are errors.
+ *
  * An export of every release must pass without an error. Exports have unprintable characters only as escapes, and
  * unusual spaces only in quotes or blocks.
  */
