@@ -1,4 +1,7 @@
-/** The events that the simulator's runs must reach. A fault may have no effect; these events have happened. */
+/**
+ * The events that the simulator's runs must reach. A fault may have no effect; these events have happened. For the same
+ * reason, a run fails if its setup of users and roles does not succeed.
+ */
 import type { EventCounts } from '../support/required-events.js';
 import { FINAL_CHECKS, TRIGGERS } from './plan.js';
 

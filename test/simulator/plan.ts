@@ -1,4 +1,11 @@
-/** Everything that a seed decides about a run, as data, so that a failing run can be shrunk. */
+/**
+ * Everything that a seed decides about a run, as data, so that a failing run can be shrunk.
+ *
+ * Besides the faults, a seed chooses the number of members, whether they check each other as remote peers, the sizes of
+ * slices and frames, and the intervals and thresholds of commits, index snapshots and batching. In one run of three,
+ * fsyncs block their member for up to 20 ms (src/simulator/blocking-syncs.ts), so faults and elections also happen
+ * during an fsync. `--trace` prints each of those fsyncs.
+ */
 import { Prng } from '../../src/base/prng.js';
 import type { SimulatedLimits } from '../../src/simulator/cluster.js';
 import type { MemberSettings } from '../../src/transport/control.js';

@@ -6,7 +6,12 @@ import { readKeyValue } from '../../wire/kv.js';
 import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue, withIterator } from '../display.js';
 import { Namespace } from './namespace.js';
 
-/** A key-value pair with its metadata. */
+/**
+ * A key-value pair with its metadata.
+ *
+ * `key` and `value` are getters, which a spread and `structuredClone` do not copy. Copy them by name:
+ * `{ ...kv, key: kv.key, value: kv.value }`.
+ */
 export class KeyValue {
   /** The key, as bytes. */
   readonly keyBytes: Uint8Array;

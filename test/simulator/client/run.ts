@@ -3,7 +3,16 @@
  *
  * Everything above the HTTP/2 session is the client's own code. Each client has 1 to 20 leases, lock workers and watches,
  * a mirror, an observer and a transaction loop. After the faults, all work must complete and the checks run.
- * One run in three restores checkpoints instead (restore-scenario.ts).
+ * One run in three restores checkpoints instead (restore-scenario.ts), and checks only mirrors, range streams and
+ * watches.
+ *
+ * The clients reach the cluster through three endpoints, a single host name or a load balancer. Their sessions freeze,
+ * delay, drop responses, reset, send GOAWAY and reorder watch creations, while members are partitioned, paused and
+ * killed. Runs also have tokens that expire, compactions, slow readers, late watch events, range streams that break or
+ * stall, and short deadlines next to slow puts.
+ *
+ * A run checks fenced writes, watches, mirrors and transactions against the store's history. It also checks that a lease
+ * is lost only after an outage of at least a third of its TTL, and that the clients leak no keys.
  */
 
 import { nextRound, sleep } from '../../../src/runtime/clock.js';
