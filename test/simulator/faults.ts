@@ -1,6 +1,6 @@
 /**
- * The faults of a simulation run. Each one ends after a while, and `heal()` ends all of them. Some are targeted at known
- * bugs, and some start at a protocol event instead of a call count (probes.ts).
+ * The faults of a simulation run. Each one ends after a while, and `heal()` ends all of them. Some are targeted at
+ * known bugs, and some start at a protocol event instead of a call count (probes.ts).
  *
  * After a period with several faults at once, the simulator stops disturbing a majority of the members, which must then
  * make progress. That majority must also recover from a kill or a follower's power cut during a write. A member that

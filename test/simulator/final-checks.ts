@@ -1,7 +1,7 @@
 /**
- * Checks that run after the faults have ended, because any other fault would excuse their failure: a snapshot must cross
- * lossy links, a follower must survive a repeated snapshot, competing background jobs must finish, and a member that
- * restarts alone must keep its permissions.
+ * Checks that run after the faults have ended, because any other fault would excuse their failure: a snapshot must
+ * cross lossy links, a follower must survive a repeated snapshot, competing background jobs must finish, and a member
+ * that restarts alone must keep its permissions.
  */
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { encodeCommonNamePrincipal } from '../../src/transport/principal.js';

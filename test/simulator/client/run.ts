@@ -11,8 +11,8 @@
  * killed. Runs also have tokens that expire, compactions, slow readers, late watch events, range streams that break or
  * stall, and short deadlines next to slow puts.
  *
- * A run checks fenced writes, watches, mirrors and transactions against the store's history. It also checks that a lease
- * is lost only after an outage of at least a third of its TTL, and that the clients leak no keys.
+ * A run checks fenced writes, watches, mirrors and transactions against the store's history. It also checks that a
+ * lease is lost only after an outage of at least a third of its TTL, and that the clients leak no keys.
  */
 
 import { nextRound, sleep } from '../../../src/runtime/clock.js';
