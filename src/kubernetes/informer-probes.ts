@@ -7,6 +7,10 @@
  * The user's webhooks and policies may reject any write, as a webhook does whose server is stopped. A probe therefore
  * gets its result before they are consulted, or uses a request to which they do not apply.
  *
+ * Two informers cannot always be observed, and may then lag after a reset: that of namespaces without the plugin
+ * MutatingAdmissionWebhook, and that of validating webhooks if a mutating webhook or a policy rejects pod templates in
+ * `kube-public`.
+ *
  * The wording of errors differs between releases, so a probe searches a message only for the name of its own marker.
  */
 import { type ApiClient, ApiError, type ApiResponse } from './api-client.js';

@@ -11,6 +11,7 @@ import { portOf } from '../testing/core/options.js';
 const RESERVATIONS_MAX = 3_000;
 
 export class UsedPorts {
+  /** Leaves seven eighths of the file descriptors to the clusters. */
   readonly #max = Math.min(RESERVATIONS_MAX, openFilesMax() / 8);
   /** Oldest first. */
   readonly #reservations = new Map<number, Promise<PortReservation | undefined>>();

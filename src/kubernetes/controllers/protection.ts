@@ -2,7 +2,8 @@
  * Removes the finalizers with which Kubernetes protects an object while it is in use. Without that, neither the object
  * nor its owners and namespace would finish deleting.
  *
- * The API server adds those of volumes, claims and their classes. The others come with objects from a real cluster.
+ * The API server adds those of volumes, volume claims and volume attributes classes. Those of resource claims, service
+ * CIDRs and the pods of jobs come with objects from a real cluster.
  */
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import type { ObjectGraph } from './object-graph.js';

@@ -4,6 +4,9 @@
  *
  * kubectl merges a changed manifest of a built-in kind, because that takes the kind's schema. Any other update is one
  * patch, which is faster and rounds no integer. Each of the two stands in if the other fails.
+ *
+ * A patch cannot switch between alternatives such as the values of a deployment's `strategy.type`. It removes an item
+ * from a list only by replacing the object's lists, and only if that loses nothing that another writer has added.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { ApiError, type ApiResponse, type HttpMethod } from '../api-client.js';

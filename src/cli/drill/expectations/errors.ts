@@ -26,7 +26,10 @@ export function checkFailingRequests(evidence: Evidence, sinceMs: number, isUnpr
   return isFailing ? report('warning', text) : [];
 }
 
-/** A storm lasts more than a second, which tells it from the burst of errors when many calls end at once. */
+/**
+ * Reports a retry storm, in which at least 40% of the requests fail. A storm that has ended must have lasted three
+ * seconds, which tells it from the burst of errors when many calls end at once.
+ */
 export function checkStorm({ activity: { seconds }, beganMs, nowMs }: Evidence): Finding[] {
   const isStormy = (number: number): boolean => {
     const { failed = 0, succeeded = 0 } = seconds.get(number) ?? {};

@@ -72,7 +72,10 @@ export function isDueWithin({ ttlMs }: Lease, waitMs: number): boolean {
   return ttlMs !== undefined && ttlMs / RENEWALS_PER_TTL <= waitMs;
 }
 
-/** Names the first of the `lost` leases without a successor. Only a successor shows that the program handles the loss. */
+/**
+ * Names the first of the `lost` leases without a successor, which is a new lease with keys in the same top folder. Only
+ * a successor shows that the program handles the loss.
+ */
 export function describeUnreplacedLeases(lost: readonly Lease[], { activity, beganMs }: Evidence): string | undefined {
   const later = [...activity.leases.values()].filter(({ sinceMs }) => sinceMs >= beganMs);
   const folders = new Set(later.map(({ folder }) => folder));

@@ -44,6 +44,7 @@ export function listRequests(rhythm: Rhythm, observation: Observation): string[]
 export function proveServed(evidence: Evidence, succeedsSinceMs: number): Finding[] {
   const { isolatedMember, lastUnserved } = evidence.activity;
   // One request can refill the cache of a program that still loses its share of requests to the isolated member.
+  // So each member must have had its turn, unless the probe has succeeded in spite of a failed request.
   const avoidsOrRetries = lastUnserved.servedSince >= evidence.memberCount || lastUnserved.atMs >= succeedsSinceMs;
   const tooFew = `too few requests followed to show that the program avoids the isolated member ${isolatedMember}`;
   const text = describeUnserved(evidence) ?? (isolatedMember === undefined || avoidsOrRetries ? undefined : tooFew);

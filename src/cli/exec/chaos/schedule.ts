@@ -40,7 +40,9 @@ const CLUSTER_ROUND = ['move-leader', 'kill', 'pause', 'partition', 'disconnect'
 
 /** The bound on the writes between two request faults. It doubles each round, so that a large suite still finishes. */
 const SKIP_BOUND = { first: 8, last: 256 } as const;
+/** How long a stall waits for another write of its key, once the leases have expired. */
 const STALL_MS = { min: 500, max: 1_500 } as const;
+/** The pause before each cluster fault. The first pause begins with the command's first request. */
 const GAP_MS = { min: 50, max: 1_500 } as const;
 /** Both shorter and longer than the default election timeout of 1 s. */
 const DURATION_MS = { min: 300, max: 3_000 } as const;
