@@ -5,6 +5,8 @@
  *
  * A metric here is an object with the methods that a registry calls, not an instance of prom-client's classes. Those
  * cannot take the buckets of a histogram that was counted elsewhere, and the application has its own copy of them.
+ *
+ * `kvorum_scrape_duration_seconds` is the time to read the series of all members, without the registry's formatting.
  */
 import { invalidOption } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';

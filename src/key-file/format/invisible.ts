@@ -10,6 +10,7 @@
  *
  * Other blank characters, such as the Hangul filler U+3164, are stored, in a key or the name of a field with a warning.
  * Outside quotes, U+0085, U+2028, U+2029 and a byte order mark that does not start a line are errors.
+ * A byte order mark at the start of a line is ignored, so that files can be joined with `cat`.
  *
  * An export of every release must pass without an error. Exports have unprintable characters only as escapes, and
  * unusual spaces only in quotes or blocks.

@@ -1,6 +1,9 @@
 /**
  * Estimates the heap that reading a YAML file takes, so that a file is rejected before it exhausts a heap of 512 MB.
  * The YAML library needs up to 700 times the size of its text. The sizes were measured on Node.js 20, and rounded up.
+ *
+ * A single value can therefore have about 200,000 fields, 2 million lines, or 5 million characters in double quotes,
+ * and less in a file with many keys.
  */
 
 const HEAP_BYTES_MAX = 400_000_000;
