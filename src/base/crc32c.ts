@@ -2,7 +2,7 @@
  * CRC-32C (Castagnoli): the checksum of etcd's logs and of HashKV, and of our own records.
  *
  * Parameters (RFC 3720 §12.1, appendix B.4): reflected polynomial 0x82F63B78, initial value and final xor 0xFFFFFFFF.
- * The check value of the ASCII digits '123456789' is 0xE3069283.
+ * The check value of the ASCII digits '123456789' is 0xE3069283. Node's `zlib.crc32` has another polynomial.
  *
  * It uses slicing: table[k][b] is the checksum of byte b followed by k zero bytes, so the lookups of one step are
  * independent. Short inputs are processed here, 8 bytes per step. Long ones are copied into a WebAssembly module

@@ -8,6 +8,8 @@
  * by the log much earlier: a quarter of the loop handles 200 megabytes per second.
  *
  * Idle time counts as sleep.
+ *
+ * Socket buffers are outside V8's heap, and allocating many of them makes V8 run frequent full collections.
  */
 import { assert } from '../base/assert.js';
 

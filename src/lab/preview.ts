@@ -2,6 +2,7 @@
 import { encodeField } from './encoding.js';
 import type { KeyItem } from './responses.js';
 
+/** Approximate length of a preview. If it begins near a match, `previewOffset` has its position in the value. */
 const PREVIEW_BYTES = 160;
 /** The number of bytes that a preview shows before a match. */
 const CONTEXT_BYTES = 16;

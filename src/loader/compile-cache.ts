@@ -1,4 +1,8 @@
-/** Node's on-disk cache of compiled code, which exists from Node 22.8 on. */
+/**
+ * Node's on-disk cache of compiled code, which exists from Node 22.8 on.
+ *
+ * The package ships no bytecode instead, because that would match only the Node.js build that created it.
+ */
 import Module from 'node:module';
 
 /**

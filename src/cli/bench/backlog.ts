@@ -8,6 +8,8 @@
  *
  * - In the last quarter of the phase, the backlog returns to the median of the first half.
  * - The wait for the last response is at most twice the latency of the highest backlog before the last quarter.
+ *
+ * Both have a tolerance of 1% of the rate. The backlog is sampled every 100 ms, from the first response on.
  */
 import type { PhaseResult } from '../../load/driver.js';
 import { MIN_RATE_FRACTION } from './method.js';

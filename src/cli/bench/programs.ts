@@ -146,7 +146,11 @@ export function describeSize(plan: BenchPlan, valueBytes = plan.valueBytes, sepa
   return plan.valueSizes.length > 1 ? `${separator}${count(valueBytes)} B` : '';
 }
 
-/** Returns the requests in flight that the plan's rate needs at a latency of `seconds`, and at least `min`. */
+/**
+ * Returns the default limit of requests in flight at a fixed rate: those that become due in `seconds`, within 100,000
+ * requests and 32 MiB of values, but at least `min`. An operation may always have 100. The check passes `--max-p99`,
+ * and may have as many as its largest closed loop, normally 4,000.
+ */
 function countOpenLoopClients(plan: BenchPlan, seconds: number, min: number): number {
   return Math.max(min, Math.min(Math.ceil(plan.ratePerSecond! * seconds), countMaxClients(plan)));
 }

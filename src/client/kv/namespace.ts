@@ -3,6 +3,9 @@
  *
  * The empty key stays empty, so that the server rejects it as it does outside a namespace. The store's key that equals
  * the prefix therefore has no name in the namespace, and no range contains it.
+ *
+ * A namespace is applied where requests are encoded, not by a channel that rewrites them. Its watches and leases
+ * therefore use the streams of its parent.
  */
 import { concatBytes, EMPTY_BYTES, equalBytes, isOpenEnded } from '../../base/bytes.js';
 import { type Bounds, prefixEnd } from './ranges.js';

@@ -4,6 +4,9 @@
  * All calls go to one endpoint until a failover, and then to the next one, round-robin. Every move starts a new epoch.
  * A call reports a failure with the epoch in which it started, so any number of calls that fail together cause one move.
  *
+ * A failover normally opens a new connection even if there is only one endpoint. The client cannot tell whether that is
+ * one member or a load balancer, where a new connection may reach another member.
+ *
  * Invariants: no call has a later epoch than the balancer, a failover ends no call, and a closed balancer does not connect.
  */
 

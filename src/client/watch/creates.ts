@@ -4,6 +4,9 @@
  * Each request proposes a watch id. A response is anonymous if it does not repeat that id: it is a rejection, or the
  * server assigns its own ids, as older proxies do. An anonymous response is accepted only if one request can be its
  * cause. Otherwise its watcher is canceled, and the requests in question are sent again one at a time.
+ *
+ * Requests are pipelined, whereas Go's client creates one watch at a time. Otherwise a write could reach the server
+ * before a watch that the program had requested earlier, and the watch would miss it.
  */
 import { encodeWatchCancel, type WatchResponse } from './messages.js';
 

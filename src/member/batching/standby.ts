@@ -15,6 +15,9 @@
  * responds first then takes the slow one's place. Otherwise it wakes them after LAG_MS. To Raft all this is a slow link,
  * so no guarantee depends on it.
  *
+ * Messages in a ring outlive their sender, so a follower on standby still gets every entry if the leader is killed.
+ * After a partition, its log may be shorter; raft/election.ts keeps that from slowing the failover.
+ *
  * Invariant: a follower with an open call is not on standby. One that was spends a turn on its peers' messages before it
  * accepts a call.
  */

@@ -18,6 +18,9 @@
  * A turn reads less, or nothing, if the host has not yet consumed the responses of earlier turns. Otherwise every small
  * response would queue up after those bytes in the ring, and the host's notice to pause a client would be delayed too.
  *
+ * A large range is read in chunks, so a small read waits for only one or two of them. Writes, leases and watches never
+ * wait in these queues.
+ *
  * Invariants: a read that was added runs once, unless its call ends first. A source is active while it has reads and is
  * not paused. `#size` counts the reads of active sources, `#pausedBytes` the memory of paused ones.
  */

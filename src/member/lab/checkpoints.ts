@@ -17,7 +17,8 @@
  * one host process (a session) have ascending numbers, and a number that is not above the last one has no effect.
  * Checkpoints expire with their session: the next leader releases them.
  *
- * Only this file decides which checkpoints survive a restore. Every response lists them for the host.
+ * Only this file decides which checkpoints survive a restore. Every response lists them for the host. Members
+ * replay restores from the logs of earlier releases, so that rule must not change.
  *
  * Invariants: all records of a restored checkpoint's revision still exist, or are in the entry. Membership belongs to
  * Raft and is never rolled back.

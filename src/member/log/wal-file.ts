@@ -26,6 +26,7 @@
  * SIGKILL can end a write between two pages. A record that spans pages therefore gets its header last, so that a killed
  * process leaves it unwritten and the log certain. The exception is one position in 256, where a page ends inside the
  * header, after the predecessor's crc: a kill can leave that record unreadable. A power cut keeps no such order.
+ * Writing the header last costs a second write, but no second fsync.
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';

@@ -16,6 +16,10 @@
  *
  * The walk also computes the HashKV at R with the previous compact revision P, which etcd calls the hash of the
  * compaction.
+ *
+ * That hash covers every record, so the walk reads them all. Cached checksums would let it skip unchanged records, and
+ * save most of its CPU time in a large store with few changes. They do not lower the p99 under load if the store is not
+ * in the page cache, because scattered page faults then replace one sequential read.
  */
 import { assert } from '../../base/assert.js';
 import { type KvHash, RecordHasher } from './hash.js';

@@ -10,6 +10,9 @@
  *
  * If no key exists at R, etcd counts every remaining record at or below C, which depends on the progress of the
  * compaction at C. kvorum omits the records that the compaction will remove, so that the result is stable.
+ *
+ * Every value is read and verified. With the stored checksums or a cached result, the hash would miss the damage that
+ * it exists to find.
  */
 
 import { utf8Encode } from '../../base/bytes.js';

@@ -1,4 +1,9 @@
-/** Checks that a running member of a permanent cluster still has every file that its next start needs. */
+/**
+ * Checks that a running member of a permanent cluster still has every file that its next start needs.
+ *
+ * The check runs once a second, between two turns. A defragmentation or a Raft snapshot changes the list of files
+ * within a turn, so it never looks like a loss.
+ */
 import { join } from 'node:path';
 import { LOG_DIRECTORY } from '../log/log-open.js';
 import type { OpenMember } from '../open.js';

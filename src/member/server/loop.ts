@@ -6,6 +6,8 @@
  *
  * The member receives the time as an argument of its turn. The time is always monotonic, never the wall clock. ticker.ts
  * decides which turns are ticks.
+ *
+ * The thread does not spin before it sleeps: on two cores, that would take the CPU from the thread that it waits for.
  */
 import { setImmediate as nextRound } from 'node:timers/promises';
 import type { MemberBoot } from '../../transport/control.js';

@@ -11,6 +11,7 @@ import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { CommitLimits } from '../store/state-store.js';
 
+/** A smaller buffer waits for the longer interval, unless a compaction, the quota or a Status request needs it. */
 const LATE_COMMIT_BYTES_MAX = 256 << 10;
 const LATE_COMMIT_INTERVAL_MS = 5_000;
 /** Below the store's own limit on records, which each member would reach at another index. */

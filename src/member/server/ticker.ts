@@ -15,6 +15,9 @@
  *
  * Missed ticks are not replayed: after a long commit or a pause of the process, the thread ticks once. Several ticks in
  * a row would make a follower that has just resumed depose a healthy leader.
+ *
+ * Waking a thread whose CPU caches are cold has a high fixed cost, so only fewer wakeups reduce idle CPU time. A member
+ * with a peer in another process always ticks at the heartbeat interval.
  */
 import type { MemberBoot, MemberSettings } from '../../transport/control.js';
 import type { Doorbell } from '../../transport/doorbell.js';

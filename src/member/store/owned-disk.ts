@@ -4,6 +4,9 @@
  * The user may delete, move or replace the data directory or the member's files at any time. Writes to open files
  * still succeed, and harm no other cluster, so they are not checked; a periodic check ends them. A change by path could
  * destroy the files of another cluster, so each one is checked first.
+ *
+ * The open lock file identifies the directory, so a check compares that file with its path. Node has no `openat`, so a
+ * check and its change are not one atomic step.
  */
 
 import { type ExpectedFile, type FileIdentity, identifyFile, isFileLost } from '../../runtime/file-identity.js';

@@ -13,6 +13,9 @@
  *
  * A run checks fenced writes, watches, mirrors and transactions against the store's history. It also checks that a
  * lease is lost only after an outage of at least a third of its TTL, and that the clients leak no keys.
+ *
+ * The servers' side of a login is imitated, and there is no TLS. The other tests in this folder give the same client
+ * one exact sequence of faults.
  */
 
 import { nextRound, sleep } from '../../../src/runtime/clock.js';

@@ -3,6 +3,9 @@
  *
  * The rows are matched before the run, so that a baseline without a matching row wastes no measurement. Only the first
  * side of each run counts. Of several measurements, each figure is the median.
+ *
+ * Rows match if they have the same rate, or in a closed loop the same number of clients. If a run has several value
+ * sizes, the size must match too.
  */
 import { invalidOption } from '../../../base/start-error.js';
 import { escapeLine } from '../../terminal/escape.js';
