@@ -3,8 +3,10 @@ import { type EtcdClient, LeaseLostError, OwnershipLostError } from 'kvorum';
 import { createClient } from '../../src/client/client.js';
 import { realClock } from '../../src/runtime/real-clock.js';
 import { GrpcCode } from '../../src/wire/errors.js';
+import { Method } from '../../src/wire/methods.js';
 import { eventually } from '../support/wait.js';
 import { createDisconnectableClient } from './disconnectable-client.js';
+import { withChannel } from './servers.js';
 import { aborted, againstEveryTarget, take } from './targets.js';
 
 /** Waits until the queue `name` has exactly `count` participants, and returns their keys. */
@@ -12,6 +14,23 @@ async function waitForParticipants(client: EtcdClient, name: string, count: numb
   const readKeys = async () =>
     (await client.getAll({ prefix: `${name}/` }, { sortBy: 'createRevision' })).kvs.map(kv => kv.key);
   return await eventually(readKeys, keys => keys.length === count);
+}
+
+/** Returns a client on the channel of `inner`, and a function that tells whether a lease renewal has been answered. */
+function observeRenewals(inner: EtcdClient): { client: EtcdClient; isRenewed: () => boolean } {
+  const { channel } = inner;
+  let isRenewed = false;
+  const client = withChannel(inner, {
+    unary: channel.unary.bind(channel),
+    stream: (method, listener, options) => {
+      const message = (bytes: Uint8Array): void => {
+        isRenewed ||= method === Method.LeaseKeepAlive;
+        listener.message(bytes);
+      };
+      return channel.stream(method, { message, end: error => listener.end(error) }, options);
+    },
+  });
+  return { client, isRenewed: () => isRenewed };
 }
 
 againstEveryTarget({
@@ -81,8 +100,11 @@ againstEveryTarget({
   },
 
   'a lock passes to the next waiter when its lease is revoked': async target => {
-    const client = target.client();
-    const first = await client.lock('handover', { ttlSeconds: 60 });
+    const { client, isRenewed } = observeRenewals(target.client());
+    const first = await client.lock('handover', { ttlSeconds: 300 });
+    // The first renewal is sent at once. If the revocation overtook it, its response could report the loss of the lease
+    // before the watch reports the deletion.
+    await eventually(isRenewed);
     const second = target.client().lock('handover');
     await waitForParticipants(client, 'handover', 2);
     const lease = (await client.get(first.key))!.lease;
