@@ -23,7 +23,8 @@ test("bench runs every operation against a running cluster, and its counts match
     assert.equal(code, 0, out + error);
     return JSON.parse(out) as BenchReport;
   };
-  const revision = async (): Promise<number> => Number((await client.status()).revision);
+  // A linearizable read, because the member of this client may not have applied the benchmark's last write.
+  const revision = async (): Promise<number> => (await client.getAll('none')).revision;
   const before = await revision();
   const puts = await bench('put', '--total', '300', '--clients', '5', '--sequential-keys');
   assert.deepEqual([puts.outcomes[0]?.requests, (await revision()) - before], [300, 300]);

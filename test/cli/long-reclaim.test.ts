@@ -11,8 +11,11 @@ import { certificates } from '../support/certificates.js';
 import { runCommand, runKvorum } from '../support/command.js';
 import { requireEtcd, startEtcd } from '../support/etcd.js';
 import { runSubcommand } from '../support/subcommand.js';
+import { RARE_ELECTIONS_FLAGS } from '../support/subject.js';
 import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { fillQuota, LARGE_VALUE, QUOTA_BYTES } from './space-support.js';
+
+const ROOT = { username: 'root', password: 'secret' };
 
 test('reclaim recovers every member of etcd from one endpoint, with TLS and users', async t => {
   const binaries = await requireEtcd(t);
@@ -20,7 +23,7 @@ test('reclaim recovers every member of etcd from one endpoint, with TLS and user
   const { ca, of } = await certificates();
   const etcd = await startEtcd({
     members: 3,
-    flags: [`--quota-backend-bytes=${QUOTA_BYTES}`, '--bcrypt-cost=4'],
+    flags: [`--quota-backend-bytes=${QUOTA_BYTES}`, '--bcrypt-cost=4', ...RARE_ELECTIONS_FLAGS],
     tls: [`--cert-file=${of.server.certFile}`, `--key-file=${of.server.keyFile}`],
   });
   t.after(() => etcd.stop());
@@ -30,8 +33,13 @@ test('reclaim recovers every member of etcd from one endpoint, with TLS and user
   await setup.user.add('root', 'secret');
   await setup.user.grantRole('root', 'root');
   await setup.auth.enable();
-  await using client = connect({ ...access, username: 'root', password: 'secret' });
+  await using client = connect({ ...access, ...ROOT });
   await fillQuota(client);
+  // Each member raises its own alarm when it applies a rejected put, so a member that lags could still add one.
+  for (const member of etcd.endpoints) {
+    await using reader = connect({ ...access, ...ROOT, endpoints: `https://${member}` });
+    await reader.get('applied');
+  }
 
   const anonymous = [`--endpoints=${endpoint}`, `--cacert=${ca.certFile}`];
   const args = [...anonymous, '--user=root:secret'];

@@ -49,7 +49,10 @@ test('a follower catches up from a snapshot after the log was compacted', t =>
     await member.start();
     await progress(load, 100);
     // Each installed snapshot creates a new generation of the state.
-    assert(stateGeneration(cluster, member) > before, 'no snapshot was installed');
+    await eventually(
+      () => stateGeneration(cluster, member),
+      generation => generation > before,
+    );
   }));
 
 test('no acknowledged write is lost when random members restart repeatedly', t =>

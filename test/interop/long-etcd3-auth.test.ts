@@ -177,7 +177,10 @@ async function runUserCalls(script: Script, ann: Etcd3): Promise<void> {
       .do(() => 'held'),
   );
   await script.record('a watch', async () => {
-    const watcher = await ann.watch().prefix('ann/').create();
+    // etcd3 picks a random member for the watch. Without a start revision, a member that lags would send earlier puts.
+    const { header } = await ann.get('ann/watched').exec();
+    const start = `${BigInt(header.revision) + 1n}`;
+    const watcher = await ann.watch().prefix('ann/').startRevision(start).create();
     const event = new Promise(resolve => watcher.on('put', ({ key, value }) => resolve(`${key}=${value}`)));
     await ann.put('ann/watched').value('w');
     const seen = await event;

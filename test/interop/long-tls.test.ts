@@ -20,7 +20,7 @@ import type { Family } from '../support/differential.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requireEtcd } from '../support/etcd.js';
 import { type Subject, startSubject } from '../support/subject.js';
-import { NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
+import { ETCDCTL_TIMEOUT_FLAGS, NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 import { withDeadline } from '../support/wait.js';
 
 interface Outcome {
@@ -30,11 +30,12 @@ interface Outcome {
 
 const REJECTED: Outcome = { code: 1, output: 'rejected by the server' };
 const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
+/** For the cases that must fail, because etcdctl retries a rejected connection until its timeout. */
+const SHORT_TIMEOUTS = ['--dial-timeout=5s', '--command-timeout=5s'];
 
 /** Runs etcdctl and returns its output, or the reason why the TLS connection failed. */
 async function control(endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
-  const timeouts = ['--dial-timeout=5s', '--command-timeout=5s'];
-  const args = ['--endpoints', endpoints.join(','), ...timeouts, ...flags];
+  const args = ['--endpoints', endpoints.join(','), ...ETCDCTL_TIMEOUT_FLAGS, ...flags];
   const { code, stdout, stderr } = await runCommand('etcdctl', args);
   return { code, output: code === 0 ? stdout.trim() : (/x509: [^"\\]*/.exec(stderr)?.[0] ?? REJECTED.output) };
 }
@@ -97,15 +98,15 @@ test('kvorum accepts and rejects the same client certificates as etcd', async t 
     good: [...trustFlags, ...as(certs, 'client')],
     'no key usage': [...trustFlags, ...as(certs, 'anyUsage')],
     'skipped server verification': ['--insecure-skip-tls-verify', ...as(certs, 'client')],
-    'no certificate': trustFlags,
-    'certificate of another authority': [...trustFlags, ...as(certs, 'stranger')],
-    expired: [...trustFlags, ...as(certs, 'expired')],
-    'not valid yet': [...trustFlags, ...as(certs, 'early')],
-    revoked: [...trustFlags, ...as(certs, 'other')],
-    'certificate for servers': [...trustFlags, ...as(certs, 'serverOnly')],
-    'without an authority': as(certs, 'client'),
-    'server of another authority': ['--cacert', otherCa.certFile, ...as(certs, 'client')],
-    plaintext: ['--insecure-transport=true'],
+    'no certificate': [...SHORT_TIMEOUTS, ...trustFlags],
+    'certificate of another authority': [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'stranger')],
+    expired: [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'expired')],
+    'not valid yet': [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'early')],
+    revoked: [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'other')],
+    'certificate for servers': [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'serverOnly')],
+    'without an authority': [...SHORT_TIMEOUTS, ...as(certs, 'client')],
+    'server of another authority': [...SHORT_TIMEOUTS, '--cacert', otherCa.certFile, ...as(certs, 'client')],
+    plaintext: [...SHORT_TIMEOUTS, '--insecure-transport=true'],
   });
   const ok = { code: 0, output: 'OK' };
   const unknown = { code: 1, output: 'x509: certificate signed by unknown authority' };
@@ -151,10 +152,10 @@ test('a trusted CA alone makes client certificates mandatory, and the server cer
   const subjects = await startAll(t, files);
   const trustFlags = ['--cacert', certs.ca.certFile];
   const good = { good: [...trustFlags, ...as(certs, 'client')] };
-  const first = await compare(subjects, { ...good, 'no certificate': trustFlags });
+  const first = await compare(subjects, { ...good, 'no certificate': [...SHORT_TIMEOUTS, ...trustFlags] });
   assert.deepEqual(first, { good: { code: 0, output: 'OK' }, 'no certificate': REJECTED });
   serve('elsewhere');
-  const wrong = await compare(subjects, good);
+  const wrong = await compare(subjects, { good: [...SHORT_TIMEOUTS, ...good.good] });
   assert.equal(wrong.good?.code, 1);
   assert.match(wrong.good?.output ?? '', /x509: cannot validate certificate for 127\.0\.0\.1/);
   serve('successor');
@@ -175,9 +176,11 @@ test("npm's etcd3 and kvorum's client connect with a client certificate", async 
     certChain: Buffer.from(cert),
   };
   const client = new Etcd3({ hosts: cluster.endpoints, credentials });
-  await client.put('greeting').value('hello');
+  const { header } = await client.put('greeting').value('hello');
   assert.equal(await client.get('greeting').string(), 'hello');
-  const watcher = await client.watch().key('greeting').create();
+  // etcd3 picks a random member for the watch. Without a start revision, a member that lags would send the first put.
+  const start = `${BigInt(header.revision) + 1n}`;
+  const watcher = await client.watch().key('greeting').startRevision(start).create();
   const changed = new Promise(resolve => watcher.on('put', event => resolve(event.value.toString())));
   await client.put('greeting').value('again');
   assert.equal(await withDeadline(changed, 'a watch event'), 'again');

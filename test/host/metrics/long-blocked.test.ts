@@ -59,6 +59,8 @@ describe('scrapes', { concurrency: true }, () => {
       assert.equal(found.value(TURNS), atPause.value(TURNS), 'a paused member runs no turn');
       assert.equal(found.value(APPLIED), atPause.value(APPLIED));
     }
+    // The response to a put proves only that one of them has applied it.
+    for (const member of others) await waitForMetric(member, APPLIED, count => count >= atPause.value(APPLIED) + puts);
     for (const found of [...(await scrapes(one)), ...(await scrapes(two))]) {
       assert.deepEqual([...found.families.keys()], whole);
       assert.equal(found.value('etcd_server_has_leader'), 1);
