@@ -1,21 +1,24 @@
 /**
  * Runs tests of the last build:
  *
- *     node dist/test/run.js [--quick] [--system] [--integration] [--record] [PATH...]
+ *     node dist/test/run.js [--quick] [--system] [--integration] [--shard K/N | --record] [PATH...]
  *
  *   --quick         runs the tier of `npm test`
  *   --system        runs the files named system-*
  *   --integration   runs the files named long-*, and more seeds of the randomized files
- *   --record        updates test/runner/durations.json, by which slow files start first
+ *   --shard K/N     divides the selected files into N shards of about equal duration, and runs the Kth
+ *   --record        updates test/runner/durations.json, by which slow files start first and shards are balanced
  *   PATH            runs only the files in this folder, or this file: `client`, `test/client/system-lock.test.ts`
  *
  * The default is `--quick --system`. A failed test is never retried.
  */
 import { parseArgs } from 'node:util';
+import { recordDurations } from './runner/durations.js';
 import { listJobs } from './runner/jobs.js';
 import { Report } from './runner/report.js';
-import { recordDurations, runJobs } from './runner/schedule.js';
+import { runJobs } from './runner/schedule.js';
 import { selectJobs } from './runner/select.js';
+import { selectShard } from './runner/shards.js';
 import { NPM_ONLY_TIERS, TIERS } from './support/tier.js';
 
 const { values, positionals } = parseArgs({
@@ -23,15 +26,20 @@ const { values, positionals } = parseArgs({
     quick: { type: 'boolean', default: false },
     system: { type: 'boolean', default: false },
     integration: { type: 'boolean', default: false },
+    shard: { type: 'string' },
     record: { type: 'boolean', default: false },
   },
   allowPositionals: true,
 });
 
+if (values.record && values.shard !== undefined) {
+  throw new Error('cannot use --record with --shard: new durations would change the other shards; record a whole run');
+}
+
 const tiers = TIERS.filter(tier => values[tier]);
 const jobs = listJobs(tiers.length > 0 ? tiers : NPM_ONLY_TIERS, process.env.SEEDS);
 const selected = selectJobs(jobs, positionals, 'files named system-* need --system, and long-* need --integration');
 const report = new Report();
-await runJobs(selected, report);
+await runJobs(values.shard === undefined ? selected : selectShard(selected, values.shard), report);
 if (values.record) recordDurations(report.results, listJobs(TIERS));
 process.exitCode = report.finish() ? 0 : 1;

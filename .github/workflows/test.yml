@@ -46,13 +46,19 @@ jobs:
         if: ${{ !cancelled() }}
 
   integration:
-    name: .ci/run on Debian
+    name: .ci/run ${{ matrix.part }} on Debian
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        # test/runner/system-shards.test.ts fails once a shard exceeds 15 minutes by the recorded durations.
+        part: [checks, integration 1/5, integration 2/5, integration 3/5, integration 4/5, integration 5/5]
     container:
       image: node:20-bookworm
-      # Tests wait for orphaned processes to disappear, and Chromium needs shared memory.
-      options: --init --shm-size 2g
+      # Tests mount small disks and a loop device, and wait for orphaned processes to disappear. Chromium needs shared
+      # memory.
+      options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v7
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -61,7 +67,7 @@ jobs:
           go-version-file: scripts/peers/go.mod
           cache-dependency-path: scripts/peers/go.sum
       - uses: mamba-org/setup-micromamba@v3
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   other-runtimes:
     name: ${{ matrix.runtime }} on ubuntu-latest

@@ -2,18 +2,14 @@
  * Decides which files run at the same time. CPU-bound files run first, one per core, so that they do not starve a cluster
  * with real timeouts. The other files spend much of their time waiting, so more of them run at once.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot } from '../support/package-root.js';
+import { recordedSecondsOf } from './durations.js';
 import type { Report } from './report.js';
-import { type Job, type JobResult, runFile } from './run-file.js';
+import { type Job, runFile } from './run-file.js';
 
-/** For each slow job, its wall time in seconds. Only the start order depends on it. */
-type Durations = Record<string, number>;
-
-const DURATIONS_FILE = join(packageRoot, 'test', 'runner', 'durations.json');
-const RECORDED_WALL_MS_MIN = 4_000;
 const WAITING_FILES_PER_CORE = 2;
 /** The files share one disk, whatever the number of cores. */
 const CONCURRENT_FILES_MAX = 16;
@@ -45,11 +41,8 @@ export const CPU_BOUND = [
 
 /** Runs the jobs, and adds each result to the report as it arrives. No job starts once `isTimeOver` returns true. */
 export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver = () => false): Promise<void> {
-  const durations = readDurations();
-  const wallOf = (job: Job): number => durations[keyOf(job)] ?? 0;
   // Slow files start first, so that none of them is left running alone at the end.
-  const ordered = jobs.toSorted((a, b) => wallOf(b) - wallOf(a));
-  const isCpuBound = (job: Job): boolean => CPU_BOUND.some(prefix => job.name.startsWith(prefix));
+  const ordered = jobs.toSorted((a, b) => recordedSecondsOf(b) - recordedSecondsOf(a));
   const computing = ordered.filter(isCpuBound);
   const waiting = ordered.filter(job => !isCpuBound(job));
   const run = async (queue: Job[], filesPerCore: number): Promise<void> => {
@@ -63,22 +56,11 @@ export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver =
   await run(waiting, WAITING_FILES_PER_CORE);
 }
 
-/** Updates the recorded durations with these results, and drops the jobs that are not in `allJobs`. */
-export function recordDurations(results: readonly JobResult[], allJobs: readonly Job[]): void {
-  const durations = readDurations();
-  for (const { job, wallMs } of results) {
-    if (wallMs >= RECORDED_WALL_MS_MIN) durations[keyOf(job)] = Math.round(wallMs / 1_000);
-    else delete durations[keyOf(job)];
-  }
-  const keys = allJobs.map(keyOf).filter(key => key in durations);
-  const kept = Object.fromEntries(keys.sort().map(key => [key, durations[key]]));
-  writeFileSync(DURATIONS_FILE, `${JSON.stringify(kept, undefined, 2)}\n`);
+/** Returns the seconds that a job adds to a run on one core, by its recorded duration. */
+export function estimateCoreSeconds(job: Job): number {
+  return recordedSecondsOf(job) / (isCpuBound(job) ? 1 : WAITING_FILES_PER_CORE);
 }
 
-function readDurations(): Durations {
-  return JSON.parse(readFileSync(DURATIONS_FILE, 'utf8')) as Durations;
-}
-
-function keyOf({ name, variables }: Job): string {
-  return [name, ...Object.keys(variables)].join(' ');
+function isCpuBound({ name }: Job): boolean {
+  return CPU_BOUND.some(prefix => name.startsWith(prefix));
 }
