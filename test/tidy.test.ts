@@ -143,6 +143,7 @@ const PURE_FOLDERS = [
   'src/member/watch',
   'src/member/lease',
   'src/member/auth',
+  'src/member/membership',
   'src/http2',
   'src/snapshot',
   'src/kubernetes/values',
