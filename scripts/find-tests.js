@@ -1,8 +1,8 @@
 /**
  * Finds the tests of a file or folder. Paths are relative to the repository, with forward slashes.
  *
- * `test/` mirrors `src/`, so the search uses names. It tries the path and then its parent folders, until it has a test
- * that needs only npm. For src/client/watch/liveness.ts, it tries:
+ * Most tests are named after the code that they test, so the search uses names. It tries the path and then its parent
+ * folders, until it has a test that needs only npm. For src/client/watch/liveness.ts, it tries:
  *
  *     test/client/watch/liveness*     test/client/watch*     test/client*
  *

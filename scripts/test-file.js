@@ -13,6 +13,10 @@
  *   --build-only    compiles and bundles without running a test
  *   --no-bundle     skips the rebuild of dist/lib, which tests outside the unit test folders get by default
  *
+ * Members run from the package's bundles, which have source maps only under coverage or with
+ * NODE_OPTIONS=--enable-source-maps. test/unit-folders.json lists the folders whose tests need no bundles. The simulator's
+ * tests are compiled with `tsc`, because their mutants replace text in its output.
+ *
  * Any other flag, written as `--name=value`, is passed to `node --test`.
  */
 import { spawnSync } from 'node:child_process';

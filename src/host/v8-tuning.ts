@@ -4,6 +4,8 @@
  * V8's flags apply to the whole process, and a thread that starts while one is changed rejects every code cache, even
  * Node's own. The flag is therefore only set temporarily, under load, and reset before a member's thread starts. It is
  * not changed if the user has passed it to node.
+ *
+ * The optimizer's flags stay as they are: making it start earlier costs more CPU time under light load than it saves.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import type { Timer } from '../runtime/clock.js';

@@ -1,4 +1,9 @@
-/** Waits for the API server's own work on custom resource definitions. It is slow on purpose, and has no switch. */
+/**
+ * Waits for the API server's own work on custom resource definitions. It is slow on purpose, and has no switch.
+ *
+ * The start waits until new definitions are 2 s old. Backdating a stored one instead would round large integers in it,
+ * and make the user's next update fail with a conflict.
+ */
 import type { EtcdClient } from '../client/client.js';
 import { realClock } from '../runtime/real-clock.js';
 import { type CustomResourceDefinition, findCondition, isTerminating } from './controllers/objects.js';

@@ -3,6 +3,9 @@
  *
  * A start costs as much as dozens of small tests, so a caller rather waits for a cluster that is about to return. A
  * cluster that its test keeps for longer is overdue: the test may be slow, or may itself wait for the caller.
+ *
+ * A fixed limit would deadlock tests that wait for each other. A cluster for every caller would slow small tests,
+ * because each new thread has to optimize its code again.
  */
 
 /** How long a caller waits for a loan to end, at least. */

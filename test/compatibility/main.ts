@@ -5,6 +5,21 @@
  *
  *   RELEASE   the tag or commit of 0.2.0 or a later release
  *   PATH      runs only the release's test files in this folder, or this file
+ *
+ * The check copies the release to a temporary directory, and puts the packed current package in the place of the
+ * release's own. The tests that public-tests.ts selects reach that package in these ways:
+ *
+ *   the library, the examples, the manual   They import `kvorum`, or install the tarball.
+ *   the commands and the lab                They start its scripts. A call in the test's own process is redirected.
+ *   the fixtures for Go, pytest and JUnit   They run with its files, and as `NAME/saved` with those of the release.
+ *
+ * entry-points.ts redirects by name. If you rename a function that it lists, the tests that call the function fail; they
+ * never fall back on the release's code. A test of an internal function still runs the release's function.
+ *
+ * The check also builds the release's own package, and compares the enumerable properties of the objects in
+ * list-properties.ts: a field that becomes a getter keeps its type, but `{ ...cluster }` no longer copies it.
+ *
+ * It prints every adjustment, and exits with code 0 only if no test fails, no type error is new and no property is lost.
  */
 import { Report } from '../runner/report.js';
 import { runJobs } from '../runner/schedule.js';

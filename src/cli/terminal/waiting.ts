@@ -4,6 +4,8 @@
  *     kvorum: waiting for 127.0.0.1:2379 to respond to Put
  *
  * The line stays, because logs and child processes write to the same terminal, and would tear one that is redrawn.
+ *
+ * The client channel of the commands reports every request here.
  */
 import { realClock } from '../../runtime/real-clock.js';
 import { escapeLine } from './escape.js';

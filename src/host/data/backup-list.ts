@@ -7,6 +7,8 @@
  *
  * The file needs no sync: a backup that it lacks is only kept. Its name is not hidden, so that `rm -r DIR/*` removes it
  * with the data, and has no extension to which file watchers react.
+ *
+ * An owner in the backup's name would break users' patterns, and one in its content would change etcd's format.
  */
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -4,6 +4,8 @@
  *     check the space ─> write each member's new files ─> record the format in cluster.json ─> replace the old files
  *     |______ after a failure, the new files are removed ______|
  *
+ * If each member migrated itself, one failure would leave a directory with two formats.
+ *
  * Invariant: an earlier release opens the directory until the new files of all intact members are complete. If the
  * process is killed after that, the next start migrates the remaining members.
  */

@@ -6,6 +6,10 @@
  *
  * A member that does not open is salvaged (tasks/salvage-member.ts). Its data may then be the most recent ones, but its
  * new log never counts toward that majority.
+ *
+ * The members are copied because opening one writes to its files. The log is applied to its end, because the commit
+ * index on disk can be behind the acknowledged writes. The effects stay in memory, because a failing LMDB commit may be
+ * the reason why the cluster is down.
  */
 import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
