@@ -1,16 +1,17 @@
 /**
- * Writes the results of one `kvorum bench compare all` into docs/measurements.md and the README.
+ * Writes the results of `kvorum bench compare` into docs/measurements.md and the README.
  *
  *     npm run docs:benchmarks -- REPORT.json [SECOND.json]   stores the figures, and writes the pages
  *     npm run docs:benchmarks                                writes the pages again from docs/benchmarks.json
  *
- * SECOND.json is a run on another version of Node.js, with at least SECOND_RUN_ROWS. Without it, the stored
- * second run stays.
+ * The groups of REPORT.json replace the stored groups of the same names, so each row has one figure. The report must have
+ * the README's rows, which thus come from one version. SECOND.json is a run on another version of Node.js, with at least
+ * SECOND_RUN_ROWS. Without it, the stored second run stays.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, isAbsolute } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { plural } from '../../src/base/prose.js';
+import { formatList, plural } from '../../src/base/prose.js';
 import { wrapped } from '../../src/cli/args/help.js';
 import { describeBusyMachine } from '../../src/cli/bench/busy.js';
 import type { GroupResult } from '../../src/cli/bench/compare/run.js';
@@ -30,6 +31,12 @@ export interface Run extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'mach
   /** The command line of one process of each side. */
   readonly commands: readonly string[];
   readonly groups: readonly Omit<GroupResult, 'commands'>[];
+}
+
+/** The content of docs/benchmarks.json. */
+export interface Results {
+  /** Newest first. Each group is in one run. */
+  readonly runs: readonly [Run, ...Run[]];
   readonly second: SecondRun;
 }
 
@@ -39,7 +46,7 @@ interface SecondRun extends Pick<MatrixReport, 'kvorum' | 'node' | 'at' | 'machi
 }
 
 const inRepository = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
-export const RUN_FILE = inRepository('docs/benchmarks.json');
+export const RESULTS_FILE = inRepository('docs/benchmarks.json');
 export const PAGES = ['docs/measurements.md', 'README.md'].map(inRepository);
 
 const GENERATED = /(<!-- npm run docs:benchmarks \(([\w-]+)\) -->\n).*?(<!-- end -->)/gs;
@@ -62,7 +69,7 @@ const SECOND_RUN_ROWS = [
   /^RSS of an idle cluster$/,
 ];
 
-function readRun(path: string): Omit<Run, 'second'> {
+function readRun(path: string): Run {
   const report = JSON.parse(readFileSync(path, 'utf8')) as MatrixReport;
   const { kvorum, node, at, machine, sides, failed, clusters, groups } = report;
   if (groups === undefined) throw new Error(`${path} is not a report of kvorum bench compare`);
@@ -100,27 +107,42 @@ function nameNode({ node }: Pick<Run, 'node'>): string {
   return `Node.js ${Number.parseInt(node.slice(1), 10)}`;
 }
 
-/** Returns `page` with the results of `run` between its markers. */
-export function updatePage(page: string, run: Run): string {
+/** Puts `run` first, and removes its groups from the earlier runs. Throws if it lacks a row of the README. */
+export function addRun(earlier: readonly Run[], run: Run): Results['runs'] {
+  const missing = HEADLINES.filter(pattern => findRows(run.groups, [pattern]).length === 0);
+  if (missing.length > 0) throw new Error(`the report lacks rows of the README (${missing}); add tls tail idle cold`);
+  const isReplaced = (name: string): boolean => run.groups.some(group => group.name === name);
+  const rest = earlier.map(each => ({ ...each, groups: each.groups.filter(({ name }) => !isReplaced(name)) }));
+  return [run, ...rest.filter(({ groups }) => groups.length > 0)];
+}
+
+/** Returns `page` with the results between its markers. */
+export function updatePage(page: string, results: Results): string {
   return page.replace(GENERATED, (_, start: string, name: string, end: string) => {
-    const blocks = renderSection(name, run).map(lines => `${lines.join('\n')}\n\n`);
+    const blocks = renderSection(name, results).map(lines => `${lines.join('\n')}\n\n`);
     return `${start}\n${blocks.join('')}${end}`;
   });
 }
 
 /** Returns the lines of each paragraph, list or table. */
-function renderSection(name: string, run: Run): string[][] {
-  if (name === 'conditions') return [...renderWarning(run), renderConditions(run)];
-  if (name === 'commands') return [['```text', ...run.commands.flatMap(renderCommand), '```']];
-  if (name === 'etcd-ahead') return [renderEtcdAhead(run)];
-  if (name === 'headlines') return [...renderWarning(run), ...renderHeadlines(run)];
-  if (name === 'second-run') return renderSecondRun(run.second);
-  const group = run.groups.find(each => each.name === name);
-  if (group === undefined) return [[`The run did not include the group \`${name}\`.`]];
+function renderSection(name: string, { runs, second }: Results): string[][] {
+  const [newest] = runs;
+  if (name === 'conditions') return [...runs.flatMap(renderWarning), runs.flatMap(renderConditions)];
+  if (name === 'etcd-ahead') return [renderEtcdAhead(runs.flatMap(({ groups }) => groups))];
+  if (name === 'headlines') return [...renderWarning(newest), ...renderHeadlines(newest)];
+  if (name === 'second-run') return renderSecondRun(second);
+  for (const run of runs) {
+    const group = run.groups.find(each => each.name === name);
+    if (group !== undefined) return renderGroup(run, group);
+  }
+  return [[`No run has included the group \`${name}\`.`]];
+}
+
+function renderGroup(run: Run, group: Run['groups'][number]): string[][] {
   const problems = listProblems(group).map(text => wrapped(text, COLUMNS));
   if (group.figures.length === 0) return problems;
   const pairs = `medians of ${plural(group.figures[0]!.pairs.length, 'pair')}`;
-  const caption = wrapped(`Group \`${name}\`: ${pairs}, ${group.conditions}.`, COLUMNS);
+  const caption = wrapped(`Group \`${group.name}\`, ${run.kvorum}: ${pairs}, ${group.conditions}.`, COLUMNS);
   // The first side of the group `processes` is kvorum too.
   return [formatMarkdownTable(createComparisonTable('scenario', run.sides, group.figures)), caption, ...problems];
 }
@@ -130,33 +152,25 @@ function renderWarning({ machine }: Run): string[][] {
   return warning === undefined ? [] : [wrapped(`**${warning}**`, COLUMNS)];
 }
 
-function renderCommand(command: string): string[] {
-  return wrapped(command, COLUMNS - 2).map((line, at) => (at === 0 ? line : `  ${line}`));
-}
-
 function renderConditions(run: Run): string[] {
-  const { kvorum, node, machine, sides, fsyncMs, caveats } = run;
+  const { kvorum, node, at, machine, sides, fsyncMs, caveats, groups, failed } = run;
   const fsyncs = fsyncMs.flatMap((ms, side) => (ms === null ? [] : `${milliseconds(ms)} in ${sides[side]}`));
-  return [
-    `**Versions.** kvorum ${kvorum} on Node.js ${node.slice(1)}, and ${sides[1]}.`,
-    `**Machine.** ${describeMachine(machine)}. The load average before the run was ${machine.load[0].toFixed(1)}.`,
-    `**Disk.** The mean fsync under load took ${fsyncs.join(' and ')}.`,
-    `**Run.** ${describeRun(run)}.`,
-    ...caveats.map(text => `**Caveat.** ${text}`),
-  ].flatMap(renderItem);
+  const sentences = [
+    `**kvorum ${kvorum} on Node.js ${node.slice(1)}, ${at.slice(0, 10)}:**`,
+    `${formatList(groups.map(({ name }) => `\`${name}\``))}, with ${plural(failed, 'failed request')}.`,
+    `${describeMachine(machine)}. The load average before the run was ${machine.load[0].toFixed(1)}.`,
+    `The mean fsync under load took ${fsyncs.join(' and ')}.`,
+    ...caveats,
+  ];
+  return renderItem(sentences.join(' '));
 }
 
-function describeRun({ at, groups, failed }: Run): string {
-  const minutes = groups.reduce((sum, { seconds }) => sum + seconds, 0) / 60;
-  return `${at.slice(0, 10)}, ${count(minutes)} minutes, ${plural(failed, 'failed request')}`;
-}
-
-function renderEtcdAhead(run: Run): string[] {
-  const items = run.groups.flatMap(({ name, figures }) => {
+function renderEtcdAhead(groups: Run['groups']): string[] {
+  const items = groups.flatMap(({ name, figures }) => {
     const rows = figures.filter(figure => compareSides(figure).ahead === 1).map(({ row }) => row);
     return rows.length === 0 ? [] : renderItem(`\`${name}\`: ${rows.join('; ')}.`);
   });
-  return items.length > 0 ? items : ['In this run, etcd is ahead in no row.'];
+  return items.length > 0 ? items : ['etcd is ahead in no row.'];
 }
 
 function renderHeadlines(run: Run): string[][] {
@@ -188,20 +202,21 @@ function renderItem(text: string): string[] {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const readStoredRun = (): Run => JSON.parse(readFileSync(RUN_FILE, 'utf8')) as Run;
+  const readResults = (): Results => JSON.parse(readFileSync(RESULTS_FILE, 'utf8')) as Results;
   const [report, second] = process.argv.slice(2);
   if (report !== undefined) {
-    const run: Run = {
-      ...readRun(report),
-      second: second === undefined ? readStoredRun().second : readSecondRun(second),
+    const stored = readResults();
+    const results: Results = {
+      runs: addRun(stored.runs, readRun(report)),
+      second: second === undefined ? stored.second : readSecondRun(second),
     };
     // Six digits are more than any table shows.
     const shorten = (_: string, value: unknown): unknown =>
       typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(6)) : value;
     // A list of numbers stays on one line.
-    const text = JSON.stringify(run, shorten, 2).replace(/\[[-\d.e,\s]+\]/g, list => list.replace(/\s+/g, ''));
-    writeFileSync(RUN_FILE, `${text}\n`);
+    const text = JSON.stringify(results, shorten, 2).replace(/\[[-\d.e,\s]+\]/g, list => list.replace(/\s+/g, ''));
+    writeFileSync(RESULTS_FILE, `${text}\n`);
   }
-  const run = readStoredRun();
-  for (const path of PAGES) writeFileSync(path, updatePage(readFileSync(path, 'utf8'), run));
+  const results = readResults();
+  for (const path of PAGES) writeFileSync(path, updatePage(readFileSync(path, 'utf8'), results));
 }
