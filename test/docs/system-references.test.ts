@@ -71,6 +71,8 @@ const THIRD_PARTY_FLAGS = new Set([
   'max-semi-space-size',
   // npm version
   'no-git-tag-version',
+  // npm 12
+  'allow-git',
   // scripts/test-file.js
   'changed',
   'list',
@@ -253,7 +255,7 @@ test('every invariant code that a comment cites is defined in the documentation'
         for (const [code] of line.matchAll(/(?<![\w/.-])[BFILMRSVW]\d{1,2}\b(?!8)/g)) {
           assert.ok(
             code === 'V8' || catalog.has(code),
-            `docs/architecture.md does not define ${code}: ${folder}/${name}`,
+            `docs/invariants.md does not define ${code}: ${folder}/${name}`,
           );
         }
       }
