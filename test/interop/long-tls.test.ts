@@ -34,8 +34,12 @@ const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
 const SHORT_TIMEOUTS = ['--dial-timeout=5s', '--command-timeout=5s'];
 
 /** Runs etcdctl and returns its output, or the reason why the TLS connection failed. */
-async function control(endpoints: readonly string[], flags: readonly string[]): Promise<Outcome> {
-  const args = ['--endpoints', endpoints.join(','), ...ETCDCTL_TIMEOUT_FLAGS, ...flags];
+async function control(
+  endpoints: readonly string[],
+  flags: readonly string[],
+  timeouts = ETCDCTL_TIMEOUT_FLAGS,
+): Promise<Outcome> {
+  const args = ['--endpoints', endpoints.join(','), ...timeouts, ...flags];
   const { code, stdout, stderr } = await runCommand('etcdctl', args);
   return { code, output: code === 0 ? stdout.trim() : (/x509: [^"\\]*/.exec(stderr)?.[0] ?? REJECTED.output) };
 }
@@ -62,6 +66,7 @@ function serverFlags({ of }: Certificates, name: CertificateName = 'server'): st
 async function compare(
   subjects: readonly Subject[],
   cases: Readonly<Record<string, readonly string[]>>,
+  timeouts = ETCDCTL_TIMEOUT_FLAGS,
 ): Promise<Record<string, Outcome>> {
   const results: Record<string, Outcome> = {};
   const remaining = Object.entries(cases);
@@ -71,7 +76,9 @@ async function compare(
     const [name, flags] = one;
     const scheme = flags.includes('--insecure-transport=true') ? 'http' : 'https';
     const [theirs, ours] = await Promise.all(
-      subjects.map(({ endpoints }) => control([`${scheme}://${endpoints[0]}`], [...flags, 'put', 'greeting', 'hello'])),
+      subjects.map(({ endpoints }) =>
+        control([`${scheme}://${endpoints[0]}`], [...flags, 'put', 'greeting', 'hello'], timeouts),
+      ),
     );
     assert.deepEqual(ours, theirs, name);
     results[name] = ours as Outcome;
@@ -94,20 +101,23 @@ test('kvorum accepts and rejects the same client certificates as etcd', async t 
   const clientAuthFlags = ['--client-cert-auth', '--trusted-ca-file', ca.certFile, '--client-crl-file', crlFile];
   const subjects = await startAll(t, [...serverFlags(certs), ...clientAuthFlags]);
   const trustFlags = ['--cacert', ca.certFile];
-  const results = await compare(subjects, {
+  const accepted = await compare(subjects, {
     good: [...trustFlags, ...as(certs, 'client')],
     'no key usage': [...trustFlags, ...as(certs, 'anyUsage')],
     'skipped server verification': ['--insecure-skip-tls-verify', ...as(certs, 'client')],
-    'no certificate': [...SHORT_TIMEOUTS, ...trustFlags],
-    'certificate of another authority': [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'stranger')],
-    expired: [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'expired')],
-    'not valid yet': [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'early')],
-    revoked: [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'other')],
-    'certificate for servers': [...SHORT_TIMEOUTS, ...trustFlags, ...as(certs, 'serverOnly')],
-    'without an authority': [...SHORT_TIMEOUTS, ...as(certs, 'client')],
-    'server of another authority': [...SHORT_TIMEOUTS, '--cacert', otherCa.certFile, ...as(certs, 'client')],
-    plaintext: [...SHORT_TIMEOUTS, '--insecure-transport=true'],
   });
+  const invalid = {
+    'no certificate': trustFlags,
+    'certificate of another authority': [...trustFlags, ...as(certs, 'stranger')],
+    expired: [...trustFlags, ...as(certs, 'expired')],
+    'not valid yet': [...trustFlags, ...as(certs, 'early')],
+    revoked: [...trustFlags, ...as(certs, 'other')],
+    'certificate for servers': [...trustFlags, ...as(certs, 'serverOnly')],
+    'without an authority': as(certs, 'client'),
+    'server of another authority': ['--cacert', otherCa.certFile, ...as(certs, 'client')],
+    plaintext: ['--insecure-transport=true'],
+  };
+  const results = { ...accepted, ...(await compare(subjects, invalid, SHORT_TIMEOUTS)) };
   const ok = { code: 0, output: 'OK' };
   const unknown = { code: 1, output: 'x509: certificate signed by unknown authority' };
   assert.deepEqual(results, {
@@ -152,10 +162,13 @@ test('a trusted CA alone makes client certificates mandatory, and the server cer
   const subjects = await startAll(t, files);
   const trustFlags = ['--cacert', certs.ca.certFile];
   const good = { good: [...trustFlags, ...as(certs, 'client')] };
-  const first = await compare(subjects, { ...good, 'no certificate': [...SHORT_TIMEOUTS, ...trustFlags] });
+  const first = {
+    ...(await compare(subjects, good)),
+    ...(await compare(subjects, { 'no certificate': trustFlags }, SHORT_TIMEOUTS)),
+  };
   assert.deepEqual(first, { good: { code: 0, output: 'OK' }, 'no certificate': REJECTED });
   serve('elsewhere');
-  const wrong = await compare(subjects, { good: [...SHORT_TIMEOUTS, ...good.good] });
+  const wrong = await compare(subjects, good, SHORT_TIMEOUTS);
   assert.equal(wrong.good?.code, 1);
   assert.match(wrong.good?.output ?? '', /x509: cannot validate certificate for 127\.0\.0\.1/);
   serve('successor');
