@@ -98,6 +98,19 @@ test('initialMembers rejects invalid peer URLs, duplicates and a member without 
   await assertRejected([{ ...defaultMember, listenClientUrls: [] }], /listenClientUrls of member default is empty/);
 });
 
+test('initialMembers and founders name each required field that a member lacks', async () => {
+  for (const option of ['initialMembers', 'founders']) {
+    for (const field of ['name', 'peerUrls', 'listenClientUrls']) {
+      for (const value of [undefined, null]) {
+        const expected = { code: 'KVORUM_INVALID_OPTION', message: new RegExp(`\\[0\\] has no ${field};`) };
+        await assert.rejects(startCluster({ [option]: [{ ...defaultMember, [field]: value }] }), expected);
+      }
+    }
+  }
+  const expected = { code: 'KVORUM_INVALID_OPTION', message: /has no peerUrls and no listenClientUrls;/ };
+  await assert.rejects(startCluster({ initialMembers: [{ name: 'a' } as InitialMember] }), expected);
+});
+
 test('a member with autoStart: false stays down until it is started', async context => {
   const initialMembers = ['a', 'b', 'c'].map((name, at) => ({
     name,

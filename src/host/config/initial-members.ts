@@ -20,11 +20,19 @@ export interface ResolvedMember {
   readonly autoStart: boolean;
 }
 
+/** The fields that every member needs, each with an example. */
+const REQUIRED_FIELDS = {
+  name: "'m1'",
+  peerUrls: "['http://127.0.0.1:2380']",
+  listenClientUrls: "['http://127.0.0.1:0']",
+} as const satisfies Partial<Record<keyof InitialMember, string>>;
+
 /** Validates the members and parses their URLs. Throws StartError. */
 export function resolveInitialMembers(members: readonly InitialMember[]): ResolvedMember[] {
   const names = new Set<string>();
   const urls = new Set<string>();
-  return members.map(member => {
+  return members.map((member, at) => {
+    checkRequiredFields(member, at);
     const { name, listenClientUrls: listen, advertiseClientUrls: advertise } = member;
     const autoStart = member.autoStart ?? !member.startsLater;
     const peerUrls = canonicalPeerUrls(member.peerUrls);
@@ -52,4 +60,12 @@ export function resolveInitialMembers(members: readonly InitialMember[]): Resolv
       autoStart,
     };
   });
+}
+
+function checkRequiredFields(member: InitialMember, position: number): void {
+  const missing = Object.entries(REQUIRED_FIELDS).filter(([field]) => Reflect.get(member, field) == null);
+  if (missing.length === 0) return;
+  const fields = missing.map(([field]) => field).join(' and no ');
+  const examples = missing.map(([field, example]) => `${field}: ${example}`).join(', ');
+  throw invalidOption(`initialMembers[${position}] has no ${fields}; add ${examples}`);
 }
