@@ -19,6 +19,7 @@ import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { plainBytes } from '../base/bytes.js';
 import { defer, type Timer } from '../runtime/clock.js';
+import { toListenOptions } from '../runtime/listen-options.js';
 import { keepNodeTicksRunning } from '../runtime/next-tick.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Connection, Phase } from './connection.js';
@@ -117,8 +118,7 @@ export class Http2Listener {
   listen(host: string, port?: number): Promise<AddressInfo> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
-      const address = port === undefined ? { path: host } : { host, port };
-      this.#server.listen({ ...address, backlog: 4_096 }, () => {
+      this.#server.listen({ ...toListenOptions(host, port), backlog: 4_096 }, () => {
         this.#server.off('error', reject);
         this.#tickTimer = realClock.setInterval(() => this.#tick(), TICK_MS);
         this.#tickTimer.unref();

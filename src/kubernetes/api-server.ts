@@ -2,6 +2,7 @@
 import { StartError } from '../base/start-error.js';
 import type { Workspace } from '../host/workspace/workspace.js';
 import { loadBuiltIn } from '../runtime/built-in.js';
+import { toListenOptions } from '../runtime/listen-options.js';
 import { realClock } from '../runtime/real-clock.js';
 import { retry } from '../runtime/retry.js';
 import { ApiClient } from './api-client.js';
@@ -101,7 +102,7 @@ function findPort(port: number): Promise<number> {
       const message = `kube-apiserver cannot listen on 127.0.0.1:${port}: ${cause.code}; choose another port`;
       reject(new StartError(code, message, { cause }));
     });
-    server.listen({ port, host: '127.0.0.1', exclusive: true }, () => {
+    server.listen(toListenOptions('127.0.0.1', port), () => {
       const { port: bound } = server.address() as { port: number };
       server.close(() => resolve(bound));
     });

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { listenAt } from '../host/endpoint/listening.js';
+import { toListenOptions } from '../runtime/listen-options.js';
 import { checkHost } from './access.js';
 import { LabError, toLabError } from './error.js';
 import type { AnyBody } from './fields.js';
@@ -47,7 +48,7 @@ export async function serveLocally(handle: Handler, address?: LocalAddress): Pro
   server.unref().on('connection', socket => socket.unref());
   const wanted = { host: '127.0.0.1', port: address?.port ?? 0, secure: false };
   await listenAt(wanted, 'listenClientUrls', async (host, candidate) => {
-    await once(server.listen(candidate, host), 'listening');
+    await once(server.listen(toListenOptions(host, candidate)), 'listening');
     port = (server.address() as { port: number }).port;
   });
   return {

@@ -8,6 +8,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { toListenOptions } from '../../runtime/listen-options.js';
 import { type Discovery, instanceOf } from './discovery.js';
 import { describeRequestError, getText } from './http.js';
 
@@ -32,7 +33,7 @@ export class Relay {
 
   /** Listens on a port of 127.0.0.1, or on a unix socket. */
   async listen(address: number | string): Promise<void> {
-    const options = typeof address === 'number' ? { host: '127.0.0.1', port: address } : { path: address };
+    const options = typeof address === 'number' ? toListenOptions('127.0.0.1', address) : toListenOptions(address);
     await once(this.#server.listen(options), 'listening');
   }
 

@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { TCP_KEEP_ALIVE } from '../../http2/limits.js';
+import { toListenOptions } from '../../runtime/listen-options.js';
 import { isLoopback } from '../config/connection-limits.js';
 import { acceptsPlaintext, type ListenAddress } from '../config/listen-address.js';
 import { listenAt } from './listening.js';
@@ -41,7 +42,7 @@ export class ExtraAddress {
     server.on('drop', () => limit?.onDrop());
     server.unref().prependListener('connection', socket => socket.unref());
     await listenAt(this.#address, 'listenClientUrls', async (host, port) => {
-      server.listen(port === undefined ? { path: host } : { host, port });
+      server.listen(toListenOptions(host, port));
       await once(server, 'listening');
     });
     const bound = server.address();

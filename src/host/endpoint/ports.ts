@@ -7,6 +7,7 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
+import { toListenOptions } from '../../runtime/listen-options.js';
 import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import { checkWildcardPort } from './wildcard-ports.js';
 
@@ -64,7 +65,7 @@ export async function reserveFreePort(): Promise<PortReservation> {
 
 async function listenAndClose(port: number): Promise<void> {
   await checkWildcardPort('127.0.0.1', port);
-  const server = createServer().listen(port, '127.0.0.1');
+  const server = createServer().listen(toListenOptions('127.0.0.1', port));
   await once(server, 'listening');
   await once(server.close(), 'close');
 }

@@ -7,6 +7,7 @@
 import { once } from 'node:events';
 import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { toListenOptions } from '../../../runtime/listen-options.js';
 import { isLoopback } from '../../config/connection-limits.js';
 import { type ListenAddress, urlOf } from '../../config/listen-address.js';
 import { listenAt } from '../../endpoint/listening.js';
@@ -41,7 +42,7 @@ export class PeerListener {
   async listen(address: ListenAddress, acceptTls: AcceptTls | undefined): Promise<BoundAddress> {
     const server = createServer({ noDelay: true }, socket => this.#accept(socket, acceptTls));
     await listenAt(address, 'listenPeerUrls', async (host, port) => {
-      await once(server.listen(port === undefined ? { path: host } : { host, port }), 'listening');
+      await once(server.listen(toListenOptions(host, port)), 'listening');
     });
     // A failed accept, for example without free file descriptors, leaves the server listening.
     this.#servers.push(server.on('error', ignore));
