@@ -24,6 +24,7 @@ import {
   mergeSchemes,
   parseClientUrl,
   parseMetricsUrl,
+  preferringPort,
   rejectDuplicates,
   urlOf,
 } from './config/listen-address.js';
@@ -324,5 +325,5 @@ export function addedMetricsAddresses({ listenMetrics }: ResolvedOptions, known?
   if (first === undefined) return [];
   const { path, ...tcp } = first;
   if (known === undefined) return [{ ...tcp, host: path === undefined ? first.host : '127.0.0.1', port: 0 }];
-  return [{ ...parseClientUrl(known, 'listenMetricsUrls'), secure: first.secure, orNextFree: true }];
+  return [preferringPort({ ...parseClientUrl(known, 'listenMetricsUrls'), secure: first.secure })];
 }

@@ -28,9 +28,8 @@ export interface LocalServer extends LocalAddress {
 /** Serves a request whose Host header is valid, and must check its credentials. A rejection is sent as an error. */
 type Handler = (request: IncomingMessage, response: ServerResponse, url: URL) => Promise<void>;
 
-/** Listens at `address`, or on a free port with a new token. Rejects with StartError. */
-export async function serveLocally(handle: Handler, address?: LocalAddress): Promise<LocalServer> {
-  const token = address?.token ?? randomBytes(TOKEN_BYTES).toString('base64url');
+/** Listens at the `earlier` address, or else on a free port with a new token. Rejects with StartError. */
+export async function serveLocally(handle: Handler, earlier?: LocalAddress): Promise<LocalServer> {
   let port = 0;
   const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     checkHost(request.headers, port);
@@ -46,11 +45,13 @@ export async function serveLocally(handle: Handler, address?: LocalAddress): Pro
   server.keepAliveTimeout = 0;
   // The server must not keep the process alive; its owner controls that.
   server.unref().on('connection', socket => socket.unref());
-  const wanted = { host: '127.0.0.1', port: address?.port ?? 0, secure: false };
+  const wanted = { host: '127.0.0.1', port: 0, secure: false, earlierPorts: earlier ? [earlier.port] : [] };
   await listenAt(wanted, 'listenClientUrls', async (host, candidate) => {
     await once(server.listen(toListenOptions(host, candidate)), 'listening');
     port = (server.address() as { port: number }).port;
   });
+  // The program on the earlier port may have received the token from an open console, so the token changes with the port.
+  const token = port === earlier?.port ? earlier.token : randomBytes(TOKEN_BYTES).toString('base64url');
   return {
     port,
     token,

@@ -32,6 +32,7 @@ const STREAM_HEADERS = { 'Content-Type': 'text/event-stream', 'Cache-Control': '
 
 /** A running lab server. */
 export interface LabServer {
+  readonly address: LocalAddress;
   /** URL for a browser: `http://127.0.0.1:PORT/#TOKEN`. */
   readonly url: string;
   /** URL for programs, the value of KVORUM_LAB: `http://lab:TOKEN@127.0.0.1:PORT`. */
@@ -43,11 +44,11 @@ export interface LabServer {
   close(): Promise<void>;
 }
 
-/** Starts a lab server for `cluster` at `address`, or on a free port with a new token. Rejects with StartError. */
-export async function openLab(cluster: Cluster, address?: LocalAddress, options?: LabOptions): Promise<LabServer> {
+/** Starts a lab server at the `earlier` address, or else on a free port with a new token. Rejects with StartError. */
+export async function openLab(cluster: Cluster, earlier?: LocalAddress, options?: LabOptions): Promise<LabServer> {
   const lab = new Lab(cluster, options);
   const actionListeners: (() => void)[] = [];
-  const server = await serveLocally(handleRequest, address);
+  const server = await serveLocally(handleRequest, earlier);
   const { port, token } = server;
 
   async function handleRequest(request: IncomingMessage, response: ServerResponse, url: URL): Promise<void> {
@@ -81,6 +82,7 @@ export async function openLab(cluster: Cluster, address?: LocalAddress, options?
   }
 
   return {
+    address: { port, token },
     url: `http://127.0.0.1:${port}/#${token}`,
     variable: server.url,
     onAction: listener => void actionListeners.push(listener),

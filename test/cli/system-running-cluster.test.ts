@@ -15,7 +15,7 @@ import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
-import { LAB_ADDRESS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
+import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { reservePort } from '../../src/runtime/port-reservation.js';
 import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
@@ -100,7 +100,7 @@ test('a restore accepts a directory in which only the addresses of an earlier cl
   await cluster.client().put('key', 'saved');
   await cluster.snapshot(`${dataDir}.db`);
   const restored = temporaryDirectory(t);
-  for (const name of [RECORD_FILE, LAB_ADDRESS_FILE]) cpSync(record, join(restored, name));
+  for (const name of [RECORD_FILE, LAB_ADDRESS_FILE, MEMBER_PORTS_FILE]) cpSync(record, join(restored, name));
   const second = await startTestCluster(t, { dataDir: restored, members: 1, fromSnapshot: `${dataDir}.db` });
   assert.equal((await second.client().get('key'))?.value, 'saved');
   assert.deepEqual((await findTarget({ 'data-dir': restored }, {})).server.endpoints, second.endpoints);

@@ -1,4 +1,4 @@
-/** The steps of a cluster's start before its members run: addresses, TLS, and the cluster's identity. */
+/** The steps of a cluster's start before its members run: TLS, and the cluster's identity. */
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -12,7 +12,7 @@ import { migrateMembers, NOT_MIGRATED } from '../data/migration.js';
 import { checkAccess, describeDamage, recoverCommand, rescueRemedy, saveRemedy } from '../data/remedies.js';
 import type { Endpoint } from '../endpoint/endpoint.js';
 import type { BootConfig } from '../member/handle.js';
-import { addedMetricsAddresses, type ResolvedOptions } from '../resolve-options.js';
+import type { ResolvedOptions } from '../resolve-options.js';
 import type { OpenTls } from '../tls/open.js';
 
 /** Opens the TLS settings of the endpoints; undefined if none of them uses TLS. */
@@ -45,49 +45,6 @@ export interface BootstrapResult {
   readonly description: Omit<ClusterDescription, 'formatVersion'>;
   /** The settings of a member whose peers run in other processes. */
   readonly bootConfig?: Pick<BootConfig, 'mayBootstrap' | 'forcesNewCluster' | 'countStart'>;
-}
-
-interface MemberAddresses {
-  readonly address: ListenAddress;
-  readonly metrics: readonly ListenAddress[];
-  readonly extraAddresses?: readonly ListenAddress[];
-}
-
-/** Returns the addresses of the current members: the remaining initial members, then those that were added. */
-export function resolveMemberAddresses(
-  resolved: ResolvedOptions,
-  existing: ClusterDescription | undefined,
-): MemberAddresses[] {
-  const { initialMembers, listen, listenMetrics, secureAdded: secure } = resolved;
-  const initial = initialMembers.map(({ extraAddresses, metrics }, at) => ({
-    address: listen[at] as ListenAddress,
-    metrics: metrics ?? listenMetrics.slice(at, at + 1),
-    extraAddresses,
-  }));
-  const remaining = initial.filter((_, at) => !(existing?.removed ?? []).includes(existing?.members[at]?.id ?? ''));
-  // No option names the ports of an added member, so the user could not resolve a conflict.
-  const added = (existing?.added ?? []).map(({ clientUrl, metricsUrl }) => ({
-    address: { ...parseClientUrl(clientUrl), secure, orNextFree: true },
-    metrics: addedMetricsAddresses(resolved, metricsUrl),
-  }));
-  return [...remaining, ...added];
-}
-
-/** Returns a warning about members whose ports were in use; undefined if there are none. */
-export function portsInUseWarning(
-  wanted: readonly MemberAddresses[],
-  endpoints: readonly Endpoint[],
-): string | undefined {
-  const bound = endpoints.flatMap(({ address, metricsAddresses }) => [address, ...metricsAddresses]);
-  const ports = wanted
-    .flatMap(({ address, metrics }) => [address, ...metrics])
-    .map((address, at) => [address, bound[at]?.port] as const);
-  const moved = ports.filter(
-    ([{ port, orNextFree }, boundPort]) => orNextFree === true && port !== 0 && port !== boundPort,
-  );
-  if (moved.length === 0) return undefined;
-  const inUse = moved.map(([{ port }]) => port).join(', ');
-  return `port${moved.length === 1 ? '' : 's'} ${inUse} in use; took ${moved.map(([, boundPort]) => boundPort).join(', ')}`;
 }
 
 /** Returns the description for a start with all members in this process. Throws StartError if some run elsewhere. */

@@ -125,6 +125,7 @@ export class Cluster implements TestCluster {
 
   private constructor({
     directory,
+    savedPorts,
     options,
     resolved,
     auth,
@@ -180,7 +181,7 @@ export class Cluster implements TestCluster {
       bootstrap.description,
     );
     const crlFiles = [resolved.tls?.clientCrlFile, remote?.crlFile].flatMap(path => (path ? [resolve(path)] : []));
-    this.#recorder = new Recorder(directory, membership, { tls: tls?.clientFiles, crlFiles }, logger);
+    this.#recorder = new Recorder({ directory, membership, savedPorts, logger }, { tls: tls?.clientFiles, crlFiles });
     this.#options = options;
     this.#resolved = resolved;
     this.#directory = directory;
@@ -231,6 +232,7 @@ export class Cluster implements TestCluster {
       membership,
       controls: this.#controls,
       recorder: this.#recorder,
+      savedPorts,
       directory,
       directoryLost: this.#directoryLost.promise,
       pending: this.#pending,

@@ -9,6 +9,7 @@ import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
 import type { DataDirectory } from '../data/directory.js';
+import type { SavedPorts } from '../data/saved-ports.js';
 import type { Interception } from '../endpoint/router.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
@@ -56,6 +57,7 @@ interface InternalsContext {
   readonly membership: Pick<MembershipManager, 'listed'>;
   readonly controls: ClusterControls<MemberSupervisor>;
   readonly recorder: Recorder;
+  readonly savedPorts: SavedPorts;
   readonly directory: DataDirectory;
   readonly directoryLost: Promise<StartError>;
   readonly pending: PendingChanges;
@@ -101,6 +103,10 @@ export class ClusterInternals {
   /** Protects a file that kvorum has written in the data directory from cleaners of temporary directories. */
   addOwnFile(path: string): void {
     this.#context.directory.addOwnPaths([path]);
+  }
+
+  get savedPorts(): SavedPorts {
+    return this.#context.savedPorts;
   }
 
   get interceptor(): Interceptor {

@@ -28,7 +28,7 @@ import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode } from '../../wire/schema.js';
 import { checkOptionsArgument, findMember, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
-import { type ListenAddress, parseClientUrl } from '../config/listen-address.js';
+import { type ListenAddress, parseClientUrl, preferringPort } from '../config/listen-address.js';
 import type { ClusterDescription } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { Endpoint } from '../endpoint/endpoint.js';
@@ -374,12 +374,13 @@ export class MembershipManager {
   async #bindListed({ clientUrls: [url] }: Member): Promise<Endpoint> {
     const anyPort = { host: '127.0.0.1', port: 0, secure: this.#context.resolved.secureAdded };
     if (url === undefined) return await this.#bind(anyPort);
-    return await this.#bind({ ...anyPort, port: parseClientUrl(url).port, orNextFree: true });
+    return await this.#bind(preferringPort({ ...anyPort, port: parseClientUrl(url).port }));
   }
 
   #bind(address: ListenAddress): Promise<Endpoint> {
     const { resolved, auth, tls } = this.#context;
-    return Endpoint.bind(address, resolved.settings, resolved.http, auth, tls, addedMetricsAddresses(resolved));
+    const addresses = { clientAddresses: [address], metricsAddresses: addedMetricsAddresses(resolved) };
+    return Endpoint.bind(addresses, resolved.settings, resolved.http, auth, tls);
   }
 
   #usedPeerUrls(): string[] {

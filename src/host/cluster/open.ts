@@ -11,6 +11,7 @@ import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
 import { DataDirectory } from '../data/directory.js';
 import { ignoreDataDirectory } from '../data/git-ignore.js';
+import { SavedPorts } from '../data/saved-ports.js';
 import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { type Log, openLog } from '../logger.js';
@@ -21,16 +22,11 @@ import { type ResolvedOptions, resolveOptions, unusedTlsWarnings } from '../reso
 import { explainStartError } from '../start-errors.js';
 import type { OpenTls } from '../tls/open.js';
 import { prepareBackups } from './backups.js';
-import {
-  type BootstrapResult,
-  bootstrapOrReopen,
-  openEndpointTls,
-  portsInUseWarning,
-  resolveMemberAddresses,
-} from './bootstrap.js';
+import { type BootstrapResult, bootstrapOrReopen, openEndpointTls } from './bootstrap.js';
 import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
 import { initialDescription } from './initial-description.js';
 import { type LoadInitialKeys, prepareInitialKeys, readInitialKeys } from './initial-keys.js';
+import { portsInUseWarning, resolveMemberAddresses } from './member-addresses.js';
 import type { RemoteMembers } from './remote-members.js';
 
 /** The parts of the original cluster that a fork uses. */
@@ -55,6 +51,7 @@ export interface ClusterVariant {
 /** The resources that a cluster takes ownership of. */
 export interface ClusterParts {
   readonly directory: DataDirectory;
+  readonly savedPorts: SavedPorts;
   readonly options: ClusterOptions;
   readonly resolved: ResolvedOptions;
   readonly auth: HostAuth;
@@ -112,15 +109,14 @@ export async function openCluster<Result>(
     await parent?.fill(directory);
     const repaired = directory.repair(remote ? { ...remote.initial, complete: true } : initialDescription(resolved));
     if (repaired !== undefined) logger.warn(repaired);
-    const memberAddresses = resolveMemberAddresses(resolved, remote ? undefined : directory.describe());
-    const addresses = memberAddresses.map(({ address }) => address);
+    const savedPorts = new SavedPorts(directory, logger);
+    const memberAddresses = resolveMemberAddresses(resolved, directory.describe(), remote !== undefined, savedPorts);
+    const addresses = memberAddresses.flatMap(({ clientAddresses }) => clientAddresses.slice(0, 1));
     const tls = await openEndpointTls(resolved, addresses, directory, logger, variant.allowsExpiredCertificate);
     directory.addOwnPaths(tls?.ownPaths ?? []);
     for (const warning of unusedTlsWarnings(options, resolved)) logger.warn(warning);
     const { settings, http } = resolved;
-    for (const { address, metrics: metricsAddresses, extraAddresses } of memberAddresses) {
-      endpoints.push(await Endpoint.bind(address, settings, http, auth, tls, metricsAddresses, extraAddresses));
-    }
+    for (const each of memberAddresses) endpoints.push(await Endpoint.bind(each, settings, http, auth, tls));
     const moved = portsInUseWarning(memberAddresses, endpoints);
     if (moved !== undefined) logger.warn(moved);
     directory.checkOwned();
@@ -132,6 +128,7 @@ export async function openCluster<Result>(
     if (notIgnored !== undefined) logger.warn(notIgnored);
     return await start({
       directory,
+      savedPorts,
       options,
       resolved,
       auth,

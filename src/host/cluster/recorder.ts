@@ -1,4 +1,7 @@
-/** Keeps the record of a running cluster (data/running-record.ts) up to date, and removes it when the cluster closes. */
+/**
+ * Keeps the files with a cluster's addresses up to date: its record (data/running-record.ts), which is removed when the
+ * cluster closes, and its members' free ports, which stay for the next start.
+ */
 import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Logger } from 'pino';
@@ -14,26 +17,38 @@ import {
   type RunningRecord,
   writePrivateFile,
 } from '../data/running-record.js';
+import type { SavedPorts } from '../data/saved-ports.js';
 import { reserveAnyPort } from '../endpoint/ports.js';
+import { saveMemberPorts } from './member-addresses.js';
 import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 
-type TlsFiles = Pick<RunningRecord, 'tls' | 'crlFiles'>;
+/** The parts of the record that never change. */
+type FixedFields = Pick<RunningRecord, 'tls' | 'crlFiles'>;
+
+interface RecorderContext {
+  readonly directory: DataDirectory;
+  readonly membership: MembershipManager;
+  readonly savedPorts: SavedPorts;
+  readonly logger: Logger;
+}
 
 export class Recorder {
   readonly #directory: DataDirectory;
   readonly #membership: MembershipManager;
-  readonly #files: TlsFiles;
+  readonly #savedPorts: SavedPorts;
+  readonly #fixed: FixedFields;
   readonly #logger: Logger;
   #state: 'new' | 'open' | 'closed' = 'new';
   #reservation: PortReservation | undefined;
   #labUrl: string | undefined;
   #isServing = false;
 
-  constructor(directory: DataDirectory, membership: MembershipManager, files: TlsFiles, logger: Logger) {
+  constructor({ directory, membership, savedPorts, logger }: RecorderContext, fixed: FixedFields) {
     this.#directory = directory;
     this.#membership = membership;
-    this.#files = files;
+    this.#savedPorts = savedPorts;
+    this.#fixed = fixed;
     this.#logger = logger;
   }
 
@@ -68,8 +83,13 @@ export class Recorder {
     this.#state = 'closed';
   }
 
+  get #members(): MemberSupervisor[] {
+    return this.#membership.members.filter(({ removed }) => !removed);
+  }
+
   #rewrite(): void {
     if (this.#state !== 'open' || this.#directory.findLoss() !== undefined) return;
+    if (this.#isServing) saveMemberPorts(this.#members, this.#savedPorts);
     try {
       this.#write();
     } catch (error) {
@@ -95,9 +115,9 @@ export class Recorder {
       directory: identifyDirectory(this.#directory.path),
       reservedPort: this.#reservation?.port,
       clusterId: this.#membership.description.clusterId,
-      members: this.#isServing ? this.#membership.members.filter(({ removed }) => !removed).map(describeMember) : [],
+      members: this.#isServing ? this.#members.map(describeMember) : [],
       labUrl: this.#labUrl,
-      ...this.#files,
+      ...this.#fixed,
     };
   }
 

@@ -28,7 +28,7 @@ import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import { formatDropWarning } from '../config/connection-limits.js';
 import type { MemberFailure } from '../data/running-record.js';
-import type { Endpoint } from '../endpoint/endpoint.js';
+import type { Endpoint, EndpointAddresses } from '../endpoint/endpoint.js';
 import type { ServingCluster } from '../endpoint/member-service.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { GatewayContext } from '../gateway/gateway.js';
@@ -204,6 +204,10 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
 
   get listenUrls(): string[] {
     return this.#endpoint.listenUrls;
+  }
+
+  get addresses(): EndpointAddresses {
+    return this.#endpoint;
   }
 
   get isListening(): boolean {

@@ -25,6 +25,10 @@ export interface ListenAddress {
   readonly hasBothSchemes?: boolean;
   /** If the port is in use, take the next free one. */
   readonly orNextFree?: boolean;
+  /** With port 0: the ports to try before any other, because the listener had them in earlier runs. */
+  readonly earlierPorts?: readonly number[];
+  /** Whether the listener was bound with port 0, and so has chosen `port` itself. */
+  readonly isPortChosen?: boolean;
 }
 
 /** The options that hold URLs. */
@@ -71,6 +75,16 @@ export function rejectDuplicates(addresses: readonly ListenAddress[], option: Ur
     }
     seen.add(label);
   }
+}
+
+/** Returns an address that asks for a free port, and first tries the port of `address`. */
+export function preferringPort(address: ListenAddress): ListenAddress {
+  return address.port === 0 ? address : { ...address, port: 0, earlierPorts: [address.port] };
+}
+
+/** Returns the address of a listener that has bound `port`. Clients look for it there after a restart of its member. */
+export function withBoundPort({ earlierPorts: _, ...address }: ListenAddress, port: number): ListenAddress {
+  return { ...address, port, orNextFree: false, ...(!isFixed(address) && { isPortChosen: true }) };
 }
 
 /** Gives the unix sockets among `addresses` a base directory. */

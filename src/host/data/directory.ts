@@ -8,7 +8,8 @@
  *       cluster.json.copy  the same with a checksum, from which a start repairs it (description-file.ts)
  *       .gitignore           keeps the directory out of Git (git-ignore.ts)
  *       .kvorum-running      the addresses of the cluster while it runs (running-record.ts)
- *       kvorum-lab.json      the port and token of the lab, kept for the next start
+ *       .kvorum-ports        the members' free ports, kept for the next start (saved-ports.ts)
+ *       kvorum-lab.json      the same for the port and token of the lab
  *       kvorum-backups.list  the scheduled backups that this cluster has saved (backup-list.ts)
  *       .kvorum-starts       the number of starts of a member with remote peers (start-counter.ts)
  *       .kvorum-loading-keys  present until the initial keys are loaded (initial-keys-marker.ts)
@@ -58,7 +59,7 @@ import { describeOwnership, LOST_AND_FOUND, makeDirectories } from './files.js';
 import { findOwnGitIgnore } from './git-ignore.js';
 import { DirectoryLock, LOCK_FILE, type LockHolder } from './lock.js';
 import { findMemberFile } from './member-directory.js';
-import { LAB_ADDRESS_FILE, RECORD_FILE } from './running-record.js';
+import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE, RECORD_FILE } from './running-record.js';
 import { START_COUNTER_FILE } from './start-counter.js';
 import { sweepTemporaryDirectories } from './temporary.js';
 import { checkNoUnfinishedRestore } from './unfinished-restore.js';
@@ -74,6 +75,7 @@ const HOST_FILES = [
   COPY_FILE,
   RECORD_FILE,
   LAB_ADDRESS_FILE,
+  MEMBER_PORTS_FILE,
   START_COUNTER_FILE,
   BACKUP_LIST_FILE,
 ];
@@ -164,6 +166,10 @@ export class DataDirectory {
 
   get path(): string {
     return this.#path;
+  }
+
+  get isEphemeral(): boolean {
+    return this.#isEphemeral;
   }
 
   /** Whether changes to the directory must be synced. */

@@ -20,6 +20,8 @@ export const RECORD_FILE = '.kvorum-running';
 const LEGACY_RECORD_FILE = 'kvorum-running.json';
 /** The port and token of the lab, which are kept for the next start. */
 export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
+/** The free ports of the members, which are kept for the next start. */
+export const MEMBER_PORTS_FILE = '.kvorum-ports';
 
 /** The error with which a member has died repeatedly, and a clause with the commands to run. */
 export interface MemberFailure {
@@ -67,7 +69,7 @@ export interface RunningRecord extends ProcessIdentity {
 
 /** Whether a name in a data directory is that of a file with addresses, which holds no data of the cluster. */
 export function isAddressFile(name: string): boolean {
-  return [RECORD_FILE, LEGACY_RECORD_FILE, LAB_ADDRESS_FILE].includes(name.replace(/\.new$/, ''));
+  return [RECORD_FILE, LEGACY_RECORD_FILE, LAB_ADDRESS_FILE, MEMBER_PORTS_FILE].includes(name.replace(/\.new$/, ''));
 }
 
 /** Returns a text that differs between a directory and its copies. */

@@ -20,9 +20,9 @@ import {
   acceptsTls,
   advertisedUrlOf,
   type ListenAddress,
-  mergeSchemes,
   splitSchemes,
   urlOf,
+  withBoundPort,
 } from '../config/listen-address.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { Call, CallListener, Service } from '../grpc/call.js';
@@ -45,7 +45,13 @@ import { PlainHttp } from './plain-http.js';
 import { proxiedCall } from './proxied-call.js';
 import { Sources } from './sources.js';
 
-export class Endpoint {
+export interface EndpointAddresses {
+  /** The first is that of the endpoint's URL. No two differ only in their scheme. */
+  readonly clientAddresses: readonly ListenAddress[];
+  readonly metricsAddresses: readonly ListenAddress[];
+}
+
+export class Endpoint implements EndpointAddresses {
   /** Serves etcd's JSON API for this member. */
   readonly gateway: GatewayContext;
   readonly metricsSource: MetricsSource;
@@ -117,19 +123,15 @@ export class Endpoint {
     this.#metricsListeners = metricsAddresses.map(each => new MetricsListener(each, { ...shared, onDrop }, tls));
   }
 
-  /**
-   * Binds `address` and `extra`; port 0 means a free one. Throws StartError if an address is in use or not allowed.
-   */
+  /** Binds the addresses; port 0 means a free one. Throws StartError if an address is in use or not allowed. */
   static async bind(
-    address: ListenAddress,
+    { clientAddresses: [first, ...others], metricsAddresses }: EndpointAddresses,
     settings: MemberSettings,
     http: HttpSettings,
     auth: HostAuth,
     tls: OpenTls | undefined,
-    metricsAddresses: readonly ListenAddress[] = [],
-    extra: readonly ListenAddress[] = [],
   ): Promise<Endpoint> {
-    const [first = address, ...others] = mergeSchemes([address, ...extra]);
+    assert(first !== undefined, 'an endpoint without a client address');
     const endpoint = new Endpoint(first, settings, http, auth, tls, metricsAddresses, others);
     try {
       for (const listener of endpoint.#metricsListeners) await listener.open();
@@ -162,8 +164,13 @@ export class Endpoint {
     return this.#urlAddresses.map(urlOf);
   }
 
+  /** {@link address} and the extra addresses, with their actual ports. */
+  get clientAddresses(): ListenAddress[] {
+    return [this.#address, ...this.#extra.map(({ address }) => address)];
+  }
+
   get #urlAddresses(): ListenAddress[] {
-    return [this.#address, ...this.#extra.map(({ address }) => address)].flatMap(splitSchemes);
+    return this.clientAddresses.flatMap(splitSchemes);
   }
 
   get isListening(): boolean {
@@ -250,8 +257,7 @@ export class Endpoint {
 
   /** Like `close`, but the ports are reserved for `reopen`. */
   async suspend(graceMs: number): Promise<void> {
-    const others = [...this.#extra, ...this.#metricsListeners].map(({ address }) => address);
-    const onPorts = [this.#address, ...others].filter(({ path }) => path === undefined);
+    const onPorts = [...this.clientAddresses, ...this.metricsAddresses].filter(({ path }) => path === undefined);
     this.#reservations ??= onPorts.map(({ port }) => reservePort(port));
     await this.#stopListening(graceMs);
   }
@@ -288,8 +294,7 @@ export class Endpoint {
     });
     await listenAt(this.#address, 'listenClientUrls', async (host, wanted) => {
       const { address, port } = await listener.listen(host, wanted);
-      // Keeps the actual port, because clients look for the member there after a restart.
-      this.#address = { ...this.#address, port, orNextFree: false };
+      this.#address = withBoundPort(this.#address, port);
       this.#boundTo = address;
     });
     this.#listener = listener;

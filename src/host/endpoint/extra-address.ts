@@ -7,7 +7,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { TCP_KEEP_ALIVE } from '../../http2/limits.js';
 import { toListenOptions } from '../../runtime/listen-options.js';
 import { isLoopback } from '../config/connection-limits.js';
-import { acceptsPlaintext, type ListenAddress } from '../config/listen-address.js';
+import { acceptsPlaintext, type ListenAddress, withBoundPort } from '../config/listen-address.js';
 import { listenAt } from './listening.js';
 
 interface ConnectionLimit {
@@ -47,7 +47,7 @@ export class ExtraAddress {
     });
     const bound = server.address();
     if (typeof bound === 'object' && bound !== null) {
-      this.#address = { ...this.#address, port: bound.port };
+      this.#address = withBoundPort(this.#address, bound.port);
       this.#boundTo = bound.address;
     }
     this.#server = server;

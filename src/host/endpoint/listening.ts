@@ -24,8 +24,9 @@ const NEXT_PORTS_MAX = 100;
 type Listen = (host: string, port?: number) => Promise<void>;
 
 /**
- * Calls `listen` for `address`. Port 0 means a free port; if none of the preferred ones is, the system chooses. With
- * `orNextFree`, the next free port above the given one will do. Rejects with a StartError that names the option.
+ * Calls `listen` for `address`. Port 0 means a free port: one of `earlierPorts`, or else a random one (ports.ts), or
+ * else the system's choice. With `orNextFree`, the next free port above the given one will do. Rejects with a StartError
+ * that names the option.
  */
 export async function listenAt(address: ListenAddress, option: UrlOption, listen: Listen): Promise<void> {
   const listenIfFree: Listen = async (host, port = 0) => {
@@ -54,7 +55,15 @@ async function listenOnBothFamilies(port: number, listen: Listen): Promise<void>
   }
 }
 
-async function listenOnPort(host: string, { port, orNextFree }: ListenAddress, listen: Listen): Promise<void> {
+async function listenOnPort(host: string, address: ListenAddress, listen: Listen): Promise<void> {
+  const { port, orNextFree, earlierPorts = [] } = address;
+  for (const earlier of port === 0 ? earlierPorts : []) {
+    try {
+      return await listen(host, earlier);
+    } catch {
+      // An error that another port does not avoid is reported below.
+    }
+  }
   for (let attempt = 0; port === 0 && attempt < FREE_PORT_ATTEMPTS; attempt += 1) {
     const reservation = await tryRandomPort(candidate => listen(host, candidate));
     // From here on the listener holds the port.

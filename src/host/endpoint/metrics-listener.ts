@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.js';
 import { HTTP2_LIMITS_DEFAULT } from '../../http2/limits.js';
 import { Http2Listener } from '../../http2/socket.js';
-import { type ListenAddress, urlOf } from '../config/listen-address.js';
+import { type ListenAddress, urlOf, withBoundPort } from '../config/listen-address.js';
 import { peerOf } from '../gateway/http1.js';
 import type { TlsFront } from '../tls/front.js';
 import type { OpenTls } from '../tls/open.js';
@@ -54,7 +54,7 @@ export class MetricsListener {
     });
     await listenAt(this.#address, 'listenMetricsUrls', async (host, wanted) => {
       const { port } = await listener.listen(host, wanted);
-      this.#address = { ...this.#address, port, orNextFree: false };
+      this.#address = withBoundPort(this.#address, port);
     });
     this.#listener = listener;
     this.#front = front;
