@@ -11,6 +11,7 @@ import type { Cluster } from './host/cluster/cluster.js';
 import type { ClusterOptions } from './host/config/options.js';
 import { MemberThreads } from './host/member/thread.js';
 import { resolveOptions } from './host/resolve-options.js';
+import { mentionReuse, reuseCluster } from './host/reuse.js';
 import { explainStartError } from './host/start-errors.js';
 import { findBaseDirectory } from './runtime/base-directory.js';
 import { keepAliveUntil } from './runtime/hold-process.js';
@@ -20,27 +21,29 @@ import { keepAliveUntil } from './runtime/hold-process.js';
  * directory that is removed on close.
  *
  * @param options - The number of members, the data directory, the listen addresses and other settings.
- * @returns The cluster, once it has a leader and serves requests.
+ * @returns The cluster, once it has a leader and serves requests. With `options.reuse`, it may be that of an earlier call.
  * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
  * @example
  * await using cluster = await startCluster({ members: 3 });
  * await cluster.client().put('greeting', 'hello');
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  const baseDirectory = findBaseDirectory(options);
+  const start = () => loadAndStart(options, baseDirectory);
+  if (options?.reuse === true) return await reuseCluster(options, baseDirectory, start);
   try {
-    return await loadAndStart(options);
+    return await start();
   } catch (error) {
-    throw explainStartError(error, options?.dataDir);
+    throw explainStartError(mentionReuse(error), options?.dataDir);
   }
 }
 
-async function loadAndStart(options: ClusterOptions): Promise<Cluster> {
-  const baseDirectory = findBaseDirectory(options);
+async function loadAndStart(options: ClusterOptions, baseDirectory: string | undefined): Promise<Cluster> {
   // The members' threads load while this one loads the host.
   const starting = resolveOptions(options).initialMembers.filter(({ autoStart }) => autoStart);
   const threads = new MemberThreads(options).load(starting.length);
   const { Cluster } = await import('./host/cluster/cluster.js');
-  const cluster = await Cluster.start(options, threads, { baseDirectory });
+  const cluster = await Cluster.start(options, threads, { baseDirectory, startedBy: 'application' });
   if (options.lab === true) await keepAliveUntil(addLab(cluster));
   return cluster;
 }

@@ -19,6 +19,7 @@ import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
 import { sleepSync } from '../runtime/sleep-sync.js';
 import { bundledPath } from './bundled.js';
+import type { ApplicationLogger } from './config/application-objects.js';
 import { nameOf } from './config/option-names.js';
 import type { LogFormat, LogLevel } from './config/options.js';
 
@@ -39,6 +40,8 @@ export interface MemberRecord {
 
 export interface Log {
   readonly logger: Logger;
+  /** Sends all later records to the application's logger. Absent if the cluster cannot get one. */
+  useLogger?(logger: ApplicationLogger, level: LogLevel | undefined): void;
   /** Returns the same log for one more owner. */
   share(): Log;
   /** Releases one owner. The last call flushes and closes the outputs. Later records are lost. */

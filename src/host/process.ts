@@ -22,9 +22,16 @@ export const NEEDS_GUARDS = !isMainThread && platform.exportsLibuv;
 const EXIT_TIMEOUT_MS = 10_000;
 const CLEANUP_ATTEMPTS_MAX = 10;
 
+interface OpenCluster {
+  /** Runs if the process exits, when no member uses its store. Retried if it throws, as threads may still create files. */
+  cleanUp(): void;
+  /** Returns the ports that the members have bound at the start. */
+  listPorts(): number[];
+}
+
 /** The gate that threads pass when they use a store. */
 const stores = StoreGate.forThreads();
-const cleanUps = new Set<() => void>();
+const openClusters = new Set<OpenCluster>();
 
 /**
  * Publishes the store gate and the path of lmdb's addon to new threads. Call it before starting a thread that opens a
@@ -55,22 +62,24 @@ function createAddonError(cause: unknown): StartError {
   return new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', message, { cause });
 }
 
-/**
- * Registers an open cluster until the returned function is called. If the process exits first, `cleanUp` runs when
- * no member uses its store. It is retried if it throws, because threads may still create files.
- */
-export function clusterOpened(cleanUp: () => void): () => void {
-  if (cleanUps.size === 0) process.on('exit', stopClustersOnExit);
-  cleanUps.add(cleanUp);
+/** Registers an open cluster until the returned function is called. */
+export function clusterOpened(cluster: OpenCluster): () => void {
+  if (openClusters.size === 0) process.on('exit', stopClustersOnExit);
+  openClusters.add(cluster);
   return () => {
-    cleanUps.delete(cleanUp);
-    if (cleanUps.size === 0) process.off('exit', stopClustersOnExit);
+    openClusters.delete(cluster);
+    if (openClusters.size === 0) process.off('exit', stopClustersOnExit);
   };
+}
+
+/** Whether an open cluster of this thread has bound `port` at its start. */
+export function hasMemberOnPort(port: number): boolean {
+  return [...openClusters].some(({ listPorts }) => listPorts().includes(port));
 }
 
 function stopClustersOnExit(): void {
   stores.shut(EXIT_TIMEOUT_MS);
-  for (const cleanUp of cleanUps) {
+  for (const { cleanUp } of openClusters) {
     for (let attempt = 0; attempt < CLEANUP_ATTEMPTS_MAX; attempt += 1) {
       try {
         cleanUp();

@@ -31,7 +31,7 @@ import {
 import { nameOf } from './config/option-names.js';
 import type { ClusterOptions, ClusterTlsOptions } from './config/options.js';
 import { OPTIONS } from './config/schema.js';
-import { checkClusterOptionTypes, checkOptionValues } from './config/validate.js';
+import { checkClusterOptionTypes, checkLoggerConflicts, checkOptionValues } from './config/validate.js';
 import type { AccessRules } from './gateway/access.js';
 import type { LogSettings } from './logger.js';
 
@@ -224,10 +224,7 @@ function logSettings(given: ClusterOptions, options: DefaultedOptions, base?: st
     const outputs = logOutputs.map(output => (STANDARD_OUTPUTS.includes(output) ? output : resolvePath(base, output)));
     return { level: logLevel, format: logFormat, outputs };
   }
-  const conflict = (['logFormat', 'logOutputs'] as const).find(name => given[name] != null);
-  if (conflict !== undefined) {
-    throw invalidOption(`logger and ${conflict} are mutually exclusive; remove ${conflict}, and configure the logger`);
-  }
+  checkLoggerConflicts(given);
   return { logger, level: given.logLevel ?? undefined };
 }
 

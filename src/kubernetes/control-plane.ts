@@ -134,7 +134,8 @@ class ControlPlane {
   async #openCluster(startCluster: StartCluster): Promise<Cluster> {
     const { cluster: given = {} } = this.#options;
     const cluster = 'internals' in given ? given : await startCluster(withOneMemberByDefault(given));
-    if (cluster !== given) this.#ownCluster = cluster;
+    // Other callers may have a cluster with `reuse`.
+    if (!('internals' in given) && given.reuse !== true) this.#ownCluster = cluster;
     this.#detach = attachTo(
       cluster,
       () => this.#stop(),

@@ -81,7 +81,8 @@ export interface KubernetesOptions {
    */
   readonly cacheDir?: string | false | undefined;
   /**
-   * The options of the kvorum cluster, or a running cluster. A running cluster is not closed with Kubernetes.
+   * The options of the kvorum cluster, or a running cluster. A running cluster, or one with `reuse`, is not closed with
+   * Kubernetes.
    *
    * @default one member with temporary data
    */

@@ -26,6 +26,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
   initialMembers: FREE_PORTS,
   founders: FREE_PORTS,
   dataDir: TEMPORARY_DATA,
+  reuse: TEMPORARY_DATA,
   backupDir: TEMPORARY_DATA,
   logger: 'its clusters run in another process; use logOutputs',
   metricsRegistry: "its clusters run in another process; fetch an endpoint's /metrics",

@@ -17,12 +17,12 @@ import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
-import { reservePort } from '../../src/runtime/port-reservation.js';
 import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
 import { certificates } from '../support/certificates.js';
 import { followerOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { assertMode } from '../support/platform.js';
+import { reservePortOf } from '../support/ports.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS, NO_ELECTIONS, NO_ELECTIONS_FLAGS } from '../support/timeouts.js';
 
@@ -37,14 +37,6 @@ async function put(dataDir: string, value: string, ...flags: string[]): Promise<
   const args = ['key', value, '--data-dir', dataDir, ...ETCDCTL_TIMEOUT_FLAGS, ...flags];
   const { code, error } = await runSubcommand(controlCommand('put'), ...args);
   assert.deepEqual([code, error], [0, '']);
-}
-
-/** Returns the port of a URL, and keeps other tests from taking it while it is closed. */
-async function reservePortOf(t: TestContext, url = ''): Promise<number> {
-  const port = Number(new URL(url).port);
-  const reservation = await reservePort(port);
-  t.after(() => reservation?.release());
-  return port;
 }
 
 test('the record is private, follows the members, and is removed when the cluster closes', async t => {

@@ -62,6 +62,19 @@ test("logLevel and cluster.logger.level replace the logger's level for the clust
   }
 });
 
+test("a logLevel that equals the logger's level at the start outlasts a change of that level", async () => {
+  const { logger, records } = createLogger({ level: 'warn' });
+  await using cluster = await startCluster({ members: 1, logger, logLevel: 'warn' });
+  logger.level = 'debug';
+  await cluster.member('m1').kill();
+  await cluster.member('m1').start();
+  logger.level = 'silent';
+  cluster.logger.warn('of the user');
+  await cluster.close();
+  assert.ok(records.some(({ msg }) => msg === 'of the user'));
+  assert.deepEqual([...new Set(records.map(({ level }) => level))], [logger.levels.values.warn]);
+});
+
 test('a logger that throws stops no member, and causes one warning', async t => {
   const fail = (): never => {
     throw new Error('broken');

@@ -228,6 +228,7 @@ test('invalid options get status 400 with their cause, and use up no cluster', a
     [{ logOutputs: ['stdout'] }, /stdout/],
     [{ logger: {} }, /^cannot set logger/],
     [{ metricsRegistry: {} }, /^cannot set metricsRegistry/],
+    [{ reuse: true }, /^cannot set reuse/],
     [{ lab: true }, /^cannot set lab/],
     [{ initialKeys: 'missing.yaml' }, /missing\.yaml/],
     [{ members: 1, fromSnapshot: 'missing.db' }, /missing\.db/],

@@ -297,11 +297,14 @@ test('a fixture logs to the option logger, also after a replacement', async t =>
   assert.equal(messages.filter(message => message === 'closed').length, 2);
 });
 
-test("the fixtures reject metricsRegistry, and jest's environment also logger", () => {
+test("the fixtures reject metricsRegistry and reuse, and jest's environment also logger", () => {
   const logger = pino({ enabled: false });
   const metricsRegistry = new Registry();
   for (const options of [{ metricsRegistry }, { kubernetes: { cluster: { metricsRegistry } } }]) {
     assert.throws(() => useCluster(options), { code: 'KVORUM_INVALID_OPTION', message: /metricsRegistry/ });
+  }
+  for (const options of [{ reuse: true }, { kubernetes: { cluster: { reuse: true } } }]) {
+    assert.throws(() => useCluster(options), { code: 'KVORUM_INVALID_OPTION', message: /reuse/ });
   }
   for (const testEnvironmentOptions of [{ logger }, { metricsRegistry }, { kubernetes: { cluster: { logger } } }]) {
     const projectConfig = { rootDir: '.', runner: '', setupFilesAfterEnv: [], testEnvironmentOptions };

@@ -28,7 +28,7 @@ export async function serve(settings: Settings, threads: MemberThreads, trapSign
   try {
     const all = { ...(await withServer(options)), keepProcessAlive: true, tuneV8: true };
     remote = peers && new MemberProcess(peers);
-    const variant = { remote, memberName, allowsExpiredCertificate: true };
+    const variant = { remote, memberName, allowsExpiredCertificate: true, startedBy: 'kvorum-etcd' } as const;
     cluster = await reportWait(describeStart(options), Cluster.start(all, threads, variant));
   } catch (error) {
     if (!(error instanceof StartError)) throw error;

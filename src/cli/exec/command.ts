@@ -90,7 +90,10 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   const options = clusterOptions(texts, new Array<number>(MEMBERS_MAX).fill(0));
   hideProgressForJsonLog(options);
   const settings = { ...(await withServer(options)), tuneV8: true };
-  await using cluster = await reportWait(describeStart(options), Cluster.start(settings));
+  await using cluster = await reportWait(
+    describeStart(options),
+    Cluster.start(settings, undefined, { startedBy: 'kvorum exec' }),
+  );
   await using _closedFirst = controlPlane;
   // Under chaos, the API server's connections drop like the command's.
   const proxy = controlPlane && seed !== undefined ? await cluster.proxy(CHAOS_PROXY) : undefined;

@@ -36,7 +36,10 @@ export async function start(
     keepProcessAlive: true,
     tuneV8: true,
   };
-  const cluster = await reportWait(describeStart(options), Cluster.start(settings, threads));
+  const cluster = await reportWait(
+    describeStart(options),
+    Cluster.start(settings, threads, { startedBy: 'kvorum start' }),
+  );
   const voters = (await cluster.internals.client().memberList({ serializable: true })).filter(
     ({ isLearner }) => !isLearner,
   );

@@ -119,6 +119,7 @@ export class Cluster implements TestCluster {
   readonly #pending: PendingChanges = new PendingChanges(() => this.#internals.hasFixture);
   readonly #internals: ClusterInternals;
   readonly #directoryLost = createDeferred<StartError>();
+  readonly #whenClosed = createDeferred<void>();
   #closed: () => void;
   #backups: Backups | undefined;
   #closing: Promise<void> | undefined;
@@ -136,6 +137,7 @@ export class Cluster implements TestCluster {
     threads,
     remote,
     memberName,
+    startedBy,
     closed,
   }: ClusterParts) {
     this.#remote = remote;
@@ -181,7 +183,10 @@ export class Cluster implements TestCluster {
       bootstrap.description,
     );
     const crlFiles = [resolved.tls?.clientCrlFile, remote?.crlFile].flatMap(path => (path ? [resolve(path)] : []));
-    this.#recorder = new Recorder({ directory, membership, savedPorts, logger }, { tls: tls?.clientFiles, crlFiles });
+    this.#recorder = new Recorder(
+      { directory, membership, savedPorts, logger },
+      { startedBy, tls: tls?.clientFiles, crlFiles },
+    );
     this.#options = options;
     this.#resolved = resolved;
     this.#directory = directory;
@@ -232,9 +237,13 @@ export class Cluster implements TestCluster {
       membership,
       controls: this.#controls,
       recorder: this.#recorder,
+      startedBy,
+      log,
+      metrics,
       savedPorts,
       directory,
       directoryLost: this.#directoryLost.promise,
+      whenClosed: this.#whenClosed.promise,
       pending: this.#pending,
       interception: this.#interception,
       isClosed: () => this.closed,
@@ -620,7 +629,7 @@ export class Cluster implements TestCluster {
    * @returns A promise that resolves when the cluster is closed. Every call returns the same one.
    */
   close(): Promise<void> {
-    this.#closing ??= keepAliveUntil(this.#close());
+    this.#closing ??= keepAliveUntil(this.#close().finally(() => this.#whenClosed.resolve()));
     return this.#closing;
   }
 

@@ -17,6 +17,7 @@ const NOT_INHERITED: ReadonlySet<string> = new Set([
   'initialMembers',
   'founders',
   'dataDir',
+  'reuse',
   'ephemeral',
   'unsafeNoFsync',
   'keepProcessAlive',

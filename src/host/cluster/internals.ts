@@ -8,12 +8,16 @@ import { decode, encode } from '../../wire/schema.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import { principalOf } from '../auth/principals.js';
 import { ReadAccess } from '../auth/read-access.js';
+import type { ClusterOptions } from '../config/options.js';
 import type { DataDirectory } from '../data/directory.js';
+import type { Starter } from '../data/running-record.js';
 import type { SavedPorts } from '../data/saved-ports.js';
 import type { Interception } from '../endpoint/router.js';
 import type { Interceptor } from '../intercept/interceptor.js';
+import type { Log } from '../logger.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
+import type { ApplicationMetrics } from '../metrics/application.js';
 import type { Checkpoint, CheckpointOptions } from './checkpoints.js';
 import type { ClusterControls } from './controls.js';
 import type { MembershipManager } from './membership.js';
@@ -58,8 +62,12 @@ interface InternalsContext {
   readonly controls: ClusterControls<MemberSupervisor>;
   readonly recorder: Recorder;
   readonly savedPorts: SavedPorts;
+  readonly startedBy: Starter | undefined;
+  readonly log: Log;
+  readonly metrics: ApplicationMetrics | undefined;
   readonly directory: DataDirectory;
   readonly directoryLost: Promise<StartError>;
+  readonly whenClosed: Promise<void>;
   readonly pending: PendingChanges;
   readonly interception: Interception;
   isClosed(): boolean;
@@ -93,6 +101,31 @@ export class ClusterInternals {
   /** Resolves if the data directory is deleted, moved or replaced. The cluster logs that, and closes itself. */
   get directoryLost(): Promise<StartError> {
     return this.#context.directoryLost;
+  }
+
+  /** Resolves when `close()` has finished, even with an error. */
+  get whenClosed(): Promise<void> {
+    return this.#context.whenClosed;
+  }
+
+  /** Whether the data directory is lost, which the cluster may not have noticed before. It then closes itself. */
+  get isDirectoryLost(): boolean {
+    return this.#context.directory.findLoss() !== undefined;
+  }
+
+  /** Whether the data are removed when the cluster closes. */
+  get isEphemeral(): boolean {
+    return this.#context.directory.isEphemeral;
+  }
+
+  get startedBy(): Starter | undefined {
+    return this.#context.startedBy;
+  }
+
+  /** Moves the metrics and the log to the objects that a later call with `reuse` has passed. Throws StartError. */
+  useApplicationObjects({ metricsRegistry, logger, logLevel }: ClusterOptions): void {
+    if (metricsRegistry != null) this.#context.metrics?.register(metricsRegistry);
+    if (logger != null) this.#context.log.useLogger?.(logger, logLevel ?? undefined);
   }
 
   /** Throws StartError if the data directory is lost. Call this before changing a file in it. */

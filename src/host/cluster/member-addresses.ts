@@ -76,7 +76,7 @@ export function portsInUseWarning(
 }
 
 /** Returns the client addresses, and then the metrics addresses. */
-function listAddresses({ clientAddresses, metricsAddresses }: EndpointAddresses): ListenAddress[] {
+export function listAddresses({ clientAddresses, metricsAddresses }: EndpointAddresses): ListenAddress[] {
   return [...clientAddresses, ...metricsAddresses];
 }
 

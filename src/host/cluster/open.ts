@@ -11,6 +11,7 @@ import { retainPasswordThreads } from '../auth/passwords.js';
 import type { ClusterOptions } from '../config/options.js';
 import { DataDirectory } from '../data/directory.js';
 import { ignoreDataDirectory } from '../data/git-ignore.js';
+import type { Starter } from '../data/running-record.js';
 import { SavedPorts } from '../data/saved-ports.js';
 import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
@@ -26,7 +27,7 @@ import { type BootstrapResult, bootstrapOrReopen, openEndpointTls } from './boot
 import { prepareInitialData, withRestoredMemberCount } from './initial-data.js';
 import { initialDescription } from './initial-description.js';
 import { type LoadInitialKeys, prepareInitialKeys, readInitialKeys } from './initial-keys.js';
-import { portsInUseWarning, resolveMemberAddresses } from './member-addresses.js';
+import { listAddresses, portsInUseWarning, resolveMemberAddresses } from './member-addresses.js';
 import type { RemoteMembers } from './remote-members.js';
 
 /** The parts of the original cluster that a fork uses. */
@@ -40,6 +41,8 @@ interface ForkParent {
 export interface ClusterVariant {
   /** The directory of the relative paths in the options (runtime/base-directory.ts). */
   readonly baseDirectory?: string | undefined;
+  /** The program that the advice in errors and in the console names. */
+  readonly startedBy?: Starter;
   /** Whether an expired server certificate only causes a warning. */
   readonly allowsExpiredCertificate?: boolean;
   /** The name that the only initial member of this process publishes, instead of the one in the description. */
@@ -62,6 +65,7 @@ export interface ClusterParts {
   readonly threads: MemberThreads;
   readonly remote: RemoteMembers | undefined;
   readonly memberName: string | undefined;
+  readonly startedBy: Starter | undefined;
   /** Must be called once the members run. */
   readonly loadInitialKeys: LoadInitialKeys | undefined;
   /** Must be called when the data directory is closed. */
@@ -75,7 +79,7 @@ export async function openCluster<Result>(
   variant: ClusterVariant,
   start: (parts: ClusterParts) => Promise<Result>,
 ): Promise<Result> {
-  const { parent, remote, memberName } = variant;
+  const { parent, remote, memberName, startedBy } = variant;
   const { resolved, log } = await resolveSettings(options, threads, variant);
   const { logger } = log;
   const ephemeral = resolved.dataDir === undefined;
@@ -88,17 +92,17 @@ export async function openCluster<Result>(
   try {
     threads.load(resolved.members - deferredMembers(resolved).length);
     // First, so that a registry that is in use leaves no data behind.
-    if (options.metricsRegistry != null) {
-      const { ApplicationMetrics } = await import('../metrics/application.js');
-      metrics = new ApplicationMetrics(options.metricsRegistry, resolved.http.metrics === 'extensive');
-    }
+    metrics = await openApplicationMetrics(options);
     const keys = await readInitialKeys(resolved, remote);
     if (resolved.backup !== undefined) prepareBackups(resolved.backup);
     const auth = await prepareAuth(resolved.auth, logger);
     discardRestore = await prepareInitialData(options, resolved, path, logger, remote?.initial);
     directory = DataDirectory.open(path, { ephemeral, durable: resolved.settings.durable });
-    const unregister = clusterOpened(() => {
-      if (ephemeral) directory?.removeOnExit();
+    const unregister = clusterOpened({
+      cleanUp: () => {
+        if (ephemeral) directory?.removeOnExit();
+      },
+      listPorts: () => endpoints.flatMap(listAddresses).map(({ port }) => port),
     });
     const releasePasswordThreads = retainPasswordThreads();
     closed = () => {
@@ -139,6 +143,7 @@ export async function openCluster<Result>(
       threads,
       remote,
       memberName,
+      startedBy,
       loadInitialKeys,
       closed,
     });
@@ -163,6 +168,16 @@ export function deferredMembers(resolved: ResolvedOptions): string[] {
   return resolved.initialMembers.filter(({ autoStart }) => !autoStart).map(({ name }) => name);
 }
 
+/** Returns undefined if neither this call nor a later one with `reuse` can pass a registry. Rejects with StartError. */
+async function openApplicationMetrics(options: ClusterOptions): Promise<ApplicationMetrics | undefined> {
+  const { metricsRegistry, reuse } = options;
+  if (metricsRegistry == null && reuse !== true) return undefined;
+  const { ApplicationMetrics } = await import('../metrics/application.js');
+  const metrics = new ApplicationMetrics(options.metrics === 'extensive');
+  if (metricsRegistry != null) metrics.register(metricsRegistry);
+  return metrics;
+}
+
 /** Validates the options and opens the log. If that fails, `threads` are released before the error is thrown. */
 async function resolveSettings(
   options: ClusterOptions,
@@ -172,9 +187,9 @@ async function resolveSettings(
   try {
     const resolved = resolveOptions(withRestoredMemberCount(options, baseDirectory), baseDirectory);
     if (parent !== undefined) return { resolved, log: parent.log.share() };
-    if (!('logger' in resolved.log)) return { resolved, log: openLog(resolved.log) };
-    const { openApplicationLog } = await import('../application-log.js');
-    return { resolved, log: openApplicationLog(resolved.log) };
+    if (!('logger' in resolved.log) && options.reuse !== true) return { resolved, log: openLog(resolved.log) };
+    const { ApplicationLog } = await import('../application-log.js');
+    return { resolved, log: new ApplicationLog(resolved.log) };
   } catch (error) {
     await threads.abandon();
     throw error;

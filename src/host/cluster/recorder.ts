@@ -4,6 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { threadId } from 'node:worker_threads';
 import type { Logger } from 'pino';
 import type { PortReservation } from '../../runtime/port-reservation.js';
 import { parseClientUrl, urlOf } from '../config/listen-address.js';
@@ -24,7 +25,7 @@ import type { MembershipManager } from './membership.js';
 import type { MemberSupervisor } from './supervisor.js';
 
 /** The parts of the record that never change. */
-type FixedFields = Pick<RunningRecord, 'tls' | 'crlFiles'>;
+type FixedFields = Pick<RunningRecord, 'startedBy' | 'tls' | 'crlFiles'>;
 
 interface RecorderContext {
   readonly directory: DataDirectory;
@@ -112,6 +113,7 @@ export class Recorder {
   #describe(): RunningRecord {
     return {
       ...identifyThisProcess(),
+      threadId,
       directory: identifyDirectory(this.#directory.path),
       reservedPort: this.#reservation?.port,
       clusterId: this.#membership.description.clusterId,

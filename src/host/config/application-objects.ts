@@ -32,6 +32,9 @@ export interface MetricsRegistry {
   removeSingleMetric(name: string): void;
 }
 
+/** The end of each error that a second start of the same cluster causes, as after a hot reload. */
+export const REUSE_HINT = 'to keep one cluster across hot reloads, pass reuse: true and the same dataDir in every call';
+
 export const METRICS_REGISTRY = ruleForMethods<MetricsRegistry>(
   'a prom-client registry',
   "pass that package's register, or a new Registry()",

@@ -32,6 +32,17 @@ export interface ClusterOptions extends ConnectionLimitOptions {
   /** Directory for the data, which survives restarts. Without it, the cluster is ephemeral. */
   readonly dataDir?: string;
   /**
+   * Whether to return the open cluster that an earlier call with `reuse` has started on `dataDir` in this thread, as
+   * after a hot reload. The call is then cheap enough for every request. Its `logger` and `metricsRegistry` replace the
+   * earlier ones, and all other options must have the same values. If another thread or process has the directory, the
+   * call waits up to 10 s for it. Requires `dataDir`.
+   *
+   * @default false
+   * @example
+   * export const getCluster = () => startCluster({ dataDir: 'kvorum.data', reuse: true });
+   */
+  readonly reuse?: boolean;
+  /**
    * Whether to use a temporary directory that is removed on close, without fsync. Implied if `dataDir` is omitted, and
    * cannot be combined with it.
    * @default false
@@ -88,7 +99,10 @@ export interface ClusterOptions extends ConnectionLimitOptions {
    * @default 24
    */
   readonly backupRetention?: number;
-  /** Client port of each member on 127.0.0.1. 0 selects a free port, which is also the default. */
+  /**
+   * Client port of each member on 127.0.0.1. 0 selects a free port, which is also the default. With `dataDir`, that is
+   * the member's free port of the last run, unless it is in use.
+   */
   readonly ports?: readonly number[];
   /**
    * Whether to use the next free port if one of `ports` is in use.

@@ -35,6 +35,7 @@ const CLUSTER = {
     commandDefault: 'kvorum.data',
     help: 'data directory',
   },
+  reuse: { kind: 'boolean', default: false, help: 'return the open cluster of `dataDir`, as after a hot reload' },
   ephemeral: {
     kind: 'boolean',
     flag: 'ephemeral',

@@ -28,13 +28,23 @@ const INITIAL_MEMBER_RULES = nullableRules<InitialMember>({
   startsLater: BOOLEAN,
 });
 
+const CLUSTER_RULES = rulesOf(OPTIONS);
+const TLS_RULES = rulesOf(TLS_OPTIONS);
+
 /** Throws StartError for an option that is unknown or has the wrong type. */
 export function checkClusterOptionTypes(options: ClusterOptions): void {
-  checkOptionsArgument('startCluster({ members: 3 })', options, rulesOf(OPTIONS));
-  if (isRecord(options.tls)) checkOptions(options.tls, rulesOf(TLS_OPTIONS), 'tls.');
+  checkOptionsArgument('startCluster({ members: 3 })', options, CLUSTER_RULES);
+  if (isRecord(options.tls)) checkOptions(options.tls, TLS_RULES, 'tls.');
   for (const name of ['initialMembers', 'founders'] as const) {
     for (const member of options[name] ?? []) checkOptions(member, INITIAL_MEMBER_RULES, `${name}.`);
   }
+}
+
+/** Throws StartError if the option `logger` is combined with one that configures kvorum's own log. */
+export function checkLoggerConflicts(options: ClusterOptions): void {
+  const conflict = (['logFormat', 'logOutputs'] as const).find(name => options[name] != null);
+  if (options.logger == null || conflict === undefined) return;
+  throw invalidOption(`logger and ${conflict} are mutually exclusive; remove ${conflict}, and configure the logger`);
 }
 
 /** Throws StartError for an option that is out of range or is not one of its choices. */

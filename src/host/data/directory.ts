@@ -57,6 +57,7 @@ import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import { checkEtcdFiles } from './etcd-files.js';
 import { describeOwnership, LOST_AND_FOUND, makeDirectories } from './files.js';
 import { findOwnGitIgnore } from './git-ignore.js';
+import { createInUseError } from './holder.js';
 import { DirectoryLock, LOCK_FILE, type LockHolder } from './lock.js';
 import { findMemberFile } from './member-directory.js';
 import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE, RECORD_FILE } from './running-record.js';
@@ -151,7 +152,7 @@ export class DataDirectory {
       if (ephemeral) rmSync(path, { recursive: true, force: true });
       throw accessError(`data directory ${path} is not writable`, error);
     }
-    if (!(lock instanceof DirectoryLock)) throw inUseError(path, lock);
+    if (!(lock instanceof DirectoryLock)) throw createInUseError(path, lock);
     if (ephemeral) void sweepTemporaryDirectories();
     try {
       // A new cluster must not take over the backups of the deleted one that was here before.
@@ -337,15 +338,6 @@ export class DataDirectory {
     if (platform.movesOpenFiles) this.close();
     else new Watchdog({ directory: resolve(this.#path) });
   }
-}
-
-function inUseError(path: string, { pid, description }: LockHolder): StartError {
-  const holder =
-    pid === process.pid
-      ? `${description}; that is this process, so close its first cluster, reuse it from globalThis after a hot reload,`
-      : `${description}; stop that kvorum`;
-  const message = `data directory ${path} is in use by ${holder} or choose another with ${nameOf('dataDir')}`;
-  return new StartError('KVORUM_DATA_DIR_IN_USE', message);
 }
 
 /** Returns the error for a file of the user that has a name which kvorum needs for `purpose`. */

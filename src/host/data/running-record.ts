@@ -51,7 +51,14 @@ export interface RecordedTls {
   readonly key?: string;
 }
 
+/** The program that has started a cluster. An application is any program that calls `startCluster`. */
+export type Starter = 'kvorum start' | 'kvorum exec' | 'kvorum-etcd' | 'application';
+
 export interface RunningRecord extends ProcessIdentity {
+  /** The host's thread in its process. Absent in the records of 0.6.0 and earlier. */
+  readonly threadId?: number;
+  /** Absent in those records, too, and for the clusters of benchmarks and drills. */
+  readonly startedBy?: Starter | undefined;
   /** The result of {@link identifyDirectory}. */
   readonly directory: string;
   /** Absent if the process cannot reserve ports. */

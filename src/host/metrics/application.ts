@@ -10,7 +10,7 @@
  */
 import { invalidOption } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
-import type { MetricsRegistry } from '../config/application-objects.js';
+import { type MetricsRegistry, REUSE_HINT } from '../config/application-objects.js';
 import { GrpcCounts } from '../grpc/counts.js';
 import { createFamilies } from './families.js';
 import { HealthCounts } from './health-counts.js';
@@ -41,27 +41,41 @@ const CLUSTER_METRIC = 'kvorum_member_info';
 const HOST_FAMILY_PREFIX = 'kvorum_member_';
 
 export class ApplicationMetrics {
-  readonly #registry: MetricsRegistry;
-  /** The registered metrics by name. An OpenMetrics registry changes the property `name` of a counter. */
+  /** The families without a member, for their names and types. */
+  readonly #templates: readonly Family[];
+  /** The metrics by name. An OpenMetrics registry changes the property `name` of a counter. */
   readonly #metrics: ReadonlyMap<string, object>;
   readonly #families = new WeakMap<ExportedMember, readonly Family[]>();
   /** How long the last read of each family took. */
   readonly #readMs: Float64Array;
+  #registry: MetricsRegistry | undefined;
   #members: readonly ExportedMember[] = [];
 
-  /** Registers the metrics, which have no series yet. Throws StartError if the registry has one of their names. */
-  constructor(registry: MetricsRegistry, isExtensive: boolean) {
-    const families = this.#createFamilies({
+  /** Creates the metrics, which have no series yet. */
+  constructor(isExtensive: boolean) {
+    this.#templates = this.#createFamilies({
       member: () => undefined,
       grpc: new GrpcCounts(isExtensive),
       health: new HealthCounts(),
       load: () => ({ connections: 0, calls: 0 }),
     });
+    this.#readMs = new Float64Array(this.#templates.length);
+    this.#metrics = new Map(this.#templates.map((family, at) => [family.name, this.#createMetric(family, at)]));
+  }
+
+  /**
+   * Moves the metrics to `registry`, or registers them again if it was cleared. Throws StartError, and changes nothing,
+   * if it has other metrics with their names.
+   */
+  register(registry: MetricsRegistry): void {
+    if (registry === this.#registry && this.#isRegistered(registry, CLUSTER_METRIC)) return;
+    this.#checkNames(registry);
+    this.#unregister();
     this.#registry = registry;
-    this.#readMs = new Float64Array(families.length);
-    this.#checkNames(families);
-    this.#metrics = new Map(families.map((family, at) => [family.name, this.#createMetric(family, at)]));
-    for (const metric of this.#metrics.values()) registry.registerMetric(metric);
+    for (const [name, metric] of this.#metrics) {
+      // A registry that was merged from the previous one has the metric already.
+      if (!this.#isRegistered(registry, name)) registry.registerMetric(Object.assign(metric, { name }));
+    }
   }
 
   /** Reports the series of `members`, a list that changes with the membership. */
@@ -72,20 +86,30 @@ export class ApplicationMetrics {
   /** Removes the metrics. A registry that the application has merged from this one keeps them, without series. */
   close(): void {
     this.#members = [];
-    for (const [name, metric] of this.#metrics) {
+    this.#unregister();
+  }
+
+  #unregister(): void {
+    for (const name of this.#metrics.keys()) {
       // After the application has cleared the registry, the name may be another cluster's.
-      if (this.#registry.getSingleMetric(name) === metric) this.#registry.removeSingleMetric(name);
+      if (this.#isRegistered(this.#registry, name)) this.#registry?.removeSingleMetric(name);
     }
   }
 
-  #checkNames(families: readonly Family[]): void {
-    const isTaken = (name: string): boolean => this.#registry.getSingleMetric(name) !== undefined;
+  #isRegistered(registry: MetricsRegistry | undefined, name: string): boolean {
+    return this.#metrics.has(name) && registry?.getSingleMetric(name) === this.#metrics.get(name);
+  }
+
+  #checkNames(registry: MetricsRegistry): void {
+    const isTaken = (name: string): boolean =>
+      registry.getSingleMetric(name) !== undefined && !this.#isRegistered(registry, name);
     if (isTaken(CLUSTER_METRIC)) {
       throw invalidOption(
-        'metricsRegistry has the metrics of another open cluster; close that cluster first, or pass another registry',
+        'metricsRegistry has the metrics of another open cluster; close that cluster first, or pass another registry; ' +
+          REUSE_HINT,
       );
     }
-    const taken = families.flatMap(family => [family.name, this.#describe(family).name]).find(isTaken);
+    const taken = this.#templates.flatMap(family => [family.name, describe(family, registry).name]).find(isTaken);
     if (taken === undefined) return;
     throw invalidOption(
       `metricsRegistry already has the metric ${taken}; rename it, or pass another registry and serve that at another path`,
@@ -100,19 +124,10 @@ export class ApplicationMetrics {
       help,
       type,
       aggregator,
-      get: async () => ({ ...this.#describe(family), help, aggregator, values: this.#read(position) }),
+      get: async () => ({ ...describe(family, this.#registry), help, aggregator, values: this.#read(position) }),
       // The values are the members', so `registry.resetMetrics()` leaves them alone.
       reset: () => {},
     };
-  }
-
-  /**
-   * Returns the name and type under which the registry writes the series names of the members' /metrics. In OpenMetrics
-   * it appends `_total` to a counter. A counter of etcd without that suffix has the type `unknown`, as in Go's client.
-   */
-  #describe({ name, type }: Family): { readonly name: string; readonly type: string } {
-    if (type !== 'counter' || !this.#registry.contentType?.includes('openmetrics')) return { name, type };
-    return name.endsWith('_total') ? { name: name.slice(0, -'_total'.length), type } : { name, type: 'unknown' };
   }
 
   #read(position: number): Value[] {
@@ -133,6 +148,18 @@ export class ApplicationMetrics {
   #createFamilies(source: MetricsSource): Family[] {
     return createFamilies(source, () => this.#readMs.reduce((sum, ms) => sum + ms, 0) / 1_000);
   }
+}
+
+/**
+ * Returns the name and type under which the registry writes the series names of the members' /metrics. In OpenMetrics it
+ * appends `_total` to a counter. A counter of etcd without that suffix has the type `unknown`, as in Go's client.
+ */
+function describe(
+  { name, type }: Family,
+  registry?: MetricsRegistry,
+): { readonly name: string; readonly type: string } {
+  if (type !== 'counter' || !registry?.contentType?.includes('openmetrics')) return { name, type };
+  return name.endsWith('_total') ? { name: name.slice(0, -'_total'.length), type } : { name, type: 'unknown' };
 }
 
 /** Returns a sink that appends the series of the family `name` to `values`. */

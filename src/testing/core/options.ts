@@ -38,6 +38,10 @@ export function checkOptions(options: FixtureOptions): void {
     findProblem(Object.fromEntries(candidates), OWN_OPTIONS) ??
     findProblem({ setup, cluster }, KUBERNETES_OPTIONS, 'option', 'kubernetes.');
   if (problem !== undefined) throw argumentError('KVORUM_INVALID_OPTION', problem);
+  if (options.reuse === true || cluster?.reuse === true) {
+    const message = 'cannot set reuse in a fixture, which resets and closes its clusters; remove the option';
+    throw argumentError('KVORUM_INVALID_OPTION', message);
+  }
   if ((options.metricsRegistry ?? cluster?.metricsRegistry) != null) {
     throw argumentError(
       'KVORUM_INVALID_OPTION',

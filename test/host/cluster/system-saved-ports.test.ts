@@ -9,9 +9,9 @@ import { type Cluster, type ClusterOptions, connect } from 'kvorum';
 import pino from 'pino';
 import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE } from '../../../src/host/data/running-record.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
-import { reservePort } from '../../../src/runtime/port-reservation.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
+import { reservePortOf } from '../../support/ports.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { withDeadline } from '../../support/wait.js';
 
@@ -25,7 +25,7 @@ async function start(t: TestContext, options: ClusterOptions) {
   const logger = pino({}, { write: line => void warnings.push(JSON.parse(line).msg) });
   const cluster = await startTestCluster(t, { ...options, logger, logLevel: 'warn' });
   const urls = await listUrls(cluster);
-  for (const url of urls) await reserve(t, url);
+  for (const url of urls) await reservePortOf(t, url);
   return { cluster, urls, warnings };
 }
 
@@ -43,11 +43,6 @@ async function listUrls(cluster: Cluster): Promise<string[]> {
     metricsUrl,
   ]);
   return [...ofMembers, cluster.consoleUrl].filter(url => url !== undefined);
-}
-
-async function reserve(t: TestContext, url: string): Promise<void> {
-  const reservation = await reservePort(portOf(url));
-  t.after(() => reservation?.release());
 }
 
 /** Listens on the port of `url` until the returned function is called. */
@@ -69,7 +64,7 @@ test('a restart keeps every free port of initial members, added members and the 
   await cluster.addMember({ learner: true });
   const urls = await listUrls(cluster);
   assert.equal(new Set(urls).size, 9);
-  for (const url of urls) await reserve(t, url);
+  for (const url of urls) await reservePortOf(t, url);
   await cluster.close();
   const readTimes = () =>
     [MEMBER_PORTS_FILE, LAB_ADDRESS_FILE].map(name => statSync(join(dataDir, name), { bigint: true }).ctimeNs);
@@ -99,7 +94,7 @@ test('an added member keeps one replacement for as long as its own port is taken
   const options = { dataDir: temporaryDirectory(t), members: 1 };
   const { cluster } = await start(t, options);
   const { endpoint } = await cluster.addMember({ learner: true });
-  await reserve(t, endpoint);
+  await reservePortOf(t, endpoint);
   await cluster.close();
   t.after(await occupy(endpoint));
   const { urls } = await run(t, options);
