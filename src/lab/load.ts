@@ -10,7 +10,6 @@ import { ClosedError, type EtcdClient, EtcdError, GrpcCode } from '../client/cli
 import type { Cluster } from '../host/cluster/cluster.js';
 import { SerialQueue } from '../host/cluster/serial-queue.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
-import { countedMethod } from '../host/grpc/counts.js';
 import type { Timer } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { quotaBytesDefault } from '../transport/control.js';
@@ -32,7 +31,6 @@ const REVOKE_RETRY_MS = 1_000;
 const LEASE_MARGIN_SECONDS = 30;
 /** Upper bound on the growth of the store by one put. The published size lags behind the puts. */
 const PUT_BYTES_MAX = 256;
-const PUT = countedMethod('/etcdserverpb.KV/Put');
 
 /** Errors that retrying does not resolve. Others are expected while faults are injected. */
 const FINAL_CODES: readonly number[] = [
@@ -178,18 +176,13 @@ export class LoadGenerator {
     writer.inFlight += 1;
     run.sent += 1;
     const { lease, sent, state } = run;
-    // The load stands for an application, but an in-process client bypasses the endpoint and its request metrics.
-    const startMs = member.grpcCounts.begin(PUT, 'unknown');
-    let code: number = GrpcCode.Ok;
     try {
       const client = await writer.client;
       await client.put(formatKey(state.prefix, sent), String(sent), { lease, timeoutMs: PUT_TIMEOUT_MS });
     } catch (error) {
-      code = error instanceof EtcdError ? error.code : GrpcCode.Unknown;
       if (isFinal(error)) this.#finish(run, error.message);
     } finally {
       writer.inFlight -= 1;
-      member.grpcCounts.end(PUT.slot, code, startMs);
     }
   }
 

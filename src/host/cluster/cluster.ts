@@ -581,14 +581,20 @@ export class Cluster implements TestCluster {
   }
 
   get #interception(): Interception {
-    const memberName = (port: MemberPort) => this.#supervisors.find(({ handle }) => handle.port === port)?.name ?? '';
-    return { interceptor: this.#interceptor, memberName };
+    return { interceptor: this.#interceptor, memberName: port => this.#findSupervisor(port)?.name ?? '' };
+  }
+
+  #findSupervisor(port: MemberPort): MemberSupervisor | undefined {
+    return this.#supervisors.find(({ handle }) => handle.port === port);
   }
 
   #clientWith(context: CallContext, pinned?: MemberPort, interception?: Interception): EtcdClient {
     const settings = { context, auth: this.#auth, isClosed: () => this.closed, failsOver: pinned === undefined };
     const findCloseCause = () => this.#directory.findLoss();
-    return inProcessClient(() => pinned ?? this.#preferredPort(), { ...settings, interception, findCloseCause });
+    // Rules, traces and request metrics all cover the application's calls, and none of the cluster's own.
+    const findCounts = interception && ((port: MemberPort) => this.#findSupervisor(port)?.grpcCounts);
+    const port = () => pinned ?? this.#preferredPort();
+    return inProcessClient(port, { ...settings, interception, findCounts, findCloseCause });
   }
 
   /**

@@ -238,7 +238,7 @@ export class ClusterInternals {
     return clientWith({ principal: await principalOf(auth, token) });
   }
 
-  /** Like {@link ClusterInternals.clientOf}, but the client calls only `member`, and rules and traces apply to it. */
+  /** Like {@link ClusterInternals.clientOf}, but for `member` only, and rules, traces and metrics see its calls. */
   async applicationClientOf(token: string | undefined, member: MemberRef): Promise<EtcdClient> {
     const { auth, controls, interception, clientWith } = this.#context;
     const pinned = controls.member(member).handle.port;

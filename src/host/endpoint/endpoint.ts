@@ -113,7 +113,10 @@ export class Endpoint implements EndpointAddresses {
       member: () => this.#view,
       grpc: this.#counts,
       health: new HealthCounts(),
-      load: () => ({ connections: this.#listener?.connections() ?? 0, calls: this.#listener?.calls() ?? 0 }),
+      load: () => ({
+        connections: this.#listener?.connections() ?? 0,
+        calls: (this.#listener?.calls() ?? 0) + this.#counts.inProcessCalls,
+      }),
     };
     this.metricsSource = metrics;
     const { connectionsMax } = http.limits;

@@ -5,6 +5,7 @@ import { withRetries } from '../../client/retry/in-process.js';
 import { type Clock, defer, nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
+import type { GrpcCounts } from '../grpc/counts.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { createLocalChannel } from './local-channel.js';
@@ -20,6 +21,8 @@ interface InProcessSettings extends RouterContext {
   readonly findCloseCause?: () => Error | undefined;
   /** Whether `port` returns another member once one is paused or partitioned. Streams then move there. */
   readonly failsOver?: boolean;
+  /** Returns the request metrics of a member. kvorum's own clients have none. */
+  readonly findCounts?: ((port: MemberPort) => GrpcCounts | undefined) | undefined;
   /** The clock of the ports. By default the real one. */
   readonly clock?: Clock;
 }
@@ -30,9 +33,12 @@ interface InProcessSettings extends RouterContext {
  */
 export function inProcessClient(port: () => MemberPort, settings: InProcessSettings): EtcdClient {
   const { context, isClosed: isClusterClosed = () => false, failsOver = false, clock = realClock } = settings;
-  const local = createLocalChannel(clock, { ...context, failsOver }, (call, info) =>
-    routeCall(call, info, port(), context.principal, settings),
-  );
+  const local = createLocalChannel(clock, { ...context, failsOver }, (call, info) => {
+    const target = port();
+    const counts = settings.findCounts?.(target);
+    if (counts !== undefined) call.countIn(counts);
+    return routeCall(call, info, target, context.principal, settings);
+  });
   let isClientClosed = false;
   const isClosed = (): boolean => isClientClosed || isClusterClosed();
   const createClosedError = () => explainClose(settings.findCloseCause?.());

@@ -28,6 +28,7 @@ import {
   NOOP_LISTENER,
   type Peer,
 } from '../grpc/call.js';
+import { countedMethod, type GrpcCounts } from '../grpc/counts.js';
 import { type CallContext, limitCall } from '../member/call.js';
 
 /** What the service knows about a client in this process. */
@@ -40,11 +41,17 @@ interface LocalClient {
   readonly calls: Bag<LocalCall>;
 }
 
+/** A call that no endpoint has counted. */
+interface UncountedCall extends Call {
+  /** Adds the call to the request metrics of a member. Must precede its first message. */
+  countIn(counts: GrpcCounts): void;
+}
+
 /** Returns a channel whose calls `open` serves. Closing it ends the open calls, and does not prevent new ones. */
 export function createLocalChannel(
   clock: Clock,
   { isInternal = false, failsOver = false, proxy }: LocalCaller,
-  open: (call: Call, info: MethodInfo) => CallListener,
+  open: (call: UncountedCall, info: MethodInfo) => CallListener,
 ): Channel {
   const peer = { address: '', port: 0, commonName: undefined, proxy, local: { isInternal, failsOver } };
   const client: LocalClient = { clock, peer, calls: new Bag() };
@@ -104,7 +111,7 @@ function toMetadata({ isInternal, wantsRevisionFirst, lockName }: RequestHints =
   };
 }
 
-class LocalCall implements Call, ClientStream {
+class LocalCall implements UncountedCall, ClientStream {
   readonly path: string;
   readonly metadata: Metadata;
   readonly peer: Peer;
@@ -117,6 +124,9 @@ class LocalCall implements Call, ClientStream {
   readonly #onMessage: (message: Uint8Array) => void;
   readonly #onEnd: (error: Error | undefined) => void;
   #removeLimits: (() => void) | undefined;
+  #counts: GrpcCounts | undefined;
+  #slot = -1;
+  #startMs = 0;
   #isAtMember = false;
   #isPaused = false;
   #hasEnded = false;
@@ -139,6 +149,14 @@ class LocalCall implements Call, ClientStream {
 
   // Service side (Call).
 
+  countIn(counts: GrpcCounts): void {
+    const method = countedMethod(this.path);
+    this.#counts = counts;
+    this.#slot = method.slot;
+    this.#startMs = counts.begin(method, 'unknown');
+    counts.inProcessCalls += 1;
+  }
+
   /** The process stays alive for a member's response, but not for a request that a rule holds. */
   setAtMember(isAtMember: boolean): void {
     if (isAtMember === this.#isAtMember) return;
@@ -149,16 +167,17 @@ class LocalCall implements Call, ClientStream {
 
   reply(message: Uint8Array): void {
     this.sendMessage(message);
-    this.#finish(undefined);
+    this.#finish(GrpcCode.Ok, undefined);
   }
 
   replyInParts(parts: readonly Uint8Array[]): void {
     this.sendMessage(concatBytes(...parts), true);
-    this.#finish(undefined);
+    this.#finish(GrpcCode.Ok, undefined);
   }
 
   sendMessage(message: Uint8Array, given = false, head?: Uint8Array): boolean {
     if (this.#hasEnded) return false;
+    this.#counts?.messageSent(this.#slot, message.length + (head?.length ?? 0));
     // The body of a fan-out is shared with other streams, so it must not be changed.
     if (head !== undefined && head.length > 0) this.#onMessage(concatBytes(head, message));
     else this.#onMessage(given ? message : message.slice());
@@ -166,13 +185,17 @@ class LocalCall implements Call, ClientStream {
   }
 
   end(code: number, text: string): void {
-    if (!this.#hasEnded) this.#finish(code === GrpcCode.Ok ? undefined : new EtcdError(code, text));
+    if (this.#hasEnded) return;
+    if (code !== GrpcCode.Ok) this.#counts?.recordFailure(this.#slot, text);
+    this.#finish(code, code === GrpcCode.Ok ? undefined : new EtcdError(code, text));
   }
 
   // Client side (ClientStream).
 
   send(request: Uint8Array): void {
-    if (!this.#hasEnded) this.listener.message(request);
+    if (this.#hasEnded) return;
+    this.#counts?.messageReceived(this.#slot, request.length);
+    this.listener.message(request);
   }
 
   halfClose(): void {
@@ -206,13 +229,19 @@ class LocalCall implements Call, ClientStream {
 
   /** Ends the call with `error`, and stops its work. */
   #abort(reason: CancelReason, error: Error | undefined): void {
-    if (this.#finish(error)) this.listener.cancel(reason);
+    // Proxies and recipes pass their timeout as a signal.
+    const isTimeout = error instanceof EtcdError && error.code === GrpcCode.DeadlineExceeded;
+    if (this.#finish(isTimeout ? GrpcCode.DeadlineExceeded : GrpcCode.Canceled, error)) this.listener.cancel(reason);
   }
 
   /** Returns false if the call had ended before. */
-  #finish(error: Error | undefined): boolean {
+  #finish(code: number, error: Error | undefined): boolean {
     if (this.#hasEnded) return false;
     this.#hasEnded = true;
+    if (this.#counts !== undefined) {
+      this.#counts.end(this.#slot, code, this.#startMs);
+      this.#counts.inProcessCalls -= 1;
+    }
     this.setAtMember(false);
     this.#client.calls.delete(this);
     this.#removeLimits?.();

@@ -1,5 +1,5 @@
 /**
- * The counters of one endpoint's gRPC calls, which a scrape of the metrics reads.
+ * The counters of the calls to one member, by gRPC, the gateway or an in-process client. A scrape reads them.
  *
  *     call begins -> started -> message* received -> message* sent -> handled, with a code, once
  *
@@ -7,7 +7,7 @@
  */
 
 import { realClock } from '../../runtime/real-clock.js';
-import { METHODS, Method, type MethodInfo, MethodKind, methodByPath } from '../../wire/methods.js';
+import { METHODS, Method, type MethodInfo, MethodKind } from '../../wire/methods.js';
 
 const slotCount = METHODS.reduce((most, { method }) => Math.max(most, method + 1), 0);
 
@@ -48,7 +48,7 @@ function describe({ method, kind }: MethodInfo): CountedMethod {
 
 /** Looks up how calls of a path are counted. */
 export function countedMethod(path: string): CountedMethod {
-  return (methodByPath(path) && COUNTED_BY_PATH.get(path)) ?? UNCOUNTED;
+  return COUNTED_BY_PATH.get(path) ?? UNCOUNTED;
 }
 
 export class GrpcCounts {
@@ -60,6 +60,8 @@ export class GrpcCounts {
   /** The bytes of messages, without gRPC's framing. */
   receivedBytes = 0;
   sentBytes = 0;
+  /** The open calls of clients in this process. A listener knows those of its own clients. */
+  inProcessCalls = 0;
   /** The number of unary calls and of streams, by client version. */
   readonly requests = new Map<string, [unary: number, stream: number]>();
   /** Number of rejected learner promotions, by error text. */
