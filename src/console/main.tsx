@@ -57,7 +57,9 @@ function Page() {
   const last = state.value;
   const status = connection.value;
   const current = status === 'live' ? last : null;
-  const hasSidebar = current !== null && (name === '' || scenario.value !== null);
+  const isStale = status === 'reconnecting';
+  const shown = isStale ? last : current;
+  const hasSidebar = shown !== null && (name === '' || scenario.value !== null);
   return (
     <>
       <Header name={name} current={current} />
@@ -66,7 +68,9 @@ function Page() {
           {status !== 'live' && <Disconnected connection={status} />}
           {current !== null && <Notices current={current} showsHealth={name !== ''} />}
           {/* The view is only hidden, so that an unsaved edit survives a restart of the server. */}
-          <div hidden={current === null}>{last !== null && <View {...last} />}</div>
+          <div hidden={shown === null} class={isStale ? 'stale' : undefined}>
+            {last !== null && <View {...last} />}
+          </div>
           {errorMessage.value !== null && (
             <p class="problem" role="alert">
               {errorMessage.value}
@@ -78,8 +82,8 @@ function Page() {
         </main>
         {hasSidebar && (
           <aside class="sidebar" aria-label="Whole cluster">
-            <ScenarioPanel {...current} />
-            {name === '' && <Recorder {...current} />}
+            <ScenarioPanel {...shown} />
+            {name === '' && <Recorder {...shown} />}
           </aside>
         )}
       </div>

@@ -216,6 +216,10 @@ export const CLUSTER_STATE = object({
   rules: Type.Array(RULE_STATE),
   /** The connections that `silent-connections` has left open. Absent if there are none. */
   silentConnections: optional(INTEGER),
+  /** The program that has started the cluster. An application is any program that calls `startCluster`. */
+  startedBy: optional(oneOf('kvorum start', 'kvorum exec', 'kvorum-etcd', 'application')),
+  /** Whether the data, and with them the lab's address, end with the cluster. */
+  isEphemeral: BOOLEAN,
 });
 export type ClusterState = Infer<typeof CLUSTER_STATE>;
 

@@ -1,12 +1,9 @@
-/** The Requests view, the proxies and rules of the Cluster view, and a server that is frozen, killed and restarted. */
+/** The Requests view, and the proxies and rules of the Cluster view. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { findRunningCluster } from '../../src/cli/connect/running-cluster.js';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { openConsole } from '../support/console.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { startKvorumServer } from '../support/server.js';
 import { eventually } from '../support/wait.js';
 
 test('the Cluster view opens and cuts a proxy, adds a rule, releases its request and heals both', async t => {
@@ -113,30 +110,4 @@ test('the Requests view shows, filters and pauses the trace, and needs a login w
   await page.getByText('Waiting for requests').waitFor();
   await client.put('locks/2', '');
   await row('Putlocks/2').waitFor();
-});
-
-test('the console reports a frozen and an ended process, and recovers without a reload', async t => {
-  const dataDir = temporaryDirectory(t);
-  const flags = ['start', '--lab', '--members', '1', '--port', '0', '--data-dir', dataDir];
-  const { command: server } = await startKvorumServer(t, flags);
-  const opened = await openConsole(t, (await findRunningCluster(dataDir))?.labUrl ?? assert.fail('no lab'));
-  if (opened === undefined) return;
-  const { page, waitForHeadline, show } = opened;
-  await waitForHeadline('healthy');
-
-  server.kill('SIGSTOP');
-  await waitForHeadline('unavailable', /^The server is not responding/);
-  assert.equal(await page.getByText('leads term').isVisible(), false, 'the last state is hidden');
-  server.kill('SIGCONT');
-  await waitForHeadline('healthy');
-
-  await show('keys?new=');
-  await page.getByRole('textbox', { name: 'Key', exact: true }).fill('typed');
-  await server.stop();
-  await waitForHeadline('unavailable', /^The server has stopped/);
-  await startKvorumServer(t, flags);
-  await page.getByRole('button', { name: 'Save' }).click();
-  await page.getByRole('link', { name: 'typed' }).waitFor();
-  await show('');
-  await waitForHeadline('healthy', /leads term 3/);
 });

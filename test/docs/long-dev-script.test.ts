@@ -47,7 +47,7 @@ test('the dev script seeds once, keeps its data, and serves a second terminal', 
       ({ code }) => code === 0 && terminal.stdout.split('mode: ').length > 2,
     );
     assert.ok(stdout.includes(`\n${await read('kvorum: console ')}\n`), stdout);
-    assert.equal(terminal.stdout.includes('kvorum import keys.yaml'), expectedMode === 'test');
+    assert.doesNotMatch(terminal.stdout, /WARN.*initial-keys/);
     terminal.child.stdin.write('\x03');
     await terminal.waitForExit();
     await eventually(() => DirectoryLock.findHolder(join(cwd, 'kvorum.data')) === undefined);

@@ -5,6 +5,7 @@ import { Proxies } from '../clients/proxies.js';
 import { Rules } from '../clients/rules.js';
 import { Headline } from '../components/headline.js';
 import { summarize } from '../format/summary.js';
+import { connection } from '../lab/connection.js';
 import { settledIndex } from '../lab/store.js';
 import { Inspector } from './inspector.js';
 import { Lanes } from './lanes.js';
@@ -14,9 +15,11 @@ export function Cluster(state: ClusterState) {
   const { level, title, details } = summarize(state, settledIndex.value);
   return (
     <>
-      <Headline level={level} title={title}>
-        {details.join(' ')}
-      </Headline>
+      {connection.value === 'live' && (
+        <Headline level={level} title={title}>
+          {details.join(' ')}
+        </Headline>
+      )}
       <div class="stage">
         <Ring {...state} />
         <Inspector {...state} />

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import type { Health } from '../../lab/health.js';
 import { setToken, token } from '../lab/api.js';
 import type { Connection } from '../lab/connection.js';
+import { state } from '../lab/store.js';
 
 interface HeadlineProps extends Pick<Health, 'level' | 'title'> {
   readonly children: ComponentChildren;
@@ -17,13 +18,20 @@ export function Headline({ level, title, children }: HeadlineProps) {
   );
 }
 
-/** Replaces every view while no events arrive, because the last state may be wrong by now. */
+/** Replaces the health of every view while no events arrive, because the last state may be wrong by now. */
 export function Disconnected({ connection }: { connection: Exclude<Connection, 'live'> }) {
   if (connection === 'connecting') return <h1 class="empty">Connecting to the cluster</h1>;
+  if (connection === 'reconnecting') {
+    return (
+      <Headline level="degraded" title="Reconnecting">
+        The server may be restarting. This page shows its last state until it is back.
+      </Headline>
+    );
+  }
   if (connection === 'stopped') {
     return (
       <Headline level="unavailable" title="The server has stopped">
-        Run <code>kvorum start</code> in the same folder. This page reconnects when the server is back at this address.
+        <RestartAdvice />
       </Headline>
     );
   }
@@ -42,7 +50,7 @@ export function Disconnected({ connection }: { connection: Exclude<Connection, '
   return (
     <>
       <Headline level="degraded" title="Missing or invalid token">
-        Open the full URL that <code>kvorum start</code> printed, including the part after the #, or paste it here.
+        Open the full URL that <code>kvorum console</code> prints, including the part after the #, or paste it here.
       </Headline>
       <form class="log-in" onSubmit={submit}>
         <label>
@@ -54,6 +62,25 @@ export function Disconnected({ connection }: { connection: Exclude<Connection, '
           Connect
         </button>
       </form>
+    </>
+  );
+}
+
+/** Names the program that had started the cluster, because any other would lock it out of its data directory. */
+function RestartAdvice() {
+  const { startedBy, isEphemeral } = state.value ?? {};
+  if (isEphemeral) return <>Its data were temporary. The console of a new cluster has another URL.</>;
+  return (
+    <>
+      {startedBy === undefined && 'Start it again.'}
+      {startedBy === 'application' &&
+        'Start your application again, and send it a request if it starts the cluster on demand.'}
+      {startedBy !== undefined && startedBy !== 'application' && (
+        <>
+          Run <code>{startedBy}</code> again, in the same folder and with the same arguments.
+        </>
+      )}{' '}
+      This page reconnects when the server is back at this address.
     </>
   );
 }

@@ -6,16 +6,21 @@
 import { signal } from '@preact/signals';
 import type { LabEvents } from '../../lab/responses.js';
 import { ApiError, listen, token } from './api.js';
-import { handleEvent } from './store.js';
+import { handleEvent, state } from './store.js';
 
-/** `stopped`: the connection was closed or refused. `silent`: no event arrives. `refused`: the token is wrong. */
-export type Connection = 'connecting' | 'live' | 'stopped' | 'silent' | 'refused';
+/**
+ * `reconnecting`: the connection was closed a moment ago, as by a restart. `stopped`: the server has not returned, or
+ * cannot return. `silent`: no event arrives. `refused`: the token is wrong.
+ */
+export type Connection = 'connecting' | 'live' | 'reconnecting' | 'stopped' | 'silent' | 'refused';
 
 export const connection = signal<Connection>('connecting');
 
 const CHECK_INTERVAL_MS = 500;
 /** Silence is counted in checks and not in time, so that a stall of the page itself does not count. */
 const SILENT_CHECKS_MAX = 8;
+/** A server that is away for this many checks is not merely restarting. */
+const RESTART_CHECKS_MAX = 20;
 const RETRY_MS = { first: 200, last: 2_000 } as const;
 
 let stream: AbortController | undefined;
@@ -33,10 +38,16 @@ async function follow(aborted: AbortSignal): Promise<void> {
   while (!aborted.aborted) {
     const error = await listen<LabEvents>('/lab/events', onEvent, aborted).catch((reason: unknown) => reason);
     if (aborted.aborted) return;
-    connection.value = error instanceof ApiError && error.status === 401 ? 'refused' : 'stopped';
+    connection.value = classifyEnd(error);
     await new Promise(resolve => setTimeout(resolve, retryMs));
-    retryMs = Math.min(2 * retryMs, RETRY_MS.last);
+    if (connection.value !== 'reconnecting') retryMs = Math.min(2 * retryMs, RETRY_MS.last);
   }
+}
+
+function classifyEnd(error: unknown): Connection {
+  if (error instanceof ApiError && error.status === 401) return 'refused';
+  const mayRestart = state.value?.isEphemeral === false && connection.value !== 'stopped';
+  return mayRestart ? 'reconnecting' : 'stopped';
 }
 
 function reconnect(): void {
@@ -49,7 +60,8 @@ function reconnect(): void {
 setInterval(() => {
   if (stream === undefined || connection.value === 'stopped' || connection.value === 'refused') return;
   silentChecks += 1;
-  if (silentChecks >= SILENT_CHECKS_MAX) connection.value = 'silent';
+  if (connection.value !== 'reconnecting' && silentChecks >= SILENT_CHECKS_MAX) connection.value = 'silent';
+  else if (silentChecks >= RESTART_CHECKS_MAX) connection.value = 'stopped';
 }, CHECK_INTERVAL_MS);
 document.addEventListener('visibilitychange', reconnect);
 token.subscribe(reconnect);

@@ -77,7 +77,7 @@ export function prepareInitialKeys(file: KeyFile | undefined, start: Start): Loa
       const target =
         directory.path === OPTIONS.dataDir.commandDefault ? '' : ` --data-dir ${shellQuote(directory.path)}`;
       const remedy = `to load the file, run: kvorum import ${shellQuote(resolved.initialKeys)}${target}`;
-      logger.warn(`${name} is only for a new cluster, and ${directory.path} has one; ${remedy}`);
+      logger.info(`${name} is only for a new cluster, and ${directory.path} has one; ${remedy}`);
     }
     return undefined;
   }

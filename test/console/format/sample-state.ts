@@ -63,6 +63,7 @@ export function sampleState(
     alarms: [],
     load: null,
     loadFailure: null,
+    isEphemeral: true,
     members,
     links,
     proxies: [],

@@ -4,6 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterOptions, connect } from 'kvorum';
+import pino from 'pino';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { KVORUM, KVORUM_ETCD, runCommand, runKvorum, startKvorum } from '../../support/command.js';
@@ -37,16 +38,23 @@ test('initialKeys stores strings and bytes as given and other values as JSON, an
   assert.deepEqual(await readStore(fork), ['a=007']);
 });
 
-test('only a new cluster reads the file of initialKeys', async t => {
+test('only a new cluster reads the file of initialKeys, and a restart logs no warning', async t => {
   const { file, dataDir } = writeKeys(t, 'a: 1\nb: 2\n');
   const first = await startTestCluster(t, { members: 1, dataDir, initialKeys: file });
   await first.client().delete('a');
   await first.close();
+  const records: { level: number; msg: string }[] = [];
+  const logger = pino({}, { write: line => void records.push(JSON.parse(line)) });
   for (const options of [{ initialKeys: file }, { initialKeys: `${file}.missing` }, {}]) {
-    const cluster = await startTestCluster(t, { members: 1, dataDir, ...options });
+    const cluster = await startTestCluster(t, { members: 1, dataDir, logger, logLevel: 'info', ...options });
     assert.deepEqual(await readStore(cluster), ['b=2']);
     await cluster.close();
   }
+  const ofKeys = records.filter(({ msg }) => msg.includes('kvorum import'));
+  assert.deepEqual(
+    ofKeys.map(({ level }) => logger.levels.labels[level]),
+    ['info', 'info'],
+  );
 });
 
 test('invalid initial keys fail the start before the data directory is created', async t => {
