@@ -16,6 +16,17 @@ const DISCONNECTED = `${ofCluster('kvorum_leader_reachable')} == 0`;
 const DISK_FULL = `${ofCluster('kvorum_member_disk_full')} == 1`;
 const ALARMS = `${ofCluster('etcd_debugging_server_alarms')} == 1`;
 
+/** Selects the series that had a value in the dashboard's time range. */
+const seen = (series: string): string => `last_over_time(${series}[$__range] @ end())`;
+
+/**
+ * The members that have no `up` of their own, as on an application's /metrics without the rules of docs/grafana.md. The
+ * tiles would take the application for a member.
+ */
+const NOT_RELABELED = `(${seen(ofCluster('kvorum_member_up'))} unless on (instance, member) ${seen(UP)})`;
+
+const ifRelabeled = (expression: string): string => `(${expression}) unless on () ${NOT_RELABELED}`;
+
 /** The members that run and are in contact with a leader. */
 const AVAILABLE = `(${ofCluster('etcd_server_has_leader')} == 1 unless ${DISCONNECTED} unless ${UNRESPONSIVE})`;
 
@@ -41,7 +52,9 @@ const STATUSES = [
   ['Disk full', 'red', DISK_FULL],
   ['Alarm', 'red', ALARMS],
   ['No quorum', 'red', `${countSpareVoters(AVAILABLE)} < 0`],
-  ['Down', 'red', `max(${UP}) == 0`],
+  // A relabeled `up` ends with its application, instead of becoming 0.
+  ['Down', 'red', `${seen(UP)} unless on () ${UP} == 1`],
+  ['Needs relabeling', 'orange', NOT_RELABELED],
 ] as const;
 
 const ROLES = [
@@ -57,46 +70,51 @@ const ROLES = [
 export const ROLE_STATES: States = ROLES.map(([text, color]) => [text, color]);
 
 /** The index in `ROLE_STATES` for each selected member. */
-export const ROLE = `(${lastMatch(
-  ROLES.map(([, , condition]) => condition),
-  'instance, member',
-)}) and on (instance) ${metric('up')}`;
+export const ROLE = ifRelabeled(
+  `(${lastMatch(
+    ROLES.map(([, , condition]) => condition),
+    'instance, member',
+  )}) and on (instance) ${metric('up')}`,
+);
+
+/** Returns a tile that has no value unless the members have targets of their own. */
+const healthTile: typeof tile = (title, description, expression, options) =>
+  tile(title, description, ifRelabeled(expression), { ...options, isFilled: true });
 
 const tiles = () => [
   tile(
     'Status',
-    'The worst condition of the cluster. Degraded: writes succeed, but a member is unavailable. No quorum: fewer than a majority of the voters are in contact with a leader, as during an election. Down: no member responds to scrapes.',
+    "The worst condition of the cluster. Degraded: writes succeed, but a member is unavailable. No quorum: fewer than a majority of the voters are in contact with a leader, as during an election. Down: no member responds to scrapes. Needs relabeling: the job scrapes an application; add the metric_relabel_configs in kvorum's docs/grafana.md, and select the job etcd.",
     lastMatch(STATUSES.map(([, , condition]) => condition)),
     { states: STATUSES.map(([text, color]) => [text, color]), isFilled: true },
   ),
-  tile(
+  healthTile(
     'Leader',
     // A description's icon would cut off the title of this narrow tile.
     '',
     `(${IS_LEADER} and ${AVAILABLE} and on () ${countSpareVoters(AVAILABLE)} >= 0) or on () label_replace(0 * count(${UP}), "member", "None", "", "")`,
-    { colors: ['red', [1, 'green']], showsMember: true, isFilled: true },
+    { colors: ['red', [1, 'green']], showsMember: true },
   ),
-  tile(
+  healthTile(
     'Failures it can take',
     'Number of additional voters that can fail before writes stop. Below zero, they have stopped. Learners, unavailable members and members with a full disk do not count.',
     countSpareVoters(`${AVAILABLE} unless ${DISK_FULL}`),
-    { colors: ['red', [0, 'orange'], [1, 'green']], isFilled: true },
+    { colors: ['red', [0, 'orange'], [1, 'green']] },
   ),
-  tile(
+  healthTile(
     'Unavailable',
     'Members that are down, paused, blocked, or not in contact with a leader.',
     `count(${UP} unless ${AVAILABLE}) or 0 * count(${UP})`,
-    { colors: ['green', [1, 'red']], isFilled: true },
+    { colors: ['green', [1, 'red']] },
   ),
-  tile(
+  healthTile(
     'Alarms',
     "Types of active alarms. NOSPACE rejects writes until space is freed and the alarm is disarmed. CORRUPT means that the members' data differs.",
     orZero(`count(group by (alarm_type) (${ALARMS}))`),
-    { colors: ['green', [1, 'red']], isFilled: true },
+    { colors: ['green', [1, 'red']] },
   ),
-  tile('Full disks', 'Members that reject writes because their disk is full.', orZero(`count(${DISK_FULL})`), {
+  healthTile('Full disks', 'Members that reject writes because their disk is full.', orZero(`count(${DISK_FULL})`), {
     colors: ['green', [1, 'red']],
-    isFilled: true,
   }),
 ];
 

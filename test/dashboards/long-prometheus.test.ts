@@ -88,7 +88,7 @@ describe('with a real Prometheus', () => {
   test("etcd's own dashboard and alerts work with --metrics extensive", async t => {
     if (requirePeer(t, 'prometheus') === undefined) return;
     const cluster = await startTestCluster(t, { ...STABLE_ELECTIONS, metrics: 'extensive' });
-    const monitoring = await startMonitoring(t, { dev: cluster.members }, officialRules());
+    const monitoring = await startMonitoring(t, { dev: cluster.members }, { rules: officialRules() });
     const workload = await startWorkload(cluster.endpoints, 200);
     await allHaveData(monitoring.prometheus, [
       ...OFFICIAL_PANELS.map(([, expression]) => substituteVariables(expression)),

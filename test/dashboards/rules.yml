@@ -26,6 +26,38 @@ tests:
             exp_annotations:
               summary: "Member c is down"
               description: "It was stopped, killed or paused, has crashed or is blocked, or its process does not respond. See the process log."
+  - name: an application is down for 65 minutes, another restarts, and the target of a third is removed
+    interval: 5s
+    input_series:
+      - series: 'up{job="shop", instance="a"}'
+        values: 1 1 0x780 1x10
+      - series: 'up{job="etcd", cluster="a", instance="m1"}'
+        values: 1 1 stale _x780 1x10
+      - series: 'up{job="shop", instance="b"}'
+        values: 1 1 0 1x790
+      - series: 'up{job="etcd", cluster="b", instance="m1"}'
+        values: 1 1 stale 1x790
+      - series: 'up{job="shop", instance="c"}'
+        values: 1 1 stale
+      - series: 'up{job="etcd", cluster="c", instance="m1"}'
+        values: 1 1 stale
+    alert_rule_test:
+      - eval_time: 15s
+        alertname: KvorumApplicationDown
+        exp_alerts: []
+      - eval_time: 25s
+        alertname: KvorumApplicationDown
+        exp_alerts: &application-down
+          - exp_labels: { severity: critical, job: etcd, cluster: a }
+            exp_annotations:
+              summary: "The cluster in application a is down"
+              description: "The application does not respond to scrapes, or has closed its cluster."
+      - eval_time: 65m
+        alertname: KvorumApplicationDown
+        exp_alerts: *application-down
+      - eval_time: 65m30s
+        alertname: KvorumApplicationDown
+        exp_alerts: []
   - name: two of three members are paused for a minute
     interval: 5s
     input_series:

@@ -5,7 +5,7 @@
  *     await monitoring.waitFor(({ tiles, alerts }) => tiles.Status?.color === 'red' && alerts.KvorumNoQuorum === 'firing');
  */
 
-import { cpSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -75,12 +75,19 @@ export class Monitoring {
 /** The members for each value of the label `cluster`. */
 type Clusters = Readonly<Record<string, readonly { readonly name: string; readonly endpoint: string }[]>>;
 
+/** YAML texts that extend the shipped configuration. */
+interface Additions {
+  readonly rules?: string;
+  /** Further items of `scrape_configs`. */
+  readonly scrapeJobs?: string;
+}
+
 /** Starts Prometheus in `directory` with the shipped rules. It scrapes and evaluates them every `seconds`. */
 export async function startPrometheus(
   directory: string,
   clusters: Clusters,
   seconds: number,
-  additionalRules?: string,
+  { rules, scrapeJobs = '' }: Additions = {},
 ): Promise<Prometheus> {
   const folder = join(directory, 'prometheus');
   cpSync(join(packageRoot, 'dashboards', 'prometheus'), folder, { recursive: true });
@@ -91,17 +98,14 @@ export async function startPrometheus(
     })),
   );
   writeFileSync(join(folder, 'targets.json'), JSON.stringify(targets));
-  if (additionalRules !== undefined) writeFileSync(join(folder, 'rules', 'additional.yml'), additionalRules);
+  if (rules !== undefined) writeFileSync(join(folder, 'rules', 'additional.yml'), rules);
+  appendFileSync(join(folder, 'prometheus.yml'), scrapeJobs);
   return await Prometheus.start(directory, seconds);
 }
 
 /** Monitors the clusters until the test ends. The caller checks `requirePeer(t, 'prometheus')`. */
-export async function startMonitoring(
-  t: TestContext,
-  clusters: Clusters,
-  additionalRules?: string,
-): Promise<Monitoring> {
-  const prometheus = await startPrometheus(temporaryDirectory(t), clusters, SCRAPE_SECONDS, additionalRules);
+export async function startMonitoring(t: TestContext, clusters: Clusters, additions?: Additions): Promise<Monitoring> {
+  const prometheus = await startPrometheus(temporaryDirectory(t), clusters, SCRAPE_SECONDS, additions);
   t.after(() => prometheus.end());
   return new Monitoring(prometheus);
 }

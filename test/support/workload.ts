@@ -1,6 +1,6 @@
 /**
  * A mixed workload that fills every dashboard panel: puts, transactions, reads, deletes, leases, open watches and a
- * rejected call. It uses the network, because client bytes are only counted there.
+ * rejected call.
  */
 import { connect, type EtcdClient, EtcdError } from 'kvorum';
 
@@ -9,9 +9,9 @@ interface Workload {
   stop(): Promise<readonly EtcdError[]>;
 }
 
-/** Starts the workload with one client per endpoint. Each pauses `pauseMs` between rounds of eight calls. */
-export async function startWorkload(endpoints: readonly string[], pauseMs: number): Promise<Workload> {
-  const clients = endpoints.map(endpoint => connect({ endpoints: [endpoint] }));
+/** Starts the workload with a client for each target, and closes them at its end. Each pauses between rounds of calls. */
+export async function startWorkload(targets: readonly (string | EtcdClient)[], pauseMs: number): Promise<Workload> {
+  const clients = targets.map(target => (typeof target === 'string' ? connect({ endpoints: [target] }) : target));
   const failures: EtcdError[] = [];
   const leases = await Promise.all(clients.map(client => client.lease({ ttlSeconds: 1 })));
   const watches = clients.map(client => client.watch({ prefix: 'load/' }));

@@ -34,6 +34,20 @@ groups:
         annotations:
           summary: Cluster {{ or $labels.cluster $labels.job }} has no quorum
           description: Writes and linearizable reads fail until a majority of the voters runs and is connected.
+      # For a cluster on an application's /metrics, whose label `cluster` is the application's instance. Its series end
+      # with the application, so no other alert fires. ALERTS keeps this one firing once they have left the range.
+      - alert: KvorumApplicationDown
+        expr: |-
+          group by (job, cluster) (
+            last_over_time(up{job=~".*etcd.*"}[1h]) or ALERTS{alertname="KvorumApplicationDown"}
+          )
+          unless on (job, cluster) up{job=~".*etcd.*"}
+          and on (cluster) label_replace(group by (instance) (up{job!~".*etcd.*"}), "cluster", "$1", "instance", "(.+)")
+        for: 10s
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster in application {{ $labels.cluster }} is down
+          description: The application does not respond to scrapes, or has closed its cluster.
       - alert: KvorumNoLeader
         expr: >-
           (etcd_server_has_leader{job=~".*etcd.*"} == 0 or kvorum_leader_reachable{job=~".*etcd.*"} == 0)
