@@ -27,6 +27,7 @@ async function rejectBundledStart(): Promise<never> {
   throw new StartError(
     'KVORUM_UNSUPPORTED_ENVIRONMENT',
     'cannot run a cluster from a bundled copy of kvorum; mark kvorum as external with --external:kvorum in esbuild, ' +
-      "externals: { kvorum: 'commonjs kvorum' } in webpack, or serverExternalPackages: ['kvorum'] in Next.js",
+      "externals: { kvorum: 'commonjs kvorum' } in webpack, or serverExternalPackages: ['kvorum'] in Next.js; " +
+      'in Nuxt, set nitro.externals.trace to false',
   );
 }

@@ -2,7 +2,7 @@
  * The kvorum library: an etcd-compatible cluster that runs in this process, and a client for kvorum or etcd.
  *
  *     import { connect, startCluster } from 'kvorum';
- *     await using cluster = await startCluster();
+ *     const cluster = await startCluster();
  *     await cluster.client().put('greeting', 'hello');
  *
  *     const client = connect({ endpoints: 'etcd.example:2379' }); // the same API over the network
@@ -24,8 +24,12 @@ import { keepAliveUntil } from './runtime/hold-process.js';
  * @returns The cluster, once it has a leader and serves requests. With `options.reuse`, it may be that of an earlier call.
  * @throws {@link StartError} if the cluster cannot start. The message says how to fix the problem.
  * @example
- * await using cluster = await startCluster({ members: 3 });
+ * const cluster = await startCluster({ members: 3 });
  * await cluster.client().put('greeting', 'hello');
+ * await cluster.close();
+ * @example
+ * // In a server that reloads its modules:
+ * export const getCluster = () => startCluster({ dataDir: 'kvorum.data', reuse: true });
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const baseDirectory = findBaseDirectory(options);

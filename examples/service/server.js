@@ -1,18 +1,19 @@
 /** A service that stores feature flags in an embedded cluster, which shares its log and its metrics. */
 import Fastify from 'fastify';
-import { startCluster } from 'kvorum';
 import { Counter, collectDefaultMetrics, register } from 'prom-client';
+import { getCluster, logger } from './cluster.js';
 
 collectDefaultMetrics();
 const changes = new Counter({ name: 'flag_changes_total', help: 'Changes of feature flags.' });
-const app = Fastify({ logger: { name: 'flags' } });
+const app = Fastify({ loggerInstance: logger });
 
-const cluster = await startCluster({ dataDir: 'kvorum.data', logger: app.log, metricsRegistry: register, lab: true });
+// Only this module is run as a process, so it may start the cluster before the first request.
+const cluster = await getCluster();
 app.addHook('onClose', () => cluster.close());
 app.log.info(cluster.consoleUrl);
 const client = cluster.client();
 
-/** @param {import('fastify').FastifyRequest} request */
+/** @param {{ params: unknown }} request */
 const keyOf = ({ params }) => `flags/${/** @type {{ name: string }} */ (params).name}`;
 
 app.get('/flags/:name', async (request, reply) => (await client.get(keyOf(request)))?.value ?? reply.code(404).send());

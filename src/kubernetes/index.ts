@@ -2,7 +2,7 @@
  * A real Kubernetes API server on a kvorum cluster in this process, for tests.
  *
  *     import { startKubernetes } from 'kvorum/kubernetes';
- *     await using k8s = await startKubernetes({ manifests: ['config/crd'] });
+ *     const k8s = await startKubernetes({ manifests: ['config/crd'] });
  */
 import { startCluster } from 'kvorum';
 import { findBaseDirectory } from '../runtime/base-directory.js';
@@ -21,7 +21,7 @@ export type { Kubernetes, KubernetesCheckpoint, KubernetesOptions } from './type
  * @returns The control plane, once it is ready and has its first checkpoint.
  * @throws {@link StartError} if it cannot start. The message says how to fix the problem.
  * @example
- * await using k8s = await startKubernetes({ manifests: ['config/crd'] });
+ * const k8s = await startKubernetes({ manifests: ['config/crd'] });
  * process.env.KUBECONFIG = k8s.kubeconfig;
  * await k8s.reset(); // before each test
  */

@@ -144,7 +144,7 @@ export interface Kubernetes extends AsyncDisposable {
    * beforeEach(() => k8s.reset());
    */
   reset(): Promise<void>;
-  /** Stops the programs, closes the cluster unless the caller has started it, and removes the temporary files. */
+  /** Stops the programs, closes the cluster unless other code shares it, and removes the temporary files. */
   close(): Promise<void>;
   /**
    * An administrator's client.

@@ -20,6 +20,7 @@ export const NOT_RUN_REASONS: Readonly<Record<string, string>> = {
   long: 'a benchmark that takes minutes',
   machines: 'needs etcd on separate machines',
   packing: 'changes the checkout and a project next to it',
+  reload: 'test/package/long-service-example.test.ts runs this block under Vite',
   runner: 'test/package/long-runners.test.ts runs equivalent code in separate projects',
   session: 'test/docs/long-etcd-under-kubernetes.test.ts runs these blocks in one shell',
   suite: 'runs the test suite itself',

@@ -37,6 +37,14 @@ test('every path and npm script in the documentation exists', () => {
   for (const [, name] of everything.matchAll(/npm run ([\w:-]+)/g)) assert.ok((name as string) in scripts, name);
 });
 
+test("no sample has a top-level await using, which would close its resource before a server's first request", () => {
+  const found = pages.flatMap(({ blocks }) => blocks).filter(({ text }) => /^await using /m.test(text));
+  assert.deepEqual(
+    found.map(({ location }) => location),
+    [],
+  );
+});
+
 test('the index and the README link to every page of the manual', () => {
   const manual = pages.map(({ path }) => path).filter(path => path.startsWith('docs/'));
   for (const { path, links } of pages.filter(page => page.path.endsWith('README.md'))) {
@@ -224,7 +232,7 @@ test('every metric in the documentation exists, and every metric is documented',
   // Labels, an environment variable, and directives of nginx.
   const otherNames = /^grpc_(type|service|method|code|proxy|pass|read_timeout)$/;
   for (const [, name, isPattern] of everything.matchAll(
-    /\b((?:etcd|kvorum|grpc|os|process|nodejs)_[a-z0-9_]+)(\*)?/g,
+    /\b((?:etcd|kvorum|grpc|os|process|nodejs)_[a-z0-9_]+)(\.?\*)?/g,
   )) {
     if (otherNames.test(name as string)) continue;
     const isKnown =

@@ -33,7 +33,7 @@ export interface MetricsRegistry {
 }
 
 /** The end of each error that a second start of the same cluster causes, as after a hot reload. */
-export const REUSE_HINT = 'to keep one cluster across hot reloads, pass reuse: true and the same dataDir in every call';
+export const REUSE_HINT = 'to survive a hot reload, pass reuse: true and the same dataDir in every call';
 
 export const METRICS_REGISTRY = ruleForMethods<MetricsRegistry>(
   'a prom-client registry',

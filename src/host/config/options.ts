@@ -14,7 +14,7 @@ export type LogFormat = (typeof LOG_FORMATS)[number];
  * The options of `startCluster`. Durations are numbers in the unit that the name states.
  *
  * @example
- * await using cluster = await startCluster({ members: 5, dataDir: 'data', electionTimeoutMs: 2_000 });
+ * const cluster = await startCluster({ members: 5, dataDir: 'data', electionTimeoutMs: 2_000 });
  */
 export interface ClusterOptions extends ConnectionLimitOptions {
   /**
@@ -381,7 +381,7 @@ export interface ClusterTlsOptions {
  * A member of the initial cluster, with an explicit name and addresses.
  *
  * @example
- * await using cluster = await startCluster({
+ * const cluster = await startCluster({
  *   initialMembers: [{ name: 'a', peerUrls: ['http://127.0.0.1:2380'], listenClientUrls: ['http://127.0.0.1:0'] }],
  * });
  */

@@ -96,15 +96,18 @@ test('commands find a cluster by the record of 0.3.0, also next to an outdated o
   assert.deepEqual((await findRunningCluster(dataDir))?.members[0]?.clientUrls, endpoints);
 });
 
-test("the manual's module survives a hot reload, and a second start names this process", async t => {
+test("the manual's module starts no cluster on import, and returns one cluster after a hot reload", async t => {
   enterProject(t);
   const { text } =
-    pages.flatMap(({ blocks }) => blocks).find(block => block.text.includes('globalThis.kvorum')) ?? assert.fail();
-  writeFileSync('etcd.mjs', text.replace("'kvorum'", JSON.stringify(import.meta.resolve('kvorum'))));
+    pages.flatMap(({ blocks }) => blocks).find(block => block.text.includes('const getCluster')) ?? assert.fail();
+  const resolved = text.replace(/from '(.*)'/g, (_, name) => `from ${JSON.stringify(import.meta.resolve(name))}`);
+  writeFileSync('etcd.mjs', resolved);
   const [first, second] = await Promise.all([1, 2].map(load => import(`${pathToFileURL('etcd.mjs')}?${load}`)));
-  await using cluster = first.cluster;
+  for (const { logger } of [first, second]) logger.level = 'silent';
+  assert.deepEqual(readdirSync('.').sort(), ['etcd.mjs', 'other']);
+  await using cluster = await first.getCluster();
   assert.notEqual(second, first);
-  assert.equal(second.cluster, cluster);
+  assert.equal(await second.getCluster(), cluster);
   await assert.rejects(startCluster({ dataDir: cluster.dataDir }), {
     code: 'KVORUM_DATA_DIR_IN_USE',
     message: /this process/,

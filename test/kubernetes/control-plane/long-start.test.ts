@@ -97,6 +97,14 @@ test('Kubernetes with the watch cache runs on a cluster with auth, by its certif
   assert.equal(cluster.closed, false);
 });
 
+test('Kubernetes does not close a cluster with reuse, which other callers share', NEEDS_KUBERNETES, async t => {
+  const options = { dataDir: temporaryDirectory(t), members: 1, reuse: true, logLevel: 'silent' } as const;
+  const cluster = await startTestCluster(t, options);
+  const k8s = await start({ cluster: options });
+  await k8s.close();
+  assert.deepEqual([k8s.cluster === cluster, cluster.closed], [true, false]);
+});
+
 test('a request above the limit of the API server gets status 413, and later ones work', NEEDS_KUBERNETES, async () => {
   await using k8s = await start({});
   const statuses: number[] = [];
