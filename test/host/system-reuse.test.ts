@@ -175,7 +175,7 @@ test('the latest logger gets the records of host, members and fork, and a call w
   assert.equal(older.records.length, olderCount);
 });
 
-test('logLevel applies to each new logger, and a cluster without one keeps its outputs after a fork has closed', async t => {
+test('logLevel applies to each new logger, and a cluster without one keeps its outputs after a fork', async t => {
   const { getCluster } = createGetter(t, { logLevel: 'error' });
   const cluster = await getCluster({ logger: createLogger().logger });
   const { logger, records } = createLogger('debug');

@@ -10,15 +10,21 @@ import { Exposition, scrape } from '../../support/exposition.js';
 import { eventually } from '../../support/wait.js';
 
 /** The families that count requests. The buckets and sums of histograms depend on timing. */
-const OF_REQUESTS =
-  /^(grpc_server_\w+_total|etcd_network_client_grpc_|etcd_server_(client_requests|learner_promote)|\w+_seconds_count\{(method|grpc))/;
+const OF_REQUESTS = [
+  /^grpc_server_\w+_total/,
+  /^etcd_network_client_grpc_/,
+  /^etcd_server_(client_requests|learner_promote)/,
+  /_seconds_count\{(method|grpc)/,
+];
 
 const PUT = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"';
 
 /** Returns the request series of a member that are not 0. */
 async function readRequests(endpoint: string): Promise<Record<string, number>> {
   const all = [...(await scrape(endpoint)).families.values()].flatMap(({ series }) => [...series]);
-  return Object.fromEntries(all.filter(([name, value]) => value !== 0 && OF_REQUESTS.test(name)));
+  return Object.fromEntries(
+    all.filter(([name, value]) => value !== 0 && OF_REQUESTS.some(pattern => pattern.test(name))),
+  );
 }
 
 /** Makes unary and streaming calls, of which some fail, and some are served by the host. */
