@@ -67,6 +67,7 @@ test("startCluster imports a restore once, and keeps etcd's files, the name and 
   assert.deepEqual(treeOf(join(dataDir, 'member')), etcdFiles);
   assert.deepEqual(readdirSync(dataDir).sort(), [
     '.gitignore',
+    '.kvorum-ports',
     'cluster.json',
     'cluster.json.copy',
     'infra0',

@@ -71,6 +71,7 @@ test('a restore into a volume keeps the directory and lost+found, also if the st
   assert.equal((await cluster.client().get('key'))?.value, 'saved');
   assert.deepEqual(readdirSync(dataDir).sort(), [
     '.gitignore',
+    '.kvorum-ports',
     '.kvorum-running',
     'cluster.json',
     'cluster.json.copy',

@@ -82,14 +82,16 @@ test('byte counters match message sizes, and peers receive what was sent', async
   // Two followers exchange few messages.
   await cluster.moveLeader(second);
   await waitUntilSettled(cluster);
+  const before = await scrape(first.endpoint);
   const client = await GrpcClient.connect(new URL(first.endpoint).host);
   const request = Buffer.from('0a016b120176', 'hex');
   const { messages } = await client.unary('/etcdserverpb.KV/Put', request);
   await client.close();
   const sentName = `etcd_network_peer_sent_bytes_total{To="${second.id}"}`;
   const found = await waitForMetric(first, sentName, value => value > 0);
-  assert.equal(found.value('etcd_network_client_grpc_received_bytes_total'), request.length);
-  assert.equal(found.value('etcd_network_client_grpc_sent_bytes_total'), messages[0]?.length);
+  const increase = (name: string): number => found.value(name) - before.value(name);
+  assert.equal(increase('etcd_network_client_grpc_received_bytes_total'), request.length);
+  assert.equal(increase('etcd_network_client_grpc_sent_bytes_total'), messages[0]?.length);
   const sent = found.value(sentName);
   const received = `etcd_network_peer_received_bytes_total{From="${first.id}"}`;
   await waitForMetric(second, received, value => value >= sent);
