@@ -179,6 +179,8 @@ export class Lab {
     // Wait for the watch first, so that a permission error fails the request before the event stream starts.
     await watch?.created;
     const stop = this.#events.subscribe(send);
+    const { startedBy, isEphemeral } = this.cluster.internals;
+    send('program', { startedBy, isEphemeral });
     if (watch !== undefined) void forwardChanges(watch, send);
     return () => {
       watch?.cancel();

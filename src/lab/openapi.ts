@@ -127,7 +127,7 @@ export function buildOpenApi(): object {
     return [`/lab/${name}`, { post: operation(name, description, actionResponseSchema(name, fields), request) }];
   });
   const events = {
-    summary: 'stream cluster events as server-sent events: state, raft, lab, writes, metrics, change, dropped',
+    summary: 'stream cluster events as server-sent events: state, program, raft, lab, writes, metrics, change, dropped',
     operationId: 'events',
     parameters: [
       { name: 'changes', in: 'query', description: 'also stream changes of keys with this prefix', schema: TEXT },

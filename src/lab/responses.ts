@@ -216,10 +216,6 @@ export const CLUSTER_STATE = object({
   rules: Type.Array(RULE_STATE),
   /** The connections that `silent-connections` has left open. Absent if there are none. */
   silentConnections: optional(INTEGER),
-  /** The program that has started the cluster. An application is any program that calls `startCluster`. */
-  startedBy: optional(oneOf('kvorum start', 'kvorum exec', 'kvorum-etcd', 'application')),
-  /** Whether the data, and with them the lab's address, end with the cluster. */
-  isEphemeral: BOOLEAN,
 });
 export type ClusterState = Infer<typeof CLUSTER_STATE>;
 
@@ -500,9 +496,18 @@ export interface RaftEvent {
   readonly state?: MemberState['state'];
 }
 
+/** The program that runs the cluster. */
+export interface ProgramEvent {
+  /** An application is any program that calls `startCluster`. Absent if the program is not known. */
+  readonly startedBy?: 'kvorum start' | 'kvorum exec' | 'kvorum-etcd' | 'application' | undefined;
+  /** Whether the data, and with them the lab's address, end with the cluster. */
+  readonly isEphemeral: boolean;
+}
+
 /** The events of `GET /lab/events`, by name. */
 export interface LabEvents {
   state: ClusterState;
+  program: ProgramEvent;
   raft: RaftEvent;
   lab: ActionEvent;
   writes: WriteSample;

@@ -109,7 +109,6 @@ export function readState(
   const source = leader ?? supervisors.toSorted((a, b) => appliedBy(b) - appliedBy(a))[0];
   const read = (scalar: number): number => Math.max(0, source?.handle.metrics.get(scalar) ?? 0);
   const silentConnections = countSilentConnections(supervisors);
-  const { startedBy, isEphemeral } = cluster.internals;
   const alarmBits = source?.handle.cells.get(Cell.alarms) ?? 0;
   return {
     leader: leader?.name ?? null,
@@ -129,8 +128,6 @@ export function readState(
     proxies: readProxies(cluster),
     rules: rules.state,
     ...(silentConnections > 0 && { silentConnections }),
-    ...(startedBy && { startedBy }),
-    isEphemeral,
   };
 }
 

@@ -125,7 +125,7 @@ test('a learner does not count toward the quorum while it is added or removed', 
   assert.deepEqual([...quorums], [1]);
 });
 
-test('the event stream starts with the state and reports actions', async () => {
+test('the event stream starts with the state and the program, and reports actions', async () => {
   const controller = new AbortController();
   const { origin, hash } = new URL(lab.url);
   const headers = { authorization: `Bearer ${hash.slice(1)}` };
@@ -144,6 +144,7 @@ test('the event stream starts with the state and reports actions', async () => {
   await withDeadline(readUntilDone(), () => `the end of the action in ${text}`);
   controller.abort();
   assert.match(received[0] as string, /^event: state\ndata: \{"leader":/);
+  assert.equal(received[1], 'event: program\ndata: {"isEphemeral":true}');
   const actionEvents = received.filter(block => block.startsWith('event: lab'));
   assert.match(
     actionEvents[0] as string,

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import type { Health } from '../../lab/health.js';
 import { setToken, token } from '../lab/api.js';
 import type { Connection } from '../lab/connection.js';
-import { state } from '../lab/store.js';
+import { program } from '../lab/store.js';
 
 interface HeadlineProps extends Pick<Health, 'level' | 'title'> {
   readonly children: ComponentChildren;
@@ -68,7 +68,7 @@ export function Disconnected({ connection }: { connection: Exclude<Connection, '
 
 /** Names the program that had started the cluster, because any other would lock it out of its data directory. */
 function RestartAdvice() {
-  const { startedBy, isEphemeral } = state.value ?? {};
+  const { startedBy, isEphemeral } = program.value ?? {};
   if (isEphemeral) return <>Its data were temporary. The console of a new cluster has another URL.</>;
   return (
     <>

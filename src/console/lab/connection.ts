@@ -6,7 +6,7 @@
 import { signal } from '@preact/signals';
 import type { LabEvents } from '../../lab/responses.js';
 import { ApiError, listen, token } from './api.js';
-import { handleEvent, state } from './store.js';
+import { handleEvent, program } from './store.js';
 
 /**
  * `reconnecting`: the connection was closed a moment ago, as by a restart. `stopped`: the server has not returned, or
@@ -46,7 +46,7 @@ async function follow(aborted: AbortSignal): Promise<void> {
 
 function classifyEnd(error: unknown): Connection {
   if (error instanceof ApiError && error.status === 401) return 'refused';
-  const mayRestart = state.value?.isEphemeral === false && connection.value !== 'stopped';
+  const mayRestart = program.value?.isEphemeral === false && connection.value !== 'stopped';
   return mayRestart ? 'reconnecting' : 'stopped';
 }
 

@@ -1,7 +1,7 @@
 /** The console's state, as signals. A component that reads a signal renders again when it changes. */
 import { computed, signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import type { ClusterState, LabEvents, MetricsSample, WriteSample } from '../../lab/responses.js';
+import type { ClusterState, LabEvents, MetricsSample, ProgramEvent, WriteSample } from '../../lab/responses.js';
 import { type RecordedEvent, recordAction, recordState, type Write } from '../format/recording.js';
 import { needsLogIn, request } from './api.js';
 
@@ -10,6 +10,8 @@ const SETTLE_SAMPLES = 4;
 
 /** The cluster state. Null until the first event. */
 export const state = signal<ClusterState | null>(null);
+/** The program that runs the cluster. Null until its event. */
+export const program = signal<ProgramEvent | null>(null);
 /** The highest commit index at each of the last write samples, oldest first. */
 const commitIndexes = signal<readonly number[]>([]);
 /** An index that was committed a few seconds ago. Under load, a healthy member may lack later entries. */
@@ -87,6 +89,9 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
     if (next.leader === before.leader) return;
     const term = next.members.find(({ name }) => name === next.leader)?.term;
     mark(term === undefined ? 'no leader' : `${next.leader} leads term ${term}`);
+  },
+  program(next) {
+    program.value = next;
   },
   raft({ type, member, for: candidate }) {
     if (type !== 'vote' || candidate === undefined || member === candidate) return;

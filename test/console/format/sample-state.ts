@@ -63,7 +63,6 @@ export function sampleState(
     alarms: [],
     load: null,
     loadFailure: null,
-    isEphemeral: true,
     members,
     links,
     proxies: [],
