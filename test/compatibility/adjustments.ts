@@ -51,6 +51,14 @@ const INCOMPLETE_SNAPSHOT: Adjustment = {
   to: "['KVORUM_SNAPSHOT_INCOMPLETE', true]",
 };
 
+const MOCKED_CHECKPOINTS: Adjustment = {
+  file: 'test/host/lab/system-incidents.test.ts',
+  kind: 'internal detail',
+  reason: "the test mocks the release's own copy of a private class, which the package's cluster does not use",
+  from: "t.mock.method(Checkpoints.prototype, 'findBackup', async () => void cluster.heal());",
+  to: 'void Checkpoints; queueMicrotask(() => cluster.heal());',
+};
+
 /** The adjustments by the version of the release. */
 const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   '0.2.0': [
@@ -85,19 +93,23 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   ],
   '0.4.0': [INCOMPLETE_SNAPSHOT],
   '0.5.0': [
-    {
-      file: 'test/host/lab/system-incidents.test.ts',
-      kind: 'internal detail',
-      reason: "the test mocks the release's own copy of a private class, which the package's cluster does not use",
-      from: "t.mock.method(Checkpoints.prototype, 'findBackup', async () => void cluster.heal());",
-      to: 'void Checkpoints; queueMicrotask(() => cluster.heal());',
-    },
+    MOCKED_CHECKPOINTS,
     {
       file: 'test/cli/drill/system-command.test.ts',
       kind: 'internal detail',
       reason: 'the test lists all variables of a drill, which has a new one',
       from: "assert.deepEqual(names, await listNames('exec'));",
       to: "assert.deepEqual(names, [...(await listNames('exec')), 'KVORUM_DRILL_PORT'].sort());",
+    },
+  ],
+  '0.6.0': [
+    MOCKED_CHECKPOINTS,
+    {
+      file: 'test/docs/long-dev-script.test.ts',
+      kind: 'prose',
+      reason: 'a restart reports the skipped initial keys at the level info, which this command does not print',
+      from: "includes('kvorum import keys.yaml'), expectedMode === 'test');",
+      to: "includes('kvorum import keys.yaml'), false);",
     },
   ],
 };
