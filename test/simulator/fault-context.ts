@@ -54,8 +54,9 @@ export class FaultContext {
     });
   }
 
+  /** Does nothing once fault injection has stopped, which a fault that has waited for a response may find. */
   cutPowerAndRestart(member: SimulatedMember | undefined, forMs: number): void {
-    if (member === undefined) return;
+    if (member === undefined || this.isOver) return;
     this.cluster.cutPower(member);
     this.restart(member, forMs);
   }
