@@ -3,7 +3,8 @@
  *
  *     granted ── revoked ·········· every member denies the guest ·········· granted ── ...
  *
- * While a change is in flight, both outcomes are valid.
+ * While a change is in flight, both outcomes are valid. An attempt that has failed may still be in a delayed message, and
+ * take effect once, after later changes.
  */
 import type { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
@@ -31,6 +32,8 @@ export class Logins {
   #logins = 0;
   /** The known state of the permission; undefined while a change is in flight. */
   #permission: { readonly isGranted: boolean; readonly isUnchanged: () => boolean } | undefined;
+  /** The methods of the failed attempts that may still take effect. */
+  readonly #failedAttempts: Method[] = [];
   #isOver = false;
   /** Whether users and roles are still being created. */
   isSettingUp = false;
@@ -93,8 +96,12 @@ export class Logins {
     };
     const onError = (code: number): void => {
       this.#cluster.log(`the administrator's call of method ${method} failed: error ${code}`);
-      if (isOutcomeKnown(code)) onResponse();
-      else retry();
+      if (isOutcomeKnown(code)) {
+        onResponse();
+        return;
+      }
+      this.#failedAttempts.push(method);
+      retry();
     };
     this.#caller.send(member, method, request, { onResponse, onError });
   }
@@ -136,6 +143,7 @@ export class Logins {
     const check = (wasAllowed: boolean): void => {
       if (permission?.isUnchanged() !== true || permission !== this.#permission) return;
       if (permission.isGranted !== wasAllowed) {
+        if (this.#takeLateAttempt(wasAllowed ? Method.RoleGrantPermission : Method.RoleRevokePermission)) return;
         const what = wasAllowed ? 'can write without permission' : 'is denied despite its permission';
         throw new Violation('logins', `the guest ${what}, at ${member.identity.name}`);
       }
@@ -155,6 +163,15 @@ export class Logins {
     };
     const request = { key: KEY, value: Buffer.from(`${time.nowMs}`) };
     this.#caller.call(member, 'Put', request, { onResponse, onError }, this.#principal);
+  }
+
+  /** Returns whether a failed attempt of `method` explains the permission, which is then unknown until the next change. */
+  #takeLateAttempt(method: Method): boolean {
+    const at = this.#failedAttempts.indexOf(method);
+    if (at === -1) return false;
+    this.#failedAttempts.splice(at, 1);
+    this.#permission = undefined;
+    return true;
   }
 
   /** Logs in as the host does after it has verified a password. */
