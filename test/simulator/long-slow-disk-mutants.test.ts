@@ -39,10 +39,10 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     to: 'pendingBytes',
     load: 'all members',
   },
-  'Status commits while writes are in flight': {
+  'Status commits the store': {
     file: 'calls/maintenance',
-    from: '|| !hasWrites',
-    to: '|| true',
+    from: '!syncTimer.isSlow',
+    to: 'true',
     load: 'all members, with Status requests',
   },
   'the target of a transfer defers its writes': {

@@ -210,16 +210,15 @@ export class Maintenance {
   #respondStatus(call: OpenCall): void {
     const { boot, identity, limits, raft, state, syncTimer } = this.#context.open;
     const { quotaBackendBytes } = boot.settings;
-    // The sizes are those of the last commit, which a small buffer would otherwise delay for seconds. On a slow disk, a
-    // monitor that polls must not make the writes in flight wait for a commit each time.
-    const hasWrites = raft.hasUncommittedEntries || this.#context.proposals.size > 0;
-    if (!syncTimer.isSlow || !hasWrites) state.store.commitIfDue(this.#nowMs, limits);
+    // A commit makes the sizes exact. On a slow disk, a monitor that polls must not make the writes wait for one.
+    if (!syncTimer.isSlow) state.store.commitIfDue(this.#nowMs, limits);
+    const { sizeBytes, inUseBytes } = state.store.reportSizes();
     const revision = BigInt(state.applier.currentRevision);
     const response = encode('etcdserverpb.StatusResponse', {
       header: { cluster_id: boot.clusterId, member_id: identity.id, revision, raft_term: BigInt(raft.term) },
       version: ETCD_VERSION,
-      dbSize: BigInt(state.store.sizeBytes()),
-      dbSizeInUse: BigInt(state.store.sizeInUseBytes()),
+      dbSize: BigInt(sizeBytes),
+      dbSizeInUse: BigInt(inUseBytes),
       dbSizeQuota: BigInt(quotaBackendBytes === 0 ? QUOTA_BYTES_DEFAULT : quotaBackendBytes),
       leader: raft.leader,
       raftIndex: BigInt(raft.committedIndex),

@@ -169,8 +169,9 @@ export class MemberMetrics implements SendTimes {
     const follows = !raft.isLeaderSilent && peers.isReachable(raft.leader);
     cells.set(Scalar.leaderReachable, raft.isLeader || follows ? 1 : 0);
     cells.set(Scalar.raftVoters, raft.confState.voters.length);
-    cells.set(Scalar.dbSizeBytes, store.sizeBytes());
-    cells.set(Scalar.dbSizeInUseBytes, store.sizeInUseBytes());
+    const { sizeBytes, inUseBytes } = store.reportSizes();
+    cells.set(Scalar.dbSizeBytes, sizeBytes);
+    cells.set(Scalar.dbSizeInUseBytes, inUseBytes);
     cells.set(Scalar.dbOpenReads, store.heldViews);
     // The count takes two walks down the index, whatever its size.
     cells.set(Scalar.keys, mvcc.index.count(EMPTY_BYTES, null, mvcc.currentRevision));

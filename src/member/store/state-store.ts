@@ -523,14 +523,22 @@ export class StateStore {
 
   // Size, views, closing.
 
-  /** The size of the file as of the last commit: etcd's dbSize. */
+  /** The size of the file as of the last commit. */
   sizeBytes(): number {
     return this.#environment.sizeBytes();
   }
 
-  /** The size of the pages in use as of the last commit: etcd's dbSizeInUse. */
+  /** The size of the pages in use as of the last commit. */
   sizeInUseBytes(): number {
     return this.#environment.sizeInUseBytes();
+  }
+
+  /** Returns etcd's dbSize and dbSizeInUse. They include an estimate for the buffer, which may wait for seconds. */
+  reportSizes(): { readonly sizeBytes: number; readonly inUseBytes: number } {
+    const pageBytes = this.pageBytes();
+    const addedBytes = this.pendingBytes - this.#deletions.size * PUT_OVERHEAD_BYTES;
+    const inUseBytes = this.sizeInUseBytes() + Math.ceil(addedBytes / pageBytes) * pageBytes;
+    return { sizeBytes: Math.max(this.sizeBytes(), inUseBytes), inUseBytes };
   }
 
   /** The page size of the file. */
