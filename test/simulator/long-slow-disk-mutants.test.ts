@@ -5,8 +5,11 @@ import type { SLOW_LOADS } from './fsync-waits.js';
 import { type Edit, importWithMutant } from './mutant-loader.js';
 import type * as SlowDisk from './slow-disk.js';
 
-/** The load or the scenario that fails with a mutant. */
-type Check = { readonly load: keyof typeof SLOW_LOADS } | { readonly scenario: keyof typeof SlowDisk.SCENARIOS };
+/** The load, the row of the table or the scenario that fails with a mutant. */
+type Check =
+  | { readonly load: keyof typeof SLOW_LOADS }
+  | { readonly row: Parameters<typeof SlowDisk.checkRow> }
+  | { readonly scenario: keyof typeof SlowDisk.SCENARIOS };
 
 const MUTANTS: Readonly<Record<string, Edit & Check>> = {
   'the leader does not wait for the commit of its last write': {
@@ -14,6 +17,48 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
     from: 'DELAY_SYNCS = 4',
     to: 'DELAY_SYNCS = 0',
     load: 'all members',
+  },
+  'the leader does not linger after a commit': {
+    file: 'batching/linger',
+    from: 'LINGER_ROUNDS = 0.5',
+    to: 'LINGER_ROUNDS = 0',
+    row: ['3 clients', 'separate'],
+  },
+  'the leader lingers although its clients are back': {
+    file: 'batching/linger',
+    from: 'missing > 0 &&',
+    to: '',
+    row: ['1 client', 'separate'],
+  },
+  'the leader keeps lingering in an open loop': {
+    file: 'batching/linger',
+    from: 'BACKOFF_COMMITS_MAX = 64',
+    to: 'BACKOFF_COMMITS_MAX = 0',
+    row: ['1,000 puts/s', 'separate'],
+  },
+  'one missing write makes the leader back off': {
+    file: 'batching/linger',
+    from: 'MISSING_SHARE_MAX = 0.25',
+    to: 'MISSING_SHARE_MAX = 0',
+    row: ['12 clients and 50 puts/s', 'separate'],
+  },
+  'the leader lingers with a full batch': {
+    file: 'batching/group-commit-delay',
+    from: '>= PROPOSED_WEIGHT_PER_TURN',
+    to: '< 0',
+    scenario: 'clients whose values fill a batch keep the disk busy',
+  },
+  'watch events wait for the next fsync': {
+    file: 'server/ready',
+    from: 'watches.deliver();',
+    to: '',
+    row: ['watch events of 200 puts/s', 'separate'],
+  },
+  'confirmed reads wait for the next fsync': {
+    file: 'server/ready',
+    from: 'reads.serveKeyReads(',
+    to: 'void (',
+    row: ['reads beside 200 puts/s', 'separate'],
   },
   'a follower acknowledges before it forwards': {
     file: 'server/ready',
@@ -29,9 +74,45 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
   },
   'a follower outside the quorum syncs every batch': {
     file: 'batching/deferred-append',
-    from: 'DEFER_SYNCS = 6',
-    to: 'DEFER_SYNCS = 0',
+    from: 'PAUSE_SYNCS = 6',
+    to: 'PAUSE_SYNCS = 0',
     load: 'all members, which share a drive',
+  },
+  'a follower defers its write although the commit is overdue': {
+    file: 'batching/deferred-append',
+    from: 'overdueMs(this.#deferMs)',
+    to: 'overdueMs(Infinity)',
+    scenario: 'the first put after a follower has lost power waits for at most 2.6 fsyncs',
+  },
+  'a follower outside the quorum is not woken for new entries': {
+    file: 'batching/standby',
+    from: '|| this.#syncTimer.isSlow',
+    to: '',
+    scenario: 'a follower whose fsyncs take twice as long leaves the quorum',
+  },
+  'a follower goes on standby': {
+    file: 'batching/standby',
+    from: '&& !this.#syncTimer.isSlow',
+    to: '',
+    row: ['1 client', 'shared'],
+  },
+  'one late commit becomes the usual commit time': {
+    file: 'batching/commit-timer',
+    from: 'RISE_MS_MAX = 10',
+    to: 'RISE_MS_MAX = Infinity',
+    row: ['1,000 puts/s', 'shared'],
+  },
+  'one batch that is read late shortens the usual commit time': {
+    file: 'batching/commit-timer',
+    from: 'FALL_MS_MAX = 2',
+    to: 'FALL_MS_MAX = Infinity',
+    scenario: 'clients at all members share one fsync of 100 ms',
+  },
+  'the followers never sync the same batch': {
+    file: 'batching/commit-timer',
+    from: 'BATCHES_PER_RACE = 32',
+    to: 'BATCHES_PER_RACE = Infinity',
+    scenario: 'a follower whose fsyncs take twice as long leaves the quorum',
   },
   'a large buffer is committed every 100 ms': {
     file: 'server/storage-maintenance',
@@ -68,8 +149,11 @@ const MUTANTS: Readonly<Record<string, Edit & Check>> = {
 for (const [name, mutant] of Object.entries(MUTANTS)) {
   test(`a test on a slow disk finds the mutant: ${name}`, async () => {
     const entry = new URL('./slow-disk.js', import.meta.url);
-    const { checkWaits, SCENARIOS } = await importWithMutant<typeof SlowDisk>(entry, mutant);
-    const check = 'load' in mutant ? () => checkWaits(mutant.load) : SCENARIOS[mutant.scenario];
+    const { checkRow, checkWaits, SCENARIOS } = await importWithMutant<typeof SlowDisk>(entry, mutant);
+    const check = (): unknown => {
+      if ('load' in mutant) return checkWaits(mutant.load);
+      return 'row' in mutant ? checkRow(...mutant.row) : SCENARIOS[mutant.scenario]();
+    };
     assert.throws(check, { code: 'ERR_ASSERTION' });
   });
 }

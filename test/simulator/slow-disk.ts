@@ -1,12 +1,15 @@
 /** Scenarios on a slow disk. They are not in a test file, because the tests of mutants load them too. */
 import assert from 'node:assert/strict';
 import { Drive } from '../../src/simulator/blocking-syncs.js';
+import { Scalar } from '../../src/transport/metric-cells.js';
 import { Method } from '../../src/wire/methods.js';
-import { encodeMessage } from '../support/messages.js';
-import { SYNC_MS, slowDown } from './fsync-waits.js';
-import { type LoadFixture, withLoadFixture } from './load-fixture.js';
+import { decodeMessage, encodeMessage } from '../support/messages.js';
+import { Caller } from './caller.js';
+import { countSamples, KEY, type LoadFixture, withLoadFixture } from './load-fixture.js';
+import { meanOf, measureWaits, type Setup, SYNC_MS, slowDown, type Workload } from './slow-workload.js';
 
 export { checkWaits } from './fsync-waits.js';
+export { checkRow } from './workload-table.js';
 
 /** Slows the disks down, and writes at every member until all have measured that. */
 function warmUp(fixture: LoadFixture): void {
@@ -24,6 +27,12 @@ function forEachFollower<Result>(scenario: (fixture: LoadFixture, at: number) =>
   );
 }
 
+/** Asserts that the puts of a workload wait for at most `limit` fsyncs on average. */
+function checkMean(limit: number, workload: Workload, setup: Partial<Setup>): void {
+  const mean = meanOf(measureWaits(workload, { drives: 'separate', at: 'leader', follower: 'healthy', ...setup }));
+  assert.ok(mean <= limit, `${mean}`);
+}
+
 export const SCENARIOS = {
   'a put at any member waits for the fsync of a follower that is slower than the leader': () =>
     withLoadFixture(fixture => {
@@ -35,14 +44,41 @@ export const SCENARIOS = {
       }
     }),
 
-  'a put waits for at most eight fsyncs when a follower loses power': () => {
+  'the first put after a follower has lost power waits for at most 2.6 fsyncs': () => {
     const waits = forEachFollower((fixture, at) => {
       fixture.wait(300);
       fixture.cluster.cutPower(fixture.followers[at]!);
       return fixture.measureMs(() => fixture.puts(1)) / SYNC_MS;
     });
-    assert.ok(Math.max(...waits) > 2 && Math.max(...waits) <= 8.1, `${waits}`);
+    assert.ok(Math.max(...waits) > 2 && Math.max(...waits) <= 2.6, `${waits}`);
   },
+
+  'a follower whose fsyncs take twice as long leaves the quorum': () =>
+    checkMean(1.15, { clients: 1, slowFollowerSyncs: 2 }, { follower: 'slow' }),
+
+  'clients at all members share one fsync of 100 ms': () => checkMean(1.25, { clients: 3, syncMs: 100 }, { at: 'all' }),
+
+  'clients whose values fill a batch keep the disk busy': () =>
+    checkMean(6.5, { clients: 12, pauseMs: [8, 9], valueBytes: 400 << 10, limits: { ringBytes: 16 << 20 } }, {}),
+
+  'Status reports the size of buffered writes, and commits nothing': () =>
+    withLoadFixture(fixture => {
+      const { leader } = fixture;
+      const countCommits = () => countSamples(leader, 'backendCommit');
+      warmUp(fixture);
+      const commits = countCommits();
+      for (let number = 0; number < 20; number += 1)
+        fixture.call(leader, 'Put', { key: KEY, value: Buffer.alloc(100_000) });
+      const sizes: number[] = [];
+      const onResponse = (reply: Uint8Array): void => {
+        const { dbSize, dbSizeInUse } = decodeMessage('StatusResponse', reply);
+        sizes.push(Number(dbSize), Number(dbSizeInUse));
+      };
+      new Caller(fixture.cluster).send(leader, Method.Status, new Uint8Array(), { onResponse });
+      fixture.wait(300);
+      sizes.push(leader.metrics.get(Scalar.dbSizeBytes), leader.metrics.get(Scalar.dbSizeInUseBytes));
+      assert.deepEqual([sizes.map(bytes => Math.floor(bytes / 1e5)), countCommits()], [[20, 20, 20, 20], commits]);
+    }),
 
   'a leadership transfer does not wait for deferred writes': () => {
     const waits = forEachFollower((fixture, at) => {

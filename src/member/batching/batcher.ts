@@ -5,15 +5,17 @@
  *     a member that a request does not need  standby.ts
  *     non-quorum follower with clients       deferred-append.ts
  *
- * On a slow disk (log/sync-timer.ts), every write counts as part of a burst, and the delays grow with the fsync time.
+ * On a slow disk (log/sync-timer.ts), every write counts as part of a burst, the delays grow with the fsync time, and no
+ * follower is on standby.
  */
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import { isAcceptance } from '../raft/outbox.js';
 import { type Message, type Ready, Role } from '../raft/types.js';
 import { BurstDetector } from './burst-detector.js';
+import { CommitTimer } from './commit-timer.js';
 import { DeferredAppend } from './deferred-append.js';
-import { GroupCommitDelay } from './group-commit-delay.js';
+import { GroupCommitDelay, type OwnProposals } from './group-commit-delay.js';
 import { Standby, type TurnKind } from './standby.js';
 
 export class Batcher {
@@ -23,6 +25,7 @@ export class Batcher {
   readonly #open: OpenMember;
   readonly #burst: BurstDetector;
   readonly #groupCommit: GroupCommitDelay;
+  readonly #commitTimer = new CommitTimer();
   readonly #deferred: DeferredAppend;
   readonly #heldAcks: Message[] = [];
   /** How much longer the proposals of the current turn may be delayed. */
@@ -35,7 +38,7 @@ export class Batcher {
     this.#open = open;
     this.#burst = new BurstDetector(limits.burstWrites, limits.burstGapMs);
     this.#groupCommit = new GroupCommitDelay(raft, syncTimer, limits.groupCommitDelayMs);
-    this.#deferred = new DeferredAppend(open.log, syncTimer, send, limits.deferMs);
+    this.#deferred = new DeferredAppend(open.log, syncTimer, this.#commitTimer, send, limits.deferMs);
   }
 
   /** Queues a follower's MsgProp for {@link releaseProposals}. */
@@ -44,8 +47,8 @@ export class Batcher {
   }
 
   /** Passes the queued MsgProps to Raft, once in each turn. Returns false instead if all proposals must wait. */
-  releaseProposals(nowMs: number): boolean {
-    this.#delayMs = this.#groupCommit.waitMs(nowMs);
+  releaseProposals(nowMs: number, own: OwnProposals): boolean {
+    this.#delayMs = this.#groupCommit.waitMs(nowMs, own);
     if (this.#delayMs > 0) return false;
     this.#groupCommit.release();
     return true;
@@ -58,8 +61,7 @@ export class Batcher {
    * would miss that batch, unless they are forwarded together with the acknowledgement.
    */
   tryHoldAcks({ entries, sendAfterPersist }: Ready): boolean {
-    if (!this.#open.syncTimer.isSlow || this.standby.isLagging) return false;
-    if (entries.length === 0 || !sendAfterPersist.every(isAcceptance)) return false;
+    if (!this.#open.syncTimer.isSlow || entries.length === 0 || !sendAfterPersist.every(isAcceptance)) return false;
     this.#heldAcks.push(...sendAfterPersist);
     return true;
   }
@@ -72,8 +74,11 @@ export class Batcher {
 
   /** Defers the write of a Ready and its acknowledgement. Returns false if the caller must persist it. */
   tryDefer(ready: Ready, nowMs: number): boolean {
+    const { log, raft } = this.#open;
+    if (raft.role !== Role.Follower) return false;
+    this.#commitTimer.update(ready.entries.at(-1)?.index ?? log.lastIndex(), raft.committedIndex, nowMs);
     // A follower on standby already writes in batches.
-    if (!this.isOutsideQuorum || this.standby.isLagging || this.#open.raft.role !== Role.Follower) return false;
+    if (!this.isOutsideQuorum || this.standby.isLagging) return false;
     return (this.#isInBurst || ready.committedEntries.length > 0) && this.#deferred.tryDefer(ready, nowMs);
   }
 

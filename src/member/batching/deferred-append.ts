@@ -6,6 +6,9 @@
  * Meanwhile it applies the entries that the others have committed, and responds to its clients. If a needed follower
  * fails, this one is soon ahead of it and takes its place.
  *
+ * On a slow disk, a write between two batches would keep this follower's clients out of the next one. The follower
+ * therefore defers until the batches pause, unless their commit is overdue (commit-timer.ts).
+ *
  * Outside a burst it gets new entries together with their commit index (standby.ts). It then defers their write only
  * until it has sent the responses and watch events of the turn.
  *
@@ -15,24 +18,35 @@ import type { RaftLog } from '../log/raft-log.js';
 import type { SyncTimer } from '../log/sync-timer.js';
 import { isAcceptance } from '../raft/outbox.js';
 import type { Message, Ready } from '../raft/types.js';
+import type { CommitTimer } from './commit-timer.js';
 
-/** On a slow disk, a write is deferred for this many fsyncs more. Commits wait that long when a needed follower fails. */
-const DEFER_SYNCS = 6;
+/** On a slow disk, the batches have paused when none has arrived for this many fsyncs. */
+const PAUSE_SYNCS = 6;
 
 export class DeferredAppend {
   readonly #log: RaftLog;
   readonly #syncTimer: SyncTimer;
+  readonly #commitTimer: CommitTimer;
   readonly #send: (message: Message) => void;
   readonly #deferMs: number;
   /** The acknowledgement that waits for the write. A later one implies the earlier ones. */
   #pendingAck: Message | undefined;
   #dueMs = Number.POSITIVE_INFINITY;
+  /** When the last entries arrived. */
+  #appendedMs = 0;
 
   /** With `deferMs` 0 nothing is deferred on a fast disk. */
-  constructor(log: RaftLog, syncTimer: SyncTimer, send: (message: Message) => void, deferMs = 10) {
+  constructor(
+    log: RaftLog,
+    syncTimer: SyncTimer,
+    commitTimer: CommitTimer,
+    send: (message: Message) => void,
+    deferMs = 10,
+  ) {
     this.#deferMs = deferMs;
     this.#log = log;
     this.#syncTimer = syncTimer;
+    this.#commitTimer = commitTimer;
     this.#send = send;
   }
 
@@ -41,7 +55,8 @@ export class DeferredAppend {
    * then persists the Ready and calls `flush`.
    */
   tryDefer({ entries, hardState, snapshot, sendAfterPersist }: Ready, nowMs: number): boolean {
-    const dueMs = Math.min(this.#dueMs, nowMs + this.#deferMs + DEFER_SYNCS * this.#syncTimer.slowMs);
+    if (entries.length > 0) this.#appendedMs = nowMs;
+    const dueMs = this.#chooseDueMs(nowMs);
     if (snapshot !== undefined || nowMs >= dueMs || !sendAfterPersist.every(isAcceptance)) return false;
     if (!this.#log.defer(entries, hardState)) return false;
     this.#dueMs = dueMs;
@@ -63,5 +78,14 @@ export class DeferredAppend {
   /** The deadline for `flush`, on the clock of the turns; Infinity if nothing is deferred. */
   get dueMs(): number {
     return this.#dueMs;
+  }
+
+  #chooseDueMs(nowMs: number): number {
+    const { isSlow, slowMs } = this.#syncTimer;
+    if (!isSlow) return Math.min(this.#dueMs, nowMs + this.#deferMs);
+    return Math.min(
+      this.#appendedMs + PAUSE_SYNCS * slowMs + this.#deferMs,
+      this.#commitTimer.overdueMs(this.#deferMs),
+    );
   }
 }

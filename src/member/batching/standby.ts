@@ -15,6 +15,9 @@
  * responds first then takes the slow one's place. Otherwise it wakes them after LAG_MS. To Raft all this is a slow link,
  * so no guarantee depends on it.
  *
+ * On a slow disk a wakeup costs little beside an fsync. Every follower is then woken for new entries, and none goes on
+ * standby, so that each can time their commit (commit-timer.ts).
+ *
  * Messages in a ring outlive their sender, so a follower on standby still gets every entry if the leader is killed.
  * After a partition, its log may be shorter; raft/election.ts keeps that from slowing the failover.
  *
@@ -22,6 +25,7 @@
  * accepts a call.
  */
 import { Doorbell, Wakeup } from '../../transport/doorbell.js';
+import type { SyncTimer } from '../log/sync-timer.js';
 import type { OpenMember } from '../open.js';
 import type { PeerLinks } from '../peer-links.js';
 import type { Raft } from '../raft/raft.js';
@@ -44,6 +48,7 @@ export class Standby {
   /** When the leader must wake its followers, on the clock of the turns. */
   dueMs = NEVER;
   readonly #raft: Raft;
+  readonly #syncTimer: SyncTimer;
   readonly #peers: PeerLinks;
   readonly #turn: TurnKind;
   readonly #doorbell: Doorbell;
@@ -59,8 +64,9 @@ export class Standby {
   /** Since when it has also waited for a response without interruption. */
   #waitingSinceMs = NEVER;
 
-  constructor({ raft, boot, limits }: OpenMember, peers: PeerLinks, turn: TurnKind) {
+  constructor({ raft, boot, limits, syncTimer }: OpenMember, peers: PeerLinks, turn: TurnKind) {
     this.#raft = raft;
+    this.#syncTimer = syncTimer;
     this.#peers = peers;
     this.#turn = turn;
     this.#doorbell = new Doorbell(boot.doorbell);
@@ -128,7 +134,7 @@ export class Standby {
     if (hasWaiters || raft.role !== Role.Follower) this.#writes.end();
     // A bridge reports the flag late, and its peer would then hold an acknowledgement that the leader needs.
     if (raft.isLeader) this.#isOn = !raft.awaitsQuorum && !raft.awaitsFollower && !this.#peers.hasRemotePeer;
-    else this.#isOn = this.#writes.continuesAt(nowMs);
+    else this.#isOn = this.#writes.continuesAt(nowMs) && !this.#syncTimer.isSlow;
     if (this.#isOn === wasOn) return false;
     this.#doorbell.setStandby(this.#isOn);
     return wasOn && !this.#peers.isIdle;
@@ -137,7 +143,7 @@ export class Standby {
   #chooseWakeup({ index, commit, entries }: Message, isOutsideQuorum: boolean, ready: Ready | undefined): Wakeup {
     if (entries.length > 0 && !isOutsideQuorum) return Wakeup.always;
     const hasNewCommit = entries.length === 0 || index < commit || ready?.hardState !== undefined;
-    return hasNewCommit ? Wakeup.unlessOnStandby : Wakeup.never;
+    return hasNewCommit || this.#syncTimer.isSlow ? Wakeup.unlessOnStandby : Wakeup.never;
   }
 
   /** During a write the followers of the quorum are in an fsync, so any other may respond first. */

@@ -113,9 +113,14 @@ export class Proposals {
     return this.#waiting.size;
   }
 
-  /** Whether there may be proposals that Raft has not accepted yet. */
-  get hasUnsent(): boolean {
-    return this.#unsent.length > 0;
+  /** The number of proposals that Raft has not accepted yet. It may include withdrawn ones. */
+  get unsentCount(): number {
+    return this.#unsent.length;
+  }
+
+  /** The total size of the proposals that Raft has not accepted yet. */
+  get unsentBytes(): number {
+    return this.#bytes - this.#sentBytes;
   }
 
   /** The total size of the proposals that are not applied yet. */

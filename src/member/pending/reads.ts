@@ -129,6 +129,16 @@ export class Reads {
     return hasOther;
   }
 
+  /** Like `applied`, but only for key reads. They do not call Raft, so they may run while a Ready is processed. */
+  serveKeyReads(appliedIndex: number): void {
+    for (const batch of this.#confirmed) {
+      if (batch.index > appliedIndex) continue;
+      const { reads } = batch;
+      batch.reads = reads.filter(({ isKeyRead }) => isKeyRead !== true);
+      for (const read of reads) if (read.isKeyRead === true && !read.closed) read.confirmed();
+    }
+  }
+
   /** Fails the in-flight batches after a leader change, because the previous leader will not confirm them. */
   leaderChanged(): void {
     const batches = [...this.#inFlight.values()];

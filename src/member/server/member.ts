@@ -133,7 +133,8 @@ export class Member implements LoopMember, PeerHandler {
   #propose(nowMs: number): boolean {
     const { proposals, peers, reads } = this.#services;
     const { raft, state } = this.#open;
-    const canPropose = this.#batcher.releaseProposals(nowMs) && proposals.hasUnsent && !peers.isBackedUp(raft.leader);
+    const isDue = this.#batcher.releaseProposals(nowMs, proposals);
+    const canPropose = isDue && proposals.unsentCount > 0 && !peers.isBackedUp(raft.leader);
     const more = canPropose && proposals.offer(raft, state.store.inFlightLimitFor(proposals.bytes));
     reads.requestReadIndex(raft, nowMs);
     return more;

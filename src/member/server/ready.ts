@@ -60,7 +60,7 @@ export class ReadyProcessor {
 
   /** Returns the number of committed entries that it has applied. */
   #process(ready: Ready, nowMs: number): number {
-    const { host, peers, metrics, reads, scheduler } = this.#services;
+    const { host, peers, proposals, reads, scheduler } = this.#services;
     storeUncertainTerm(this.#open, host);
     if (ready.softState !== undefined) {
       scheduler.scheduleBackground();
@@ -71,30 +71,30 @@ export class ReadyProcessor {
     // Flushed first, so that the peers write to their disks at the same time as this member, and no held
     // acknowledgement waits for a second fsync. With nothing to write, the responses to clients go first.
     if (ready.entries.length > 0) peers.flush();
-    const appliesFirst = this.#canApplyFirst(ready);
-    let applied = 0;
-    if (appliesFirst) {
-      applied = this.#committed.apply(ready.committedEntries);
-      metrics.publish(this.#services);
-      host.flush();
-      metrics.published();
-    }
+    for (const { context, index } of ready.readStates) reads.confirm(context, index);
+    const isSlowWrite = ready.entries.length > 0 && this.#open.syncTimer.isSlow;
+    const appliesFirst = (isSlowWrite || proposals.size > 0) && canApplyFirst(ready);
+    let applied = appliesFirst ? this.#committed.apply(ready.committedEntries) : 0;
+    if (appliesFirst || isSlowWrite) this.#respondBeforeWrite(isSlowWrite);
     if (ready.snapshot !== undefined) {
       this.#snapshots.install(ready.snapshot, ready.hardState);
       publishLog(this.#outline, this.#open.log);
     }
     this.#persist(ready, nowMs);
-    for (const { context, index } of ready.readStates) reads.confirm(context, index);
     if (!appliesFirst && ready.committedEntries.length > 0) applied = this.#committed.apply(ready.committedEntries);
     return applied;
   }
 
-  /** Whether clients wait for committed entries that are already on disk, and so need not wait for the next fsync. */
-  #canApplyFirst({ entries, committedEntries }: Ready): boolean {
-    if (entries.length === 0 || committedEntries.length === 0 || this.#services.proposals.size === 0) return false;
-    const firstIndex = (entries[0] as Entry).index;
-    // A configuration change writes to the log, where the space for `entries` is already reserved.
-    return committedEntries.every(({ index, type }) => index < firstIndex && type === EntryType.Normal);
+  /** Sends the responses so far. Reads and watch events may take milliseconds, so they precede only a slow fsync. */
+  #respondBeforeWrite(isSlow: boolean): void {
+    const { host, metrics, reads, watches } = this.#services;
+    if (isSlow) reads.serveKeyReads(this.#open.state.store.appliedIndex);
+    metrics.publish(this.#services);
+    host.flush();
+    metrics.published();
+    if (!isSlow) return;
+    watches.deliver();
+    host.flush();
   }
 
   #persist(ready: Ready, nowMs: number): void {
@@ -127,4 +127,12 @@ export class ReadyProcessor {
       else if (!this.batcher.standby.send(message, ready)) this.#open.raft.reportUnreachable(message.to);
     }
   }
+}
+
+/** Whether the committed entries are already in the log, so that their clients need not wait for the next fsync. */
+function canApplyFirst({ entries, committedEntries }: Ready): boolean {
+  if (entries.length === 0 || committedEntries.length === 0) return false;
+  const firstIndex = (entries[0] as Entry).index;
+  // A configuration change writes to the log, where the space for `entries` is already reserved.
+  return committedEntries.every(({ index, type }) => index < firstIndex && type === EntryType.Normal);
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { normalize } from 'node:path';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
+import { CommitTimer } from '../../../src/member/batching/commit-timer.js';
 import { DeferredAppend } from '../../../src/member/batching/deferred-append.js';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
 import { SyncTimer } from '../../../src/member/log/sync-timer.js';
@@ -17,7 +18,7 @@ function follower() {
   log.append(entries(1, 2, 1), hardState(1, 0), true);
   log.flushIfDue(0);
   const acknowledged: number[] = [];
-  const deferred = new DeferredAppend(log, new SyncTimer(), ({ index }) => acknowledged.push(index));
+  const deferred = new DeferredAppend(log, new SyncTimer(), new CommitTimer(), ({ index }) => acknowledged.push(index));
   assert.ok(deferred.tryDefer(readyOf(entries(3, 4, 1)), 100));
   assert.ok(deferred.tryDefer(readyOf(entries(5, 6, 1), { hardState: hardState(1, 4) }), 105));
   const lastAfterPowerCut = (): number => {
