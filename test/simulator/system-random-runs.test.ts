@@ -16,6 +16,17 @@ test('a leader whose last WAL record has a flipped bit loses no acknowledged wri
   assert.deepEqual([events['last records with a flipped bit'], events['starts with an uncertain log']], [1, 1]);
 });
 
+test('a defragmentation that ends after the heal cuts no power, which would drop the calls of the checks', () => {
+  // With this seed, the fault chooses the power cut.
+  const faults = [{ kind: 'defragmentation', after: 20, seed: 3 }] as const;
+  const plan = { ...generatePlan(3, 20), members: 3, logins: false, finalChecks: [], syncMs: [20], limits: {}, faults };
+  const lines: string[] = [];
+  runWorkload(plan, (_, line) => lines.push(line));
+  const afterHeal = lines.slice(lines.indexOf('all faults are healed')).join('\n');
+  assert.match(afterHeal, /finished defragmenting/);
+  assert.doesNotMatch(afterHeal, /loses power/);
+});
+
 test('short simulation runs with random faults pass all checkers', async t => {
   const reached = requireEvents(t, [], [...FAULT_KINDS, ...EVENTS]);
   for (const seed of seeds(8, 500)) {
