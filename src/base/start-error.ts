@@ -25,13 +25,3 @@ export class StartError extends KvorumError {
 export function invalidOption(message: string): StartError {
   return new StartError('KVORUM_INVALID_OPTION', message);
 }
-
-/** Returns a StartError if `error` is a system error about a file, such as EACCES, and otherwise `error` itself. */
-export function explainFileError(error: unknown): unknown {
-  const { code, syscall, path } = (error ?? {}) as NodeJS.ErrnoException;
-  if (syscall === undefined || typeof path !== 'string') return error;
-  const remedy = code === 'EACCES' ? 'give this user access to it, or use another path' : 'use another path';
-  return new StartError('KVORUM_FILE_ACCESS', `cannot access ${path}: ${code} in ${syscall}; ${remedy}`, {
-    cause: error,
-  });
-}

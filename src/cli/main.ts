@@ -5,13 +5,15 @@
  *
  * This file owns the signals and the parent of the process. The exit of its package manager counts as SIGTERM.
  */
+
 import { isatty } from 'node:tty';
-import { explainFileError, StartError } from '../base/start-error.js';
+import { StartError } from '../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../base/version.js';
 import { enableFlagNames } from '../host/config/option-names.js';
 import { MemberThreads } from '../host/member/thread.js';
 import { DEFAULT_CLIENT_PORTS, MEMBERS_MAX } from '../host/resolve-options.js';
 import { explainStartError } from '../host/start-errors.js';
+import { explainFileError } from '../runtime/file-errors.js';
 import { watchPackageManager } from '../runtime/package-manager.js';
 import { clusterOptions, readFlags, readLabFlags } from './args/cluster-options.js';
 import { toValues } from './args/parse.js';

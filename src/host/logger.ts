@@ -7,6 +7,7 @@
  * If an output is too slow, records are buffered up to a limit. Later ones are dropped, counted and reported. A slow
  * output never blocks the main thread or a member.
  */
+
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { isatty } from 'node:tty';
@@ -15,6 +16,7 @@ import { EMPTY_BYTES } from '../base/bytes.js';
 import { invalidOption, StartError } from '../base/start-error.js';
 import type { Timer } from '../runtime/clock.js';
 import { usesColor } from '../runtime/color.js';
+import { findErrorCode } from '../runtime/file-errors.js';
 import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
 import { sleepSync } from '../runtime/sleep-sync.js';
@@ -251,7 +253,7 @@ function openFile(path: string): number {
   try {
     return openSync(path, 'a');
   } catch (error) {
-    const cause = `cannot open the log output ${path}: ${(error as NodeJS.ErrnoException).code}`;
+    const cause = `cannot open the log output ${path}: ${findErrorCode(error)}`;
     throw new StartError('KVORUM_FILE_ACCESS', `${cause}; name a writable file in ${nameOf('logOutputs')}`);
   }
 }

@@ -3,8 +3,10 @@
  *
  * Invariant: each of them leaves as a StartError whose message has the system's code, a path and a remedy.
  */
+
 import { tmpdir } from 'node:os';
-import { explainFileError, StartError } from '../base/start-error.js';
+import { StartError } from '../base/start-error.js';
+import { explainFileError } from '../runtime/file-errors.js';
 import { classifyError, FailureError, type FailureKind, listCauses } from '../transport/failure.js';
 import { nameOf } from './config/option-names.js';
 

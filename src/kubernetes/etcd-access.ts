@@ -1,12 +1,14 @@
 /** Gives the API server access to the cluster, or explains why it cannot have it. */
+
 import { readFileSync } from 'node:fs';
-import { explainFileError, invalidOption } from '../base/start-error.js';
+import { invalidOption } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
 import { connectInternally } from '../client/connect.js';
 import { bypassProxy } from '../client/grpc/proxy.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { optionOrFlag } from '../host/config/option-names.js';
+import { explainFileError } from '../runtime/file-errors.js';
 import { GrpcCode } from '../wire/errors.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';

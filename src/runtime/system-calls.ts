@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { getSystemErrorName } from 'node:util';
+import { findErrorCode } from './file-errors.js';
 import { platform } from './platform.js';
 
 type Koffi = typeof import('koffi');
@@ -37,6 +37,10 @@ const SOCK_DGRAM = 2;
 const MSG_DONTWAIT = 0x40;
 const SOCKET_PATH_BYTES = 108;
 
+function nameErrno(errno: number): string {
+  return findErrorCode({ code: errno }) ?? `errno ${errno}`;
+}
+
 function loadKoffi(): Koffi {
   return createRequire(import.meta.url)('koffi') as Koffi;
 }
@@ -58,7 +62,7 @@ export function sendUnixDatagram(path: string, text: string): string | undefined
     const isSent = socket >= 0 && sendTo(socket, data, data.length, MSG_DONTWAIT, address, address.length) >= 0;
     const code = koffi.errno();
     if (socket >= 0) libc.func('int close(int file)')(socket);
-    return isSent ? undefined : getSystemErrorName(-code);
+    return isSent ? undefined : nameErrno(code);
   } catch (error) {
     return (error as Error).message.split('\n')[0];
   }
@@ -245,7 +249,7 @@ function bindMacosCalls(): MacosCalls {
     const call = library.func(declaration);
     return (...args: unknown[]): CallResult => {
       const result = call(...args) as number;
-      return result === -1 ? getSystemErrorName(-koffi.errno()) : result;
+      return result === -1 ? nameErrno(koffi.errno()) : result;
     };
   };
   return {

@@ -4,7 +4,7 @@
  *
  * Invariant: code decides by `kind`. The message is only for the operator.
  */
-import { isNoSpaceError, isSyncUnsupported } from '../runtime/file-errors.js';
+import { findErrorCode, isNoSpaceError, isSyncUnsupported } from '../runtime/file-errors.js';
 
 export type FailureKind =
   /** A member's files are damaged, so a restart would fail in the same way. */
@@ -43,6 +43,8 @@ export class FailureError extends Error implements Failure {
   }
 }
 
+/** Node's two texts for an error that libuv does not know. */
+const UNKNOWN_ERROR = /UNKNOWN: unknown error|(Unknown system error -\d+): \1/;
 const SHORTAGE_CODES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN', 'ERR_WORKER_INIT_FAILED'];
 
 /** Returns `thrown` and the errors that have caused it, outermost first. */
@@ -58,9 +60,10 @@ export function listCauses(thrown: unknown): NodeJS.ErrnoException[] {
 /** Describes an error by its own message, and by the first kind and the first path among its causes. */
 export function classifyError(thrown: unknown, findKind = findSystemKind): Failure {
   const causes = listCauses(thrown);
+  const code = findErrorCode(causes.at(-1));
   return {
     kind: causes.map(findKind).find(kind => kind !== undefined) ?? 'other',
-    message: causes[0]?.message ?? String(thrown),
+    message: (causes[0]?.message ?? String(thrown)).replace(UNKNOWN_ERROR, text => code ?? text),
     path: causes.find(({ path }) => typeof path === 'string')?.path,
     stack: causes[0]?.stack,
   };

@@ -10,6 +10,7 @@ import { checkReadable, listStores, peekDescription } from '../../host/data/desc
 import { DirectoryLock } from '../../host/data/lock.js';
 import { openSnapshotSource, type SnapshotSource } from '../../host/data/snapshot-source.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
+import { findErrorCode } from '../../runtime/file-errors.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { AtomicFile, SnapshotFile } from '../../snapshot/file.js';
 import { ETCDCTL_GLOBAL_FLAGS } from '../args/etcdctl-flags.js';
@@ -186,7 +187,7 @@ function newFile(path: string): AtomicFile {
   try {
     return new AtomicFile(path);
   } catch (error) {
-    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${findErrorCode(error)}`);
   }
 }
 

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { posixQuote } from '../../base/escape.js';
+import { findErrorCode } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 
 /** The directory that mkfs creates at the root of a volume. */
@@ -22,7 +23,8 @@ export function makeDirectories(path: string): void {
 
 /** Returns the cause of a failed file system call, for a message. */
 export function describeFileError(error: unknown): string {
-  const { code = String(error) } = error as NodeJS.ErrnoException;
+  const code = findErrorCode(error) ?? String(error);
+  if (code === 'EDQUOT') return 'no space left in the quota of its disk';
   return code === 'ENOSPC' ? 'no space left on its disk' : code;
 }
 

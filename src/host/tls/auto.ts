@@ -13,8 +13,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { explainFileError, invalidOption, StartError } from '../../base/start-error.js';
-import { isMissingPath, readWholeFile } from '../../runtime/file-errors.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
+import { explainFileError, isMissingPath, readWholeFile } from '../../runtime/file-errors.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';

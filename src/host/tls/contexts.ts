@@ -177,9 +177,9 @@ function parseCertificate(flag: string, path: string, pem: Buffer): X509Certific
 function parseKey(flag: string, path: string, pem: Buffer): KeyObject {
   try {
     return createPrivateKey(pem);
-  } catch (error) {
-    const isEncrypted = (error as NodeJS.ErrnoException).code === 'ERR_MISSING_PASSPHRASE';
-    const problem = isEncrypted
+  } catch {
+    // The error's code depends on the version of OpenSSL. The word is in the label of PKCS #8, or else in a header.
+    const problem = /^(-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(pem.toString('latin1'))
       ? 'is encrypted with a passphrase; decrypt it'
       : 'contains no private key in PEM format';
     throw new StartError('KVORUM_INVALID_CERTIFICATE', `${flag}: ${path} ${problem}`);

@@ -6,9 +6,11 @@
  *     const server = workspace.run([program, '--data-dir', workspace.directory]);
  *     await server.waitForLine(/ready to serve client requests/);
  */
+
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, parse } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { findErrorCode } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { createJobObject, type JobObject } from '../../runtime/system-calls.js';
 import { makeDirectories, shellQuote } from '../data/files.js';
@@ -123,7 +125,7 @@ export class Workspace {
       return DirectoryLock.take(this.#path, true) as DirectoryLock;
     } catch (cause) {
       const remedy = `set ${platform.temporaryDirectoryVariable} to a writable directory`;
-      const message = `cannot create ${this.#path}: ${(cause as NodeJS.ErrnoException).code}; ${remedy}`;
+      const message = `cannot create ${this.#path}: ${findErrorCode(cause)}; ${remedy}`;
       throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
     }
   }

@@ -1,8 +1,9 @@
 /** Reads the files and directories of the option `manifests`, before anything starts. */
+
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isManifestFile, KUSTOMIZATION_FILES } from '../../base/manifest-files.js';
-import { explainFileError } from '../../base/start-error.js';
+import { explainFileError } from '../../runtime/file-errors.js';
 import { readText } from './documents.js';
 
 export interface ManifestFile {

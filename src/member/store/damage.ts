@@ -1,6 +1,5 @@
 /** Determines the kind of a member's failure. Damaged files are separate, because a restart cannot fix them. */
-import { constants } from 'node:os';
-import { platform } from '../../runtime/platform.js';
+import { findErrorCode } from '../../runtime/file-errors.js';
 import {
   classifyError,
   describeInaccessible,
@@ -47,6 +46,5 @@ export function classifyOpenFailure(thrown: unknown): Failure {
 function findLmdbKind(cause: unknown): FailureKind | undefined {
   const { code: errno } = Object(cause);
   if (typeof errno !== 'number' || errno <= 0) return undefined;
-  const [code] = Object.entries(constants.errno).find(([, number]) => number === errno) ?? [];
-  return (platform.reportsErrno ? findSystemKind(Object.assign(new Error(), { code })) : undefined) ?? 'system';
+  return findSystemKind(Object.assign(new Error(), { code: findErrorCode(cause) })) ?? 'system';
 }

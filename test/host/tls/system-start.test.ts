@@ -1,6 +1,6 @@
 /** Clusters with TLS: invalid options, generated certificates, and client certificates that identify users. */
 import assert from 'node:assert/strict';
-import { X509Certificate } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { connect as connectHttp2 } from 'node:http2';
@@ -69,6 +69,12 @@ test('openTls rejects invalid options and files with one-line errors', async t =
   const none = join(directory, 'none.pem');
   const nonsense = join(directory, 'nonsense.pem');
   writeFileSync(nonsense, 'nonsense');
+  const encrypted = (['pkcs8', 'sec1'] as const).map(type => {
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+    const path = join(directory, `${type}.pem`);
+    writeFileSync(path, privateKey.export({ type, format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' }));
+    return [{ certFile, keyFile: path }, `keyFile: ${path} is encrypted with a passphrase; decrypt it`] as const;
+  });
   const pair = { certFile, keyFile };
   const cases: readonly (readonly [ClusterTlsOptions, string])[] = [
     [{ certFile }, `KeyFile and CertFile must both be present[key: , cert: ${certFile}]`],
@@ -78,6 +84,7 @@ test('openTls rejects invalid options and files with one-line errors', async t =
     [{ certFile: directory, keyFile }, `certFile: open ${directory}: is a directory`],
     [{ certFile: nonsense, keyFile }, `certFile: ${nonsense} contains no certificate in PEM format`],
     [{ certFile, keyFile: nonsense }, `keyFile: ${nonsense} contains no private key in PEM format`],
+    ...encrypted,
     [
       { certFile, keyFile: of.client.keyFile },
       `tls: private key does not match public key: ${of.client.keyFile} is not the key of ${certFile}`,

@@ -17,7 +17,8 @@ for (const [name, error, kind, path] of [
   ['a directory in the place of a file', wrap({ code: 'EISDIR', syscall: 'read' }), 'damaged'],
   ['a denied access', wrap({ code: 'EACCES', syscall: 'open', path: '/m1/wal-0' }), 'inaccessible', '/m1/wal-0'],
   ['a rejected reservation', new StorageError('noSpace', 'full'), 'noSpace'],
-  ['an exceeded disk quota', wrap({ code: 'EDQUOT', syscall: 'write' }), 'noSpace'],
+  // crash/long-full-disk.test.ts provokes the real error.
+  ['an exceeded disk quota', wrap({ code: 'UNKNOWN', errno: -constants.errno.EDQUOT, syscall: 'write' }), 'noSpace'],
   ["LMDB's number for a full disk", wrap({ code: constants.errno.ENOSPC }), 'noSpace'],
   ["LMDB's number for a lack of descriptors", wrap({ code: constants.errno.EMFILE }), 'shortage'],
   ["LMDB's number for an I/O error", wrap({ code: constants.errno.EIO }), 'system'],
