@@ -43,6 +43,7 @@ const DEBIAN_GROUPS = [
       'command -v chromium',
       'command -v javac',
       'command -v mvn',
+      'test -x /sbin/mkfs.btrfs',
       "python3 -c 'import ensurepip'",
     ],
     flags: [],
@@ -58,6 +59,7 @@ const DEBIAN_GROUPS = [
       'chromium',
       'default-jdk-headless',
       'maven',
+      'btrfs-progs',
     ],
   },
   {

@@ -30,7 +30,9 @@ const PLATFORM = [
   'src/runtime/file-errors.ts',
   'src/runtime/file-identity.ts',
   'src/runtime/file-sync.ts',
+  'src/runtime/file-systems.ts',
   'src/runtime/rename.ts',
+  'src/runtime/sleep-sync.ts',
   'src/runtime/system-calls.ts',
 ];
 

@@ -1,10 +1,9 @@
 /**
- * The resources of the machine, or of the container in which this process runs: CPUs, memory and file systems.
+ * The resources of the machine, or of the container in which this process runs: CPUs and memory.
  *
  * Node's own calls come first. The files of cgroups v1 and v2 add what those calls lack: the exact CPU quota, throttling,
  * the page cache within a memory limit, and the limits of parent groups.
  */
-import { statfsSync } from 'node:fs';
 import { availableParallelism, freemem, totalmem } from 'node:os';
 import { platform } from './platform.js';
 import { readKernelFile, readProcFile } from './proc.js';
@@ -31,8 +30,6 @@ interface Cgroup {
 }
 
 const CGROUP_ROOT = '/sys/fs/cgroup';
-/** TMPFS_MAGIC and RAMFS_MAGIC. */
-const MEMORY_FILE_SYSTEMS = [0x01021994, 0x858458f6];
 
 /** Returns the lowest CPU quota that applies to this process, if there is one. */
 export function readCpuQuota(): CpuQuota | undefined {
@@ -71,15 +68,6 @@ export function readMemory(): Memory {
     limitBytes: Math.min(limitBytes, ...groups.map(group => group.limitBytes)),
     availableBytes: Math.min(freemem(), ownBytes, ...groups.map(group => group.availableBytes)),
   };
-}
-
-/** Returns whether the files in `directory` are only in memory, as on tmpfs; undefined if it cannot be examined. */
-export function isInMemory(directory: string): boolean | undefined {
-  try {
-    return platform.identifiesFileSystems && MEMORY_FILE_SYSTEMS.includes(statfsSync(directory).type);
-  } catch {
-    return undefined;
-  }
 }
 
 function readLimitedGroup({ isV2, read }: Cgroup, totalBytes: number): (Memory & { cacheBytes: number }) | undefined {

@@ -95,7 +95,6 @@ const DENIED_FILES: readonly (readonly [files: RegExp, mode: number, ...lines: s
   [/log$/, 0o000, 'start'],
   [/state-1\/data.mdb$/, 0o000, 'start'],
   [/^m[12].*data.mdb$/, 0o400, 'start', 'member recover'],
-  [/lock.mdb$/, 0o000, 'start'],
   [/ca-key.pem$/, 0o000, 'start --auto-tls'],
 ];
 

@@ -21,7 +21,6 @@ const ACCIDENTS: readonly { name: string; files: RegExp; code?: string; starts?:
   { name: 'wal-1', files: /wal-1$/, code: INCOMPLETE, losesWal: true },
   { name: 'log', files: /\/log\b/, code: INCOMPLETE },
   { name: 'the stores', files: /state-\d+\/data.mdb$/, code: CORRUPT },
-  { name: 'lock.mdb', files: /lock.mdb$/, starts: true },
   { name: 'the description', files: /^cluster.json/, starts: true },
   { name: 'the description and stamp', files: /^cluster.json|stamp$/ },
   { name: 'all but the stores', files: /^(?!m\d(\/state-\d+(\/data.mdb)?)?$)/, code: INCOMPLETE, losesWal: true },

@@ -1,21 +1,26 @@
 /**
- * Scenarios that long-full-disk.test.ts runs on a small dedicated disk: `full-disk.js SCENARIO DIRECTORY`. Prints
- * `done` on success. A failure is an assertion error or a crash of the process.
+ * Scenarios that long-full-disk.test.ts runs on a small dedicated disk: `full-disk.js SCENARIO DIRECTORY [OTHER]`,
+ * where OTHER is a directory on another disk. Prints `done` on success. A failure is an assertion error or a crash
+ * of the process.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Cluster, EtcdError, StartError, startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp } from '../../src/base/format.js';
+import { isNoSpaceError } from '../../src/runtime/file-errors.js';
 import { NO_ELECTIONS } from '../support/timeouts.js';
 import { eventually, withDeadline } from '../support/wait.js';
 
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded';
+const DEADLINE_EXCEEDED = 4;
 /** More writes than any scenario needs to fill its disk. */
 const WRITES_MAX = 50_000;
-const [scenario, disk] = process.argv.slice(2) as [string, string];
+const [scenario, disk, other] = process.argv.slice(2) as [string, string, string];
 const data = join(disk, 'data');
+const IS_QUOTA = process.env.IS_BTRFS_QUOTA === '1';
 
 /** A file that occupies the disk's free space. */
 class Filler {
@@ -28,14 +33,21 @@ class Filler {
       try {
         while (fs.writeSync(this.#handle, bytes) === chunkBytes);
       } catch (error) {
-        assert.equal((error as NodeJS.ErrnoException).code, 'ENOSPC');
+        assert.ok(isNoSpaceError(error), `${error}`);
       }
     }
     const { size } = fs.fstatSync(this.#handle);
-    fs.ftruncateSync(this.#handle, Math.max(0, size - kibibytes * 1024));
+    if (kibibytes > 0) fs.ftruncateSync(this.#handle, Math.max(0, size - kibibytes * 1024));
+  }
+
+  /** Occupies `mebibytes`. */
+  occupy(mebibytes: number): void {
+    for (let at = 0; at < mebibytes; at += 1) fs.writeSync(this.#handle, Buffer.alloc(1 << 20, 1));
   }
 
   release(): void {
+    // On btrfs, a used-up quota does not even allow a truncation.
+    if (IS_QUOTA) execFileSync('btrfs', ['qgroup', 'limit', 'none', disk]);
     fs.ftruncateSync(this.#handle, 0);
   }
 }
@@ -52,6 +64,42 @@ async function putWhenPossible(cluster: Cluster, key: string, value: string): Pr
 
 function textOf(found: { readonly value: string } | undefined): string | undefined {
   return found?.value;
+}
+
+/**
+ * Writes values of several sizes until every member rejects them. Then checks that reads work, that writes resume
+ * after the filler is released, and that a restart finds every acknowledged write.
+ */
+async function writeUntilFull(cluster: Cluster, filler: Filler): Promise<void> {
+  const acknowledged = new Map([['first', 1]]);
+  const write = async (bytes: number, member: string): Promise<void> => {
+    for (let n = 0; ; n += 1) {
+      assert.ok(n < WRITES_MAX, 'the disk does not fill up');
+      const key = `${member}/${bytes}/${n}`;
+      const put = cluster.client({ member }).put(key, 'x'.repeat(bytes), { timeoutMs: 500 });
+      const error = await put.then(
+        () => {},
+        (failure: Error) => failure,
+      );
+      if (error === undefined) acknowledged.set(key, bytes);
+      else if (error.message === NO_SPACE) return;
+      // A write that one member has accepted waits while the others have no space for it.
+      else assert.equal((error as EtcdError).code, DEADLINE_EXCEEDED, `${error}`);
+    }
+  };
+  const checkKeys = async (of: Cluster): Promise<void> => {
+    for (const [key, bytes] of acknowledged) assert.equal(textOf(await of.client().get(key))?.length, bytes);
+  };
+  await Promise.all(cluster.members.flatMap(({ name }) => [2_000, 20_000, 200_000].map(bytes => write(bytes, name))));
+  await checkKeys(cluster);
+  filler.release();
+  await putWhenPossible(cluster, 'last', 'x');
+  acknowledged.set('last', 1);
+  await cluster.close();
+  // The first candidate may lack the last entries.
+  const restarted = await startCluster({ dataDir: data });
+  await checkKeys(restarted);
+  await restarted.close();
 }
 
 const scenarios: Record<string, () => Promise<void>> = {
@@ -123,6 +171,67 @@ const scenarios: Record<string, () => Promise<void>> = {
     assert.equal((await cluster.client().getAll({ prefix: 'key' }, { countOnly: true })).count, taken);
     assert.equal(textOf(await cluster.client().get('key0')), 'again');
     await cluster.close();
+  },
+
+  /** Another program uses up the space. The files have been written back, so a write to a map of one would need space. */
+  sudden: async () => {
+    const filler = new Filler();
+    const cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data, logLevel: 'error' });
+    await cluster.client().put('first', 'x');
+    const mappings = fs.readFileSync('/proc/self/maps', 'utf8').split('\n');
+    const permissions = mappings.filter(line => line.includes(data)).map(line => line.split(' ')[1]);
+    assert.deepEqual(new Set(permissions), new Set(['r--s']), 'no file of the data directory has a writable map');
+    execFileSync('sync', ['-f', disk]);
+    filler.fill();
+    // btrfs releases its estimates for the filler once that is on the disk.
+    execFileSync('sync', ['-f', disk]);
+    filler.fill();
+    await writeUntilFull(cluster, filler);
+  },
+
+  /** The cluster's own writes use up the space. */
+  gradual: async () => {
+    const filler = new Filler();
+    filler.occupy(60);
+    const cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data, logLevel: 'error' });
+    await cluster.client().put('first', 'x');
+    await writeUntilFull(cluster, filler);
+  },
+
+  /** Node has no name for the error of a quota. */
+  quota: async () => {
+    const filler = new Filler();
+    await (await startCluster({ ...NO_ELECTIONS, dataDir: data })).close();
+    filler.fill();
+    for (const options of [{}, { dataDir: data }])
+      await assert.rejects(startCluster({ ...NO_ELECTIONS, ...options }), {
+        name: 'StartError',
+        message: /^(?!.*unknown).*space/i,
+      });
+  },
+
+  /** The cluster stops before the disk has space again. */
+  backups: async () => {
+    const filler = new Filler();
+    const options = { members: 1, dataDir: data, backupDir: other, backupIntervalMs: 1_000, backupRetention: 2 };
+    const seen = new Set<string>();
+    const waitForBackups = async (count: number): Promise<void> => {
+      const total = seen.size + count;
+      await eventually(() => {
+        for (const name of fs.readdirSync(other)) if (name.endsWith('.db')) seen.add(name);
+        return seen.size >= total;
+      });
+    };
+    const first = await startCluster(options);
+    await waitForBackups(1);
+    filler.fill();
+    await waitForBackups(2);
+    await first.close();
+    filler.release();
+    const earlier = new Set(seen);
+    const second = await startCluster(options);
+    await eventually(() => fs.readdirSync(other).every(name => name.startsWith('kvorum') && !earlier.has(name)));
+    await second.close();
   },
 
   /** With space for small writes only, the log and Status report the condition once, and again when it clears. */

@@ -2,7 +2,7 @@
 import { accessSync, constants } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { findWorkingDirectory } from '../../runtime/base-directory.js';
-import { isInMemory } from '../../runtime/machine.js';
+import { isInMemory } from '../../runtime/file-systems.js';
 import { platform } from '../../runtime/platform.js';
 import { escapeLine } from '../terminal/escape.js';
 

@@ -11,7 +11,7 @@ import { Login } from '../../client/remote/login.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type Route, type TokenSource } from '../../load/route.js';
-import { isInMemory } from '../../runtime/machine.js';
+import { isInMemory } from '../../runtime/file-systems.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { connectInternally, connectTo, type Server } from '../connect/server.js';
 import { assessFsync, type Fsync, hasDataInMemory, type Metrics, readMetrics } from '../connect/server-metrics.js';

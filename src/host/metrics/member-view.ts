@@ -2,7 +2,7 @@
  * The view of a member for metrics: its identity, its thread's cells and its rings.
  */
 
-import { isInMemory } from '../../runtime/machine.js';
+import { isInMemory } from '../../runtime/file-systems.js';
 import { sharedClockMs } from '../../transport/clock.js';
 import { Cell, type MemberSettings, quotaBytesDefault, type StatusCells } from '../../transport/control.js';
 import { type MetricCells, Scalar } from '../../transport/metric-cells.js';

@@ -697,7 +697,7 @@ export class RaftLog implements LogStorage {
         move();
         return true;
       } catch (error) {
-        // The lack of space was detected before anything was written.
+        // A lack of space leaves the environment unchanged.
         if (!isOutOfSpace(error)) throw error;
         this.#freeSpace.blockMoves();
         return false;

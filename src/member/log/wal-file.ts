@@ -30,7 +30,7 @@
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
-import { isNoSpaceError } from '../../runtime/file-errors.js';
+import { attempt, isNoSpaceError } from '../../runtime/file-errors.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
 import type { Files } from '../store/files.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
@@ -178,7 +178,8 @@ export class WalFile {
       fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes);
     } catch (error) {
       if (!isNoSpaceError(error)) throw error;
-      this.#files.truncate(this.#handle, this.#capacityBytes);
+      // Under a quota of btrfs this needs space too. The zeros may stay, as they do after a kill.
+      attempt(() => this.#files.truncate(this.#handle, this.#capacityBytes));
       return false;
     }
     this.#files.datasync(this.#handle);
@@ -188,12 +189,19 @@ export class WalFile {
 
   /**
    * Truncates the file to `bytes`. No record in it may be needed, and it is full until its next use. Durable on return.
+   * Returns false, and changes nothing, if even that needs more space than the disk has.
    */
-  shrink(bytes: number): void {
-    this.#files.truncate(this.#handle, bytes);
+  shrink(bytes: number): boolean {
+    try {
+      this.#files.truncate(this.#handle, bytes);
+    } catch (error) {
+      if (isNoSpaceError(error)) return false;
+      throw error;
+    }
     this.#files.datasync(this.#handle);
     this.#capacityBytes = bytes;
     this.#position = bytes;
+    return true;
   }
 
   /** Rewrites bytes that were read from the file in place. Durable on return. */

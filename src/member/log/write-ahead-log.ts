@@ -259,13 +259,12 @@ export class WriteAheadLog {
 
   /**
    * Truncates both files to their initial size, if all records are in LMDB. A truncated record is dropped at the next
-   * open. Returns whether a file was longer. Throws on a disk error.
+   * open. Returns whether a file has become shorter. Throws on a disk error.
    */
   shrink(): boolean {
     if (this.#flushed < this.#nextSequence) return false;
     const long = this.#wals.filter(wal => wal.capacityBytes > FILE_BYTES_INITIAL);
-    for (const wal of long) wal.shrink(FILE_BYTES_INITIAL);
-    return long.length > 0;
+    return long.map(wal => wal.shrink(FILE_BYTES_INITIAL)).includes(true);
   }
 
   close(): void {

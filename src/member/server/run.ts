@@ -26,6 +26,7 @@ import { classifyFailure, classifyOpenFailure } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
 import { ownedDisk } from '../store/owned-disk.js';
+import { SpaceGuard } from '../store/space-guard.js';
 import type { FileCheck } from './file-check.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
@@ -61,8 +62,11 @@ export class MemberRun implements MemberControl {
     try {
       const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
       const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
-      const member = new Member(boot, faultyDisk(owned ?? disk, new DiskFaultCells(boot.diskFaults)));
+      const guard = new SpaceGuard(owned ?? disk, boot.directory);
+      const member = new Member(boot, faultyDisk(guard.disk, new DiskFaultCells(boot.diskFaults)));
       this.#member = member;
+      void this.ended.then(() => guard.freeSpare());
+      guard.start(owned !== undefined);
       const files = owned && member.createFileCheck(owned);
       if (files !== undefined) this.#watchFiles(files);
       this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot, this.#sharesThread);

@@ -1,6 +1,6 @@
 /**
- * Checks free disk space before LMDB writes. On a full disk LMDB crashes the process: it writes to a lock file
- * without blocks (SIGBUS), and corrupts the heap when it reports a page that could not be written.
+ * Checks free disk space before LMDB writes, so that clients' writes are rejected while the accepted ones still fit.
+ * space-guard.ts handles the writes that fail nevertheless.
  *
  *   free space on the disk:
  *     ------------- 1 GiB -------------- 4 MiB -------------------- 1 MiB ------------------ 0
@@ -10,12 +10,13 @@
  *
  * Below 1 GiB another process may fill the disk while a commit writes. The file is therefore first extended with zeros.
  * No other process can take these blocks, and a failed extension is an ordinary error. With more free space this would
- * be wasted work.
+ * be wasted work, except for a commit that cannot wait.
  *
  * The margins cover what six environments and the write-ahead files of three members may write at the same time.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
-import { isNoSpaceError } from '../../runtime/file-errors.js';
+import { attempt, isNoSpaceError } from '../../runtime/file-errors.js';
+import { StorageError, StorageErrorKind } from './storage-error.js';
 
 const MEBIBYTE = 2 ** 20;
 const AMPLE_SPACE_BYTES = 1024 * MEBIBYTE;
@@ -26,6 +27,7 @@ const WRITE_AMPLIFICATION = 16;
 const MARGIN_BYTES = 1 * MEBIBYTE;
 /** The increment by which a file is extended. */
 const STEP_BYTES = 128 * 1024;
+const NO_SPACE_REMEDY = 'free some space there, or keep the data elsewhere';
 
 /** The free bytes for this process on the disk of a directory. Infinity if the system does not report them. */
 function freeBytes(directory: string): number {
@@ -38,12 +40,17 @@ function freeBytes(directory: string): number {
   }
 }
 
+/** Returns the free bytes above those that clients' writes must leave. */
+export function usableBytes(directory: string): number {
+  return freeBytes(directory) - RESERVE_BYTES;
+}
+
 /**
  * Returns how many bytes clients may add before the disk must be checked again. Each byte is written by several
  * members, to the log and to the state, and pages are not full.
  */
 export function admissibleBytes(directory: string): number {
-  return (freeBytes(directory) - RESERVE_BYTES) / WRITE_AMPLIFICATION;
+  return usableBytes(directory) / WRITE_AMPLIFICATION;
 }
 
 /** Whether optional data of `bytes` would leave plenty of free space. */
@@ -78,15 +85,14 @@ export class FileReservation {
   }
 
   /**
-   * Makes sure that `bytes` can be written now, all before `endBytes` of the file. Returns the reason if they cannot;
-   * then nothing has changed. Throws the system's error if the disk fails for another reason.
+   * Makes sure that `bytes` can be written now, all before `endBytes` of the file. Unless `isRequired`, ample free space
+   * is enough. Throws StorageError `noSpace`, after which nothing has changed, or the system's error.
    */
-  take(bytes: number, endBytes: number): string | undefined {
+  take(bytes: number, endBytes: number, isRequired: boolean): void {
     const free = freeBytes(this.#directory);
-    if (free >= AMPLE_SPACE_BYTES + bytes) return undefined;
-    if (free >= bytes + MARGIN_BYTES && this.#preallocate(endBytes)) return undefined;
-    // The free space is read again, because another process has just used it up.
-    return formatNoSpace(this.#directory, Math.min(free, freeBytes(this.#directory)), bytes + MARGIN_BYTES);
+    if (free >= AMPLE_SPACE_BYTES + bytes && !isRequired) return;
+    if (free >= bytes + MARGIN_BYTES) this.#preallocate(endBytes);
+    else throw new StorageError(StorageErrorKind.NoSpace, formatNoSpace(this.#directory, free, bytes + MARGIN_BYTES));
   }
 
   close(): void {
@@ -94,19 +100,32 @@ export class FileReservation {
     this.#handle = undefined;
   }
 
-  #preallocate(endBytes: number): boolean {
-    if (endBytes <= this.#allocatedBytes) return true;
-    if (this.#handle === undefined && !this.#ownsPath()) return false;
+  #preallocate(endBytes: number): void {
+    if (endBytes <= this.#allocatedBytes) return;
+    // The member's next check of its files reports the loss.
+    if (this.#handle === undefined && !this.#ownsPath()) return;
     this.#handle ??= openSync(this.#file, 'r+');
-    const from = fstatSync(this.#handle).size;
+    const handle = this.#handle;
+    const from = fstatSync(handle).size;
     const to = Math.ceil(endBytes / STEP_BYTES) * STEP_BYTES;
-    if (from < to && !writeZeros(this.#handle, from, to)) {
-      ftruncateSync(this.#handle, from);
-      return false;
+    if (from < to && !writeZeros(handle, from, to)) {
+      attempt(() => ftruncateSync(handle, from));
+      throw new RejectedWriteError(this.#directory);
     }
     this.#allocatedBytes = Math.max(from, to);
-    return true;
   }
+}
+
+/** The system has rejected a write for lack of space, although it had reported enough. No data have changed. */
+export class RejectedWriteError extends StorageError {
+  constructor(directory: string) {
+    super(StorageErrorKind.NoSpace, formatRejectedWrite(directory));
+  }
+}
+
+/** Returns the message of {@link RejectedWriteError}. */
+export function formatRejectedWrite(directory: string): string {
+  return `no space left on the disk of ${directory}: it is full, or a quota is used up; ${NO_SPACE_REMEDY}`;
 }
 
 /** Creates a file of `bytes` zeros with all its blocks. Returns false, and leaves no file, if the disk is full. */
@@ -136,5 +155,5 @@ function writeZeros(handle: number, from: number, to: number): boolean {
 function formatNoSpace(directory: string, free: number, needed: number): string {
   const [has, wants] = [free, needed].map(bytes => (bytes / MEBIBYTE).toFixed(1));
   const detail = `${has} MiB are free, ${wants} MiB are needed`;
-  return `no space left on the disk of ${directory}: ${detail}; free some space there, or keep the data elsewhere`;
+  return `no space left on the disk of ${directory}: ${detail}; ${NO_SPACE_REMEDY}`;
 }

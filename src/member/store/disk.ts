@@ -73,7 +73,7 @@ export interface View {
   done(): void;
 }
 
-/** A sorted map on disk. After a failed commit it cannot be used any more. */
+/** A sorted map on disk. After a commit has failed with `io`, it cannot be used any more. */
 export interface Environment {
   /** The directory of its files. */
   readonly directory: string;
@@ -92,8 +92,8 @@ export interface Environment {
   lastKey(start: Uint8Array, end: Uint8Array): Uint8Array | undefined;
   /**
    * Runs one transaction, which is on disk on return. `bytesEstimate` is the size of what `changes` will put, keys
-   * included, and `removals` the number of entries that it removes. Throws StorageError `mapFull` or `noSpace` before
-   * anything is changed, or `io`, after which the environment cannot be used any more.
+   * included, and `removals` the number of entries that it removes. Throws StorageError `mapFull` or `noSpace`, after
+   * which nothing has changed although `changes` may have run, or `io`, after which the environment is unusable.
    */
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals?: number): void;
   /** Throws `mapFull` or `noSpace` if a commit of this size would. */

@@ -1,16 +1,11 @@
-/**
- * A disk that the host can make slow, full or faulty. Otherwise it behaves like the disk that it wraps.
- *
- * While the host marks the disk as full, new data is rejected, and commits and moves wait. As on a real disk, files can
- * still be written where they have blocks (disk-space.ts).
- */
+/** A disk that the host can make slow, full or faulty. Otherwise it behaves like the disk that it wraps. */
 import type { DiskFaultCells } from '../../transport/disk-faults.js';
 import type { Disk, Environment, Writer } from './disk.js';
-import { StorageError, StorageErrorKind } from './storage-error.js';
+import { fullDisk } from './full-disk.js';
 
 export function faultyDisk(disk: Disk, faults: DiskFaultCells): Disk {
   const { files } = disk;
-  return {
+  const withSyncFaults: Disk = {
     ...disk,
     files: {
       ...files,
@@ -19,24 +14,15 @@ export function faultyDisk(disk: Disk, faults: DiskFaultCells): Disk {
         files.datasync(handle, mode);
       },
     },
-    open: options => withFaults(disk.open(options), faults),
-    checkSpace: (directory, bytes) =>
-      faults.isFull ? formatInjectedNoSpace(directory) : disk.checkSpace(directory, bytes),
-    hasAmpleSpace: (directory, bytes) => !faults.isFull && disk.hasAmpleSpace(directory, bytes),
+    open: options => withCommitFaults(disk.open(options), faults),
   };
+  return fullDisk(withSyncFaults, directory => (faults.isFull ? formatInjectedNoSpace(directory) : undefined));
 }
 
-/** Wraps an environment, overriding only the methods that depend on syncs and free space. */
-function withFaults(environment: Environment, faults: DiskFaultCells): Environment {
-  const { commit, requireSpace, reserve, admissibleBytes, explainRejection } = environment;
-  let isReserved = false;
-  const throwIfFull = (): void => {
-    if (faults.isFull) throw new StorageError(StorageErrorKind.NoSpace, formatInjectedNoSpace(environment.directory));
-  };
+function withCommitFaults(environment: Environment, faults: DiskFaultCells): Environment {
+  const { commit } = environment;
   return Object.assign(environment, {
     commit: (bytes: number, changes: (writer: Writer) => void, removals?: number): void => {
-      if (!isReserved) throwIfFull();
-      isReserved = false;
       const synced = (writer: Writer): void => {
         changes(writer);
         faults.failIfDue();
@@ -45,18 +31,6 @@ function withFaults(environment: Environment, faults: DiskFaultCells): Environme
       // Outside the transaction, whose semaphore other members may be waiting for (semaphores.ts).
       faults.delay();
     },
-    requireSpace: (bytes: number, removals?: number): void => {
-      throwIfFull();
-      requireSpace.call(environment, bytes, removals);
-    },
-    reserve: (bytes: number, removals: number): void => {
-      throwIfFull();
-      reserve.call(environment, bytes, removals);
-      isReserved = true;
-    },
-    admissibleBytes: (): number => (faults.isFull ? 0 : admissibleBytes.call(environment)),
-    explainRejection: (bytes: number): string =>
-      faults.isFull ? formatInjectedNoSpace(environment.directory) : explainRejection.call(environment, bytes),
   });
 }
 

@@ -13,7 +13,7 @@ import { renamePath } from '../../runtime/rename.js';
 export interface Files {
   /** Opens a file for reading and writing; `create` creates or truncates it. Returns a handle. */
   open(file: string, create: boolean): number;
-  /** Writes `bytes[0, length)` at `position` in one call; returns the number of bytes written. */
+  /** Writes `bytes[0, length)` at `position`; returns the number of bytes written. */
   write(handle: number, bytes: Uint8Array, length: number, position: number): number;
   /** Like `write`, for several consecutive chunks. */
   writeChunks(handle: number, chunks: readonly Uint8Array[], position: number): number;
@@ -37,8 +37,12 @@ export interface Files {
 /** The real disk. */
 export const nodeFiles: Files = {
   open: (file, create) => openSync(file, create ? 'w+' : 'r+', 0o600),
-  write: (handle, bytes, length, position) => writeSync(handle, bytes, 0, length, position),
-  writeChunks: (handle, chunks, position) => writevSync(handle, chunks, position),
+  write: (handle, bytes, length, position) => writeRest(handle, bytes, 0, length, position),
+  writeChunks: (handle, chunks, position) => {
+    const written = writevSync(handle, chunks, position);
+    const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    return written === length ? length : writeRest(handle, Buffer.concat(chunks), written, length, position);
+  },
   truncate: (handle, length) => ftruncateSync(handle, length),
   datasync: syncData,
   close: handle => closeSync(handle),
@@ -73,6 +77,12 @@ export function writeTemporaryFile(files: Files, file: string, bytes: Uint8Array
     files.close(handle);
   }
   return temporary;
+}
+
+/** Continues after a short write, because only the next call reports its cause, such as a full disk. */
+function writeRest(handle: number, bytes: Uint8Array, offset: number, length: number, position: number): number {
+  const end = offset + writeSync(handle, bytes, offset, length - offset, position + offset);
+  return end === length || end === offset ? end : writeRest(handle, bytes, end, length, position);
 }
 
 function unlessMissing<T>(action: () => T, otherwise: T): T {

@@ -11,6 +11,7 @@
  *   - the map starts small, and LMDB doubles it when the file outgrows it. Earlier maps stay valid for open views. LMDB
  *     crashes if it cannot grow the map, so a commit that might not fit is rejected before it begins.
  *   - likewise for the disk: LMDB never writes unless there is enough free space (disk-space.ts).
+ *   - the only writable map is that of the lock file, which is therefore kept off the disk (lock-file.ts).
  *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
  *   - LMDB can split a page into halves that do not fit, so some puts are preceded by a larger one (page-split.ts).
  *   - on macOS, a transaction may have to wait for a semaphore (semaphores.ts).
@@ -19,27 +20,33 @@
  *   - LMDB opens the data file without O_CLOEXEC (ITS#8579). The flag is added, because a child process would keep the
  *     space of a removed file in use.
  *
- * Invariants: after a failed commit the environment rejects every use, because a later fsync can succeed although pages
- * of the failed one are gone. A process has one LmdbEnvironment for each file, and awaits close() before it opens the
- * file again. A thread is never terminated inside lmdb (transport/store-gate.ts, transport/termination-lock.ts).
+ * Invariants:
+ *   - After a failed commit the environment rejects every use, because a later fsync can succeed although pages of the
+ *     failed one are gone. The exception is a lack of space, if the last commit is still the same. No commit then refers
+ *     to the pages of the failed one, and the next one writes all of its own.
+ *   - A process has one LmdbEnvironment for each file, and awaits close() before it opens the file again.
+ *   - A thread is never terminated inside lmdb (transport/store-gate.ts, transport/termination-lock.ts).
  */
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
-import { allDbs } from 'lmdb';
+import { allDbs, type RootDatabaseOptionsWithPath } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes, plainBytes } from '../../base/bytes.js';
+import { attempt, findErrorCode, isNoSpaceError } from '../../runtime/file-errors.js';
 import { syncData } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { setCloseOnExec } from '../../runtime/system-calls.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
 import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
-import { admissibleBytes, checkSpace, explainRejection, FileReservation } from './disk-space.js';
+import { admissibleBytes, checkSpace, explainRejection, FileReservation, RejectedWriteError } from './disk-space.js';
+import { nodeFiles } from './files.js';
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
-import { lockFileIn, prepareLockFile } from './lock-file.js';
+import { lockFileIn, withLockFile } from './lock-file.js';
 import { createFiller, needsFiller, SAFE_KEY_BYTES_MAX } from './page-split.js';
 import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
+import { canWrite } from './space-probe.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
 
 declare module 'lmdb' {
@@ -55,6 +62,8 @@ const PAGES_OF_ANY_COMMIT = 16;
 const MAPS_GROWING_TOGETHER = 3;
 /** While this much of the current map is unused, the address space for the next one is not checked. */
 const MAP_HEADROOM_BYTES = 128 << 20;
+/** A disk that has just caused a short write has less space than this, even if seven members have freed their spares. */
+const SHORT_WRITE_PROBE_BYTES = 48 << 20;
 const NOTHING_RESERVED = { bytes: 0, removals: 0 };
 /** Free space that a new environment needs. */
 const NEW_ENVIRONMENT_BYTES = 128 << 10;
@@ -101,7 +110,8 @@ function removeUncommitted(directory: string): void {
 export class LmdbEnvironment implements Environment {
   /** The directory of its files. */
   readonly directory: string;
-  readonly #database: Database;
+  readonly #options: Omit<RootDatabaseOptionsWithPath, 'path'>;
+  #database: Database;
   readonly #what: 'log' | 'state';
   /** The size to which the map may grow, and its current size. */
   readonly #mapSizeBytes: number;
@@ -119,6 +129,7 @@ export class LmdbEnvironment implements Environment {
   #pagesInUse = 0;
   #treePages = 0;
   #entries = 0;
+  #lastCommit = 0;
   #statsAreCurrent = false;
   /** The space reserved for the next commit. */
   #reserved = NOTHING_RESERVED;
@@ -146,9 +157,8 @@ export class LmdbEnvironment implements Environment {
       if (file === undefined) mkdirSync(directory, { recursive: true, mode: 0o700 });
       const problem = file === undefined ? checkSpace(directory, NEW_ENVIRONMENT_BYTES) : undefined;
       if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
-      prepareLockFile(directory);
       // LMDB's own error for a denied access would have neither the code nor the path.
-      if (file !== undefined) for (const each of [path, lockFileIn(directory)]) closeSync(openSync(each, 'r+'));
+      closeSync(openSync(path, file === undefined ? 'w' : 'r+', 0o600));
       return new LmdbEnvironment(
         { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
         mappedBytes,
@@ -168,9 +178,7 @@ export class LmdbEnvironment implements Environment {
     this.#reservation = new FileReservation(options.directory, dataFileIn(options.directory), this.#ownsPath);
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
-      path: options.directory,
       noSubdir: false,
-      mapSize: mappedBytes,
       ...(pageSize !== undefined && { pageSize }),
       maxDbs: 1,
       permissionsMode: 0o600,
@@ -183,14 +191,11 @@ export class LmdbEnvironment implements Environment {
       safeRestore: true,
       noSync: !durable,
     };
-    this.#database = openDatabase(lmdbOptions);
-    setCloseOnExec(dataFileIn(this.directory));
+    this.#options = lmdbOptions;
+    this.#database = this.#openDatabase();
     this.#syncDescriptor = durable && platform.hasFullSync ? this.#openDataFile() : undefined;
-    // lmdb would keep the store after its close, under a name that is new for each generation of the state.
-    allDbs.clear();
-    const database = this.#database;
     const put = (key: Uint8Array, value: Uint8Array): void => {
-      assert(database.putSync(key, value) as unknown as boolean, 'LMDB rejected a put');
+      assert(this.#database.putSync(key, value) as unknown as boolean, 'LMDB rejected a put');
     };
     this.#writer = {
       put: (key, value) => {
@@ -199,10 +204,10 @@ export class LmdbEnvironment implements Environment {
         put(key, value);
       },
       append: (key, value) => {
-        const done = database.putSync(key, value, APPEND) as unknown as boolean;
+        const done = this.#database.putSync(key, value, APPEND) as unknown as boolean;
         assert(done, 'appended key is not greater than every key present');
       },
-      remove: key => database.removeSync(key),
+      remove: key => this.#database.removeSync(key),
     };
   }
 
@@ -250,15 +255,20 @@ export class LmdbEnvironment implements Environment {
     if (this.#state !== 'open') this.#throwUnusable();
     const reserved = this.#reserved;
     this.#reserved = NOTHING_RESERVED;
-    if (bytesEstimate > reserved.bytes || removals > reserved.removals) this.requireSpace(bytesEstimate, removals);
+    if (bytesEstimate > reserved.bytes || removals > reserved.removals) this.#takeSpace(bytesEstimate, removals, false);
     this.#filler ??= createFiller(this.pageBytes());
+    this.#readStats();
     this.#state = 'writing';
     try {
       this.#database.transactionSync(() => changes(this.#writer));
       if (this.#syncDescriptor !== undefined) syncData(this.#syncDescriptor);
     } catch (error) {
       this.#state = 'failed';
-      throw asStorageError(error, `commit of the ${this.#what} failed`);
+      const canRepeat = attempt(() => this.#lacksSpace(error) && this.#recover());
+      if (!canRepeat) throw asStorageError(error, `commit of the ${this.#what} failed`);
+      this.#state = 'open';
+      this.#reserved = reserved;
+      throw new RejectedWriteError(this.directory);
     }
     this.#state = 'open';
     this.#statsAreCurrent = false;
@@ -348,19 +358,12 @@ export class LmdbEnvironment implements Environment {
 
   /** Throws what a commit of this size would throw before it begins: `mapFull` or `noSpace`. */
   requireSpace(bytesEstimate: number, removals = 0): void {
-    if (this.#state !== 'open') this.#throwUnusable();
-    this.#readStats();
-    this.#requireAddresses(bytesEstimate);
-    // Each changed page is written elsewhere; the old page is free for later commits.
-    const changed = Math.min(removals, this.#treePages);
-    const pages = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + changed + PAGES_OF_ANY_COMMIT;
-    const problem = this.#reservation.take(pages * this.#pageBytes, (this.#pagesAllocated + pages) * this.#pageBytes);
-    if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
+    this.#takeSpace(bytesEstimate, removals, false);
   }
 
   /** Like `requireSpace`, and reserves the space for the next commit of this size, even if the disk fills up. */
   reserve(bytesEstimate: number, removals: number): void {
-    this.requireSpace(bytesEstimate, removals);
+    this.#takeSpace(bytesEstimate, removals, true);
     this.#reserved = { bytes: bytesEstimate, removals };
   }
 
@@ -377,6 +380,40 @@ export class LmdbEnvironment implements Environment {
     const full = `the map of the ${this.#what} in ${this.directory} is nearly full`;
     const remedy = this.#checkMapGrowth(0) ?? 'start the member again for a larger one';
     return explainRejection(this.directory, bytes) ?? `${full}; ${remedy}`;
+  }
+
+  #takeSpace(bytesEstimate: number, removals: number, isRequired: boolean): void {
+    if (this.#state !== 'open') this.#throwUnusable();
+    this.#readStats();
+    this.#requireAddresses(bytesEstimate);
+    // Each changed page is written elsewhere; the old page is free for later commits.
+    const changed = Math.min(removals, this.#treePages);
+    const pages = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + changed + PAGES_OF_ANY_COMMIT;
+    this.#reservation.take(pages * this.#pageBytes, (this.#pagesAllocated + pages) * this.#pageBytes, isRequired);
+  }
+
+  /** Returns whether LMDB has failed for lack of space. Any other error may have followed a successful commit. */
+  #lacksSpace(error: unknown): boolean {
+    if (typeof Object(error).code !== 'number' || !this.#ownsPath()) return false;
+    // LMDB reports a short write as EIO.
+    if (findErrorCode(error) === 'EIO') return !canWrite(nodeFiles, this.directory, SHORT_WRITE_PROBE_BYTES);
+    return isNoSpaceError(error);
+  }
+
+  /** Returns whether the environment works, and has the same commit as before the one that has failed. */
+  #recover(): boolean {
+    const readLastCommit = (): number => {
+      this.#database.resetReadTxn();
+      beginRead(this.#database);
+      this.#database.useReadTransaction().done();
+      return (this.#database.getStats() as LmdbStats).lastTxnId;
+    };
+    // After a failed write of the meta page, LMDB begins no transaction until the file is opened again.
+    if (attempt(readLastCommit) === undefined && this.#views === 0) {
+      void this.#database.close();
+      this.#database = this.#openDatabase();
+    }
+    return readLastCommit() === this.#lastCommit;
   }
 
   /** Returns the reason why the map cannot grow, if it has to soon after the file has grown by `bytes`. */
@@ -403,6 +440,15 @@ export class LmdbEnvironment implements Environment {
     );
   }
 
+  #openDatabase(): Database {
+    const options = { ...this.#options, mapSize: this.#mappedBytes };
+    const database = withLockFile(this.directory, path => openDatabase({ ...options, path }));
+    setCloseOnExec(dataFileIn(this.directory));
+    // lmdb would keep the store after its close, under a name that is new for each generation of the state.
+    allDbs.clear();
+    return database;
+  }
+
   #openDataFile(): number {
     try {
       return openSync(dataFileIn(this.directory), 'r+');
@@ -420,6 +466,7 @@ export class LmdbEnvironment implements Environment {
     this.#mappedBytes = stats.mapSize;
     this.#pagesAllocated = stats.lastPageNumber + 1;
     this.#entries = stats.entryCount;
+    this.#lastCommit = stats.lastTxnId;
     this.#treePages = pagesOf(stats);
     this.#pagesInUse = META_PAGES + this.#treePages + pagesOf(stats.free);
     this.#statsAreCurrent = true;
@@ -451,6 +498,7 @@ interface LmdbTreeStats {
 interface LmdbStats extends LmdbTreeStats {
   readonly mapSize: number;
   readonly lastPageNumber: number;
+  readonly lastTxnId: number;
   readonly entryCount: number;
   readonly free: LmdbTreeStats;
 }

@@ -1,21 +1,26 @@
 /**
- * Prepares LMDB's lock file before an environment is opened. The environment must not be open elsewhere.
+ * Provides LMDB's lock file for the opening of an environment. The environment must not be open elsewhere.
  *
- * The file gets all its blocks. LMDB would create a sparse file and write to it through a memory map, which crashes the
- * process on a full disk.
+ * LMDB writes to the file through a memory map. If such a write finds no space, Linux kills the process with SIGBUS, and
+ * on a copy-on-write file system even an allocated page needs new space. So on Linux the file is in memory: LMDB opens a
+ * temporary directory on a tmpfs, with a link to the data file. That directory is removed as soon as the files are open.
+ * Without a usable tmpfs, the file is next to the data. In both places it gets all its blocks, which LMDB's would lack.
  *
  * Where LMDB locks with System V semaphores (semaphores.ts), it derives the key of its set from 16 bits of the file's
  * inode number, and adopts any set with that key. Two stores anywhere on the machine could then share a set, and
  * closing one would remove the locks of the other. The set is therefore created here, exclusively. If its key is taken,
  * the file is replaced by one with another inode.
  */
-import { closeSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { attempt } from '../../runtime/file-errors.js';
+import { isInMemory } from '../../runtime/file-systems.js';
 import { platform } from '../../runtime/platform.js';
 import { type CallResult, loadMacosCalls, type MacosCalls } from '../../runtime/system-calls.js';
-import { createPreallocatedFile } from './disk-space.js';
+import { dataFileIn } from './disk.js';
+import { createPreallocatedFile, RejectedWriteError } from './disk-space.js';
 import { semaphoresUnavailable } from './semaphores.js';
-import { StorageError, StorageErrorKind } from './storage-error.js';
 
 /** The full size of the file, which holds at least 126 readers. */
 const FILE_BYTES = 12288;
@@ -37,23 +42,57 @@ export function lockFileIn(directory: string): string {
   return join(directory, 'lock.mdb');
 }
 
-/** Throws StorageError `noSpace`, or `io` if the system provides no semaphores. */
-export function prepareLockFile(directory: string): void {
+/**
+ * Calls `open` with the path under which LMDB must open the environment in `directory`. Throws StorageError `noSpace`,
+ * or `io` if the system provides no semaphores.
+ */
+export function withLockFile<Result>(directory: string, open: (path: string) => Result): Result {
+  // The set of semaphores that a killed process has left behind is only found through the same file.
+  const temporary = platform.locksWithSemaphores ? undefined : createInMemory(directory);
+  if (temporary === undefined) {
+    prepareLockFile(directory);
+    return open(directory);
+  }
+  try {
+    return open(temporary);
+  } finally {
+    removeTemporary(temporary);
+  }
+}
+
+/** Returns a new directory in memory with a lock file and a link to the data file; undefined if none can be created. */
+function createInMemory(directory: string): string | undefined {
+  for (const parent of ['/dev/shm', tmpdir()]) {
+    const temporary = isInMemory(parent) ? attempt(() => mkdtempSync(join(parent, 'kvorum-lmdb-'))) : undefined;
+    if (temporary === undefined) continue;
+    const isComplete = attempt(() => {
+      symlinkSync(resolve(dataFileIn(directory)), dataFileIn(temporary));
+      return createPreallocatedFile(lockFileIn(temporary), FILE_BYTES);
+    });
+    if (isComplete) return temporary;
+    removeTemporary(temporary);
+  }
+  return undefined;
+}
+
+function removeTemporary(temporary: string): void {
+  attempt(() => rmSync(temporary, { recursive: true }));
+}
+
+function prepareLockFile(directory: string): void {
   const file = lockFileIn(directory);
   const found = statSync(file, { throwIfNoEntry: false });
   const isAllocated = found !== undefined && found.size >= FILE_BYTES && found.blocks * 512 >= found.size;
   if (!isAllocated) replaceLockFile(directory);
   const calls = platform.locksWithSemaphores ? loadMacosCalls() : undefined;
   if (calls !== undefined) chooseInode(calls, directory);
+  // LMDB's own error for a denied access would have neither the code nor the path.
+  closeSync(openSync(file, 'r+'));
 }
 
 function replaceLockFile(directory: string): void {
   rmSync(lockFileIn(directory), { force: true });
-  if (createPreallocatedFile(lockFileIn(directory), FILE_BYTES)) return;
-  throw new StorageError(
-    StorageErrorKind.NoSpace,
-    `no space left on the disk of ${directory}; free some space there, or keep the data elsewhere`,
-  );
+  if (!createPreallocatedFile(lockFileIn(directory), FILE_BYTES)) throw new RejectedWriteError(directory);
 }
 
 function chooseInode(calls: MacosCalls, directory: string): void {

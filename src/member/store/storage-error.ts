@@ -1,7 +1,7 @@
 /**
  * The one error type of a member's storage: log, state store and state transfer.
  *
- * Running out of space (`mapFull`, `noSpace`) is detected before anything is written, so the operation can be retried
+ * Running out of space (`mapFull`, `noSpace`) leaves the stored data unchanged, so the operation can be retried
  * later. Any other error is fatal for the object that threw it. After an error of kind `io` the state of the page cache
  * is unknown: a later fsync may succeed although pages were dropped. The member therefore does not retry but stops, and
  * its files are reopened from what is known to be on disk. The message is for the operator, who sees it as the member's
