@@ -28,7 +28,7 @@ export interface Schedule {
   readonly readAt: Instant;
 }
 
-/** Returns the schedule of a start. `lastWallMs` is the time of the cluster's last backup, if it still has one. */
+/** Returns the schedule of a start. `lastWallMs` is the time of the backup from which the interval counts, if any. */
 export function startSchedule(intervalMs: number, lastWallMs: number | undefined, now: Instant): Schedule {
   // The age of a backup from the future is unknown. Waiting for it would starve a cluster that restarts often.
   const isAgeKnown = lastWallMs !== undefined && lastWallMs <= now.wallMs;

@@ -6,18 +6,24 @@
  * The name is listed first, so that the next start can finish or clean up after a kill. backup-policy.ts has the
  * schedule and the retention.
  *
- * Invariant: a backup is removed only if the cluster's list has its name and its digest (data/backup-list.ts), and only
- * after a later backup was saved.
+ * Invariants:
+ *   - A backup is removed only if the cluster's list has its name and its digest (data/backup-list.ts), and only after a
+ *     later backup was saved.
+ *   - A new cluster, which has no list yet, counts the interval from the newest backup with its id. Otherwise each run of
+ *     an ephemeral cluster would add a file, and an empty backup would follow the loss of a data directory at once.
+ *   - The list records that choice, so the later backups of other clusters cannot starve one that restarts often.
  */
+
 import { accessSync, constants, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { sleep } from '../../runtime/clock.js';
+import { findErrorCode } from '../../runtime/file-errors.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../config/option-names.js';
 import { BackupFolder } from '../data/backup-folder.js';
-import { type ListedBackup, readBackupList, writeBackupList } from '../data/backup-list.js';
+import { BackupList, type ListedBackup } from '../data/backup-list.js';
 import type { DataDirectory } from '../data/directory.js';
 import { makeDirectories } from '../data/files.js';
 import type { SavedSnapshot } from '../member/snapshots.js';
@@ -38,10 +44,9 @@ export function prepareBackups({ directory }: BackupSettings): void {
     makeDirectories(directory);
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
     throw new StartError(
       'KVORUM_FILE_ACCESS',
-      `cannot write backups to ${directory}: ${code}; choose another ${nameOf('backupDir')}`,
+      `cannot write backups to ${directory}: ${findErrorCode(error)}; choose another ${nameOf('backupDir')}`,
     );
   }
 }
@@ -60,11 +65,16 @@ export class Backups {
   readonly #settings: BackupSettings;
   readonly #source: BackupSource;
   readonly #folder: BackupFolder;
+  readonly #list: BackupList;
   readonly #counts: BackupCounts;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   /** The cluster's own backups, in the order in which they were saved. */
   #listed: readonly ListedBackup[];
+  /** The backup of another cluster that delays the first one. */
+  #waitsAfter: string | undefined;
+  /** Whether the last change of the list is on a disk. */
+  #isRecorded = false;
 
   /** Starts the schedule. Failures are logged, and never thrown. */
   constructor(settings: BackupSettings, source: BackupSource) {
@@ -72,9 +82,11 @@ export class Backups {
     this.#source = source;
     this.#folder = new BackupFolder(settings.directory, source.clusterId, source.memberId);
     this.#counts = registerBackupCounts(source.clusterId, this.#stopping.signal);
-    this.#listed = readBackupList(source.directory.path).filter(
-      ({ name }) => this.#folder.parseTime(name) !== undefined,
-    );
+    this.#list = new BackupList(source.directory.path, this.#folder.path);
+    const { backups, waitsAfter } = this.#list.initial ?? { backups: [], waitsAfter: this.#findNewest() };
+    this.#listed = backups.filter(({ name }) => this.#folder.parseTime(name) !== undefined);
+    this.#waitsAfter = waitsAfter;
+    // Also records the new path of a directory that was moved, and gives a copy its own list.
     this.#settle();
     this.#running = this.#run();
   }
@@ -83,14 +95,24 @@ export class Backups {
   async stop(): Promise<void> {
     this.#stopping.abort(new Error('the cluster is closing'));
     await this.#running;
+    if (!this.#isRecorded) this.#record(this.#listed);
+  }
+
+  /** Returns the newest backup in the folder, apart from those from the future, whose age is unknown. */
+  #findNewest(): string | undefined {
+    const nowMs = realClock.wallMs();
+    return this.#folder.list().findLast(name => (this.#folder.parseTime(name) as number) <= nowMs);
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#stopping;
     const { intervalMs } = this.#settings;
     const own = this.#listed.filter(backup => this.#isPresent(backup)).map(({ name }) => name);
-    this.#reportOthers(new Set(own));
-    let schedule = startSchedule(intervalMs, this.#folder.parseTime(own.at(-1) ?? ''), readClocks());
+    const others = this.#folder.list().filter(name => !own.includes(name));
+    this.#reportOthers(others);
+    // A wait that is not recorded would begin again with each start.
+    const last = own.at(-1) ?? others.find(name => this.#isRecorded && name === this.#waitsAfter);
+    let schedule = startSchedule(intervalMs, this.#folder.parseTime(last ?? ''), readClocks());
     while (!signal.aborted) {
       const now = readClocks();
       schedule = advanceSchedule(schedule, now);
@@ -100,11 +122,13 @@ export class Backups {
     }
   }
 
-  #reportOthers(own: ReadonlySet<string>): void {
-    const count = this.#folder.list().filter(name => !own.has(name)).length;
-    if (count === 0) return;
-    const message = 'found backups that this cluster has no record of; they are never removed automatically';
-    this.#source.logger.info({ directory: this.#folder.path, count }, message);
+  #reportOthers(names: readonly string[]): void {
+    if (names.length === 0) return;
+    const bytes = names.reduce((sum, name) => sum + this.#folder.readSize(name), 0);
+    this.#source.logger.warn(
+      { directory: this.#folder.path, count: names.length, bytes },
+      'found backups of earlier or other clusters, which this one never removes; delete those that you no longer need',
+    );
   }
 
   async #backUp(startedAt: Instant): Promise<boolean> {
@@ -115,6 +139,7 @@ export class Backups {
       directory.checkOwned();
       const name = this.#folder.reserve(startedAt.wallMs);
       path = join(path, name);
+      this.#waitsAfter = undefined;
       // The name of a deleted backup can be used again after the clock was set back.
       this.#record([...this.#listed.filter(other => other.name !== name), { name }]);
       const { bytes, revision } = await save(path, this.#stopping.signal).finally(() => this.#settle());
@@ -133,13 +158,15 @@ export class Backups {
     }
   }
 
-  /** Completes the entry of an attempt that has ended, or drops it if the attempt has left no backup. */
+  /** Records the list. The entry of an attempt that has ended is completed, or dropped if it has left no backup. */
   #settle(): void {
-    const last = this.#listed.at(-1);
-    if (last === undefined || last.digest !== undefined) return;
-    const digest = this.#folder.readDigest(last.name);
-    this.#folder.release(last.name);
-    this.#record([...this.#listed.slice(0, -1), ...(digest === undefined ? [] : [{ ...last, digest }])]);
+    const settled = this.#listed.flatMap(backup => {
+      if (backup.digest !== undefined) return [backup];
+      const digest = this.#folder.readDigest(backup.name);
+      this.#folder.release(backup.name);
+      return digest === undefined ? [] : [{ ...backup, digest }];
+    });
+    this.#record(settled);
   }
 
   #prune(): void {
@@ -164,15 +191,17 @@ export class Backups {
     return digest !== undefined && this.#folder.readDigest(name) === digest;
   }
 
-  /** A full or failing data disk must not prevent a backup, so the list then continues in memory. */
+  /** A list that cannot be written must not prevent a backup, so it then continues in memory. */
   #record(listed: readonly ListedBackup[]): void {
     const { directory, logger } = this.#source;
     this.#listed = listed;
+    this.#isRecorded = false;
     try {
       directory.checkOwned();
-      writeBackupList(directory.path, listed);
+      this.#list.write({ backups: listed, waitsAfter: this.#waitsAfter });
+      this.#isRecorded = true;
     } catch (error) {
-      logger.warn({ err: error }, 'cannot update the list of backups; a later start will not remove the latest ones');
+      logger.warn({ err: error }, 'cannot update the list of backups; a later start may not remove the latest ones');
     }
   }
 }

@@ -33,9 +33,11 @@ export class BackupFolder {
     return Number.isNaN(wallMs) ? undefined : wallMs;
   }
 
-  /** Returns the names of all backups with this cluster's id; none if the directory cannot be read. */
+  /** Returns the names of all backups with this cluster's id, oldest first; none if the directory cannot be read. */
   list(): string[] {
-    return this.#listNames().filter(name => this.parseTime(name) !== undefined);
+    return this.#listNames()
+      .filter(name => this.parseTime(name) !== undefined)
+      .sort();
   }
 
   /**
@@ -75,6 +77,11 @@ export class BackupFolder {
       }
       return digest.toString('hex');
     });
+  }
+
+  /** Returns the size of a backup in bytes; 0 if it is gone. */
+  readSize(name: string): number {
+    return attempt(() => lstatSync(join(this.path, name)).size) ?? 0;
   }
 
   #listNames(): string[] {

@@ -2,7 +2,17 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import fs, { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import fs, {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { after, beforeEach, type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -11,7 +21,7 @@ import pino from 'pino';
 import { CHECK_INTERVAL_MS } from '../../../src/host/cluster/backup-policy.js';
 import { Backups } from '../../../src/host/cluster/backups.js';
 import { BackupFolder } from '../../../src/host/data/backup-folder.js';
-import { BACKUP_LIST_FILE, writeBackupList } from '../../../src/host/data/backup-list.js';
+import { BACKUP_LIST_FILE, BackupList } from '../../../src/host/data/backup-list.js';
 import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
 import { allBackupCounts, registerBackupCounts } from '../../../src/host/metrics/backup-counts.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
@@ -106,14 +116,24 @@ test('a backup that the user has replaced with another file is not removed', asy
   assert.deepEqual(listBackups(), [replaced, saved[1]]);
 });
 
-test('a renamed data directory keeps rotating its backups, and a copy leaves those of the original', async () => {
-  const original = await runBackups(1, {});
-  cpSync(join(base, 'a'), join(base, 'copy'), { recursive: true });
-  const copy = await runBackups(2, { project: 'copy' });
-  assert.deepEqual(listBackups(), [original.saved[0], copy.saved[1]]);
+test('a data directory keeps rotating its backups after a move that leaves a link at the old path', async () => {
+  await runBackups(1, {});
   renameSync(join(base, 'a'), join(base, 'moved'));
-  const moved = await runBackups(1, { project: 'moved' });
-  assert.deepEqual(listBackups(), [copy.saved[1], moved.saved[0]]);
+  symlinkSync(join(base, 'moved'), join(base, 'a'), 'junction');
+  const { saved } = await runBackups(1, { project: 'moved' });
+  assert.deepEqual(listBackups(), saved);
+});
+
+test('a list of 0.6.0 is valid with the inodes that it has recorded, and not in a copy', async () => {
+  const original = await runBackups(1, {});
+  const path = join(base, 'a', BACKUP_LIST_FILE);
+  const inodes = [join(base, 'a'), path].map(each => statSync(each, { bigint: true }).ino).join(':');
+  writeFileSync(path, JSON.stringify({ inodes, backups: JSON.parse(readFileSync(path, 'utf8')).backups }));
+  cpSync(join(base, 'a'), join(base, 'copy'), { recursive: true });
+  const copy = await runBackups(1, { project: 'copy' });
+  assert.deepEqual(listBackups(), [...original.saved, ...copy.saved]);
+  const upgraded = await runBackups(1, {});
+  assert.deepEqual(listBackups(), [...copy.saved, ...upgraded.saved]);
 });
 
 test('a start after a kill removes the partial files of its attempt, or takes over its complete backup', async () => {
@@ -121,7 +141,7 @@ test('a start after a kill removes the partial files of its attempt, or takes ov
     rmSync(backupDir(), { recursive: true, force: true });
     const [name, project] = [`kvorum-${clusterId}-20200101T000000.000Z.db`, String(isComplete)];
     for (const path of [backupDir(), join(base, project)]) mkdirSync(path);
-    writeBackupList(join(base, project), [{ name }]);
+    new BackupList(join(base, project), backupDir()).write({ backups: [{ name }] });
     for (const suffix of ['.part', isComplete ? '' : '.kvorum-0123456789ab.part'])
       writeFileSync(join(backupDir(), name + suffix), randomBytes(64));
     const { saved, logged } = await runBackups(1, { project });
@@ -143,10 +163,11 @@ test('backups continue after their directory is deleted, and without a writable 
   assert.deepEqual(listBackups(), saved.slice(2));
 });
 
-test("the first backup of a start waits for the rest of the interval only after the cluster's own", async () => {
+test("a new cluster waits after another cluster's backup, unless it cannot record that wait", async () => {
   await runBackups(1, { intervalMs: HOUR_MS });
-  assert.equal((await runBackups(0, { intervalMs: HOUR_MS })).started, 0);
-  assert.equal((await runBackups(0, { intervalMs: HOUR_MS, project: 'b' })).started, 1);
+  assert.equal((await runBackups(0, { intervalMs: HOUR_MS, project: 'b' })).started, 0);
+  mkdirSync(join(base, 'c', `${BACKUP_LIST_FILE}.new`), { recursive: true });
+  assert.equal((await runBackups(0, { intervalMs: HOUR_MS, project: 'c' })).started, 1);
 });
 
 test('after a clock was set back, the next start saves a backup, and removes the one from the future', async t => {
@@ -171,19 +192,23 @@ test('a backup that became due while the machine slept is saved at the next chec
   assert.equal(Math.round((hours[1] ?? 0) - (hours[0] ?? 0)), 30);
 });
 
-test('a new or restored cluster in the directory of a deleted one leaves the backups of that one', async t => {
+test('a new, restored or ephemeral cluster leaves the backup of a deleted one, warns of it, and waits', async t => {
   const dataDir = join(base, 'data');
-  const kept: string[] = [];
-  for (const isRestored of [false, false, true]) {
-    const source = isRestored ? { fromSnapshot: join(backupDir(), kept[0] as string) } : {};
-    const options = { dataDir, members: 1, backupDir: backupDir(), backupRetention: 1, ...source };
-    const cluster = await startTestCluster(t, options);
-    const isNew = (name: string): boolean => name.endsWith('.db') && !kept.includes(name);
-    kept.push(await eventually(() => listBackups().find(isNew)));
-    await cluster.close();
-    assert.deepEqual(listBackups(), kept);
+  const options = { members: 1, backupDir: backupDir(), backupRetention: 1 };
+  const first = await startTestCluster(t, { ...options, dataDir });
+  const kept = join(backupDir(), await eventually(() => listBackups().find(name => name.endsWith('.db'))));
+  await first.close();
+  for (const source of [{ dataDir }, { dataDir, fromSnapshot: kept }, {}]) {
     for (const name of readdirSync(dataDir))
       if (name !== BACKUP_LIST_FILE) rmSync(join(dataDir, name), { recursive: true });
+    const lines: Record<string, unknown>[] = [];
+    const logger = pino({}, { write: (line: string) => void lines.push(JSON.parse(line)) });
+    const cluster = await startTestCluster(t, { ...options, ...source, logger, logLevel: 'warn' });
+    // A backup that is due reserves its name before the start resolves.
+    assert.deepEqual(listBackups(), [basename(kept)]);
+    await cluster.close();
+    const warning = lines.find(({ directory }) => directory === backupDir());
+    assert.deepEqual([warning?.count, warning?.bytes], [1, statSync(kept).size]);
   }
 });
 
