@@ -64,6 +64,27 @@ test('--tolerance fails a throughput or a p99 that is worse by more than the tol
   }
 });
 
+test('a tolerance of 100 or more limits the time per request, and any tolerance may end with %', () => {
+  const earlier = save(['put'], same);
+  const run = (tolerance: string, perSecond: number) =>
+    render(['put', '--baseline', 'old.json', '--tolerance', tolerance], () => ({ perSecond }), { earlier }).code;
+  assert.deepEqual([run('25%', 7_500), run('100', 5_000), run('150%', 4_000)], [0, 0, 0]);
+  assert.deepEqual([run('25%', 7_499), run('100', 4_999), run('150%', 3_999), run('1e9', 0)], [1, 1, 1, 1]);
+});
+
+test('of several measurements, every table of a report has the same p99 for a row', () => {
+  for (const words of [['put'], ['put', '--vs', 'etcd'], ['--clients', '10'], ['--clients', '10', '--vs', 'etcd']]) {
+    // The measurement with the median throughput has the highest p99.
+    const change = (_: number, pair: number, side: number) =>
+      side === 0
+        ? { perSecond: [10_100, 10_300, 10_200][pair]!, ...withLatency({ p99: [33.3, 44.4, 55.5][pair]! }) }
+        : {};
+    const { text, report } = render([...words, '--pairs', '3'], change, { earlier: save(words, same) });
+    assert.deepEqual(new Set(text.match(/33\.3|44\.4|55\.5/g)), new Set(['44.4']), text);
+    assert.deepEqual([report.outcomes[0]?.latencyMs.p99, report.baseline?.figures[2]?.value], [44.4, 44.4]);
+  }
+});
+
 test('the terminal, the HTML and the JSON show each figure next to its earlier value, below the verdict', () => {
   const args = ['--clients', '10', '--baseline', 'old.json', '--tolerance', '10'];
   const earlier = save(['--clients', '10'], same);
@@ -157,6 +178,21 @@ test('a file that is no report of the check or of an operation is rejected', t =
   }
   for (const path of [temporaryDirectory(t), join(temporaryDirectory(t), 'missing.json')]) {
     assert.throws(() => readEarlierReport(path), { code: 'KVORUM_FILE_ACCESS' });
+  }
+});
+
+test("the error for a baseline that is empty, is cut off or has npm's banner names that cause", t => {
+  const read = createReader(t);
+  const report = `${JSON.stringify(RELEASED.put, undefined, 2)}\n`;
+  for (const [content, message] of [
+    ['\n', /is empty/],
+    [report.slice(0, -2), /is cut off/],
+    [report.slice(0, 40), /is cut off/],
+    [`\n> app@1.0.0 bench\n> kvorum bench put --json -\n\n${report}`, /npm's banner/],
+    [`${report}Done in 5.1s.\n`, /lines below/],
+    ['{ "name": "app"', /is not a report/],
+  ] as const) {
+    assert.throws(() => read(content), { ...INVALID, message });
   }
 });
 

@@ -112,7 +112,7 @@ test('an operation is formatted as a table with the spread of the ratios, and as
     '     10  <b>      10,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
     '    100  <a>      50,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms  2 with status 14',
     '    100  <b>      10,000  1.50 ms  1.25 ms  2.00 ms  12.5 ms  100 ms  250 ms                 0',
-    '10 clients: target 1 has 1.23x the throughput, 1.00x the p99',
+    '10 clients: <a> has 1.23x the throughput, 1.00x the p99',
     '  throughput ratio in 3 pairs: 1.23 (0.82–2.47)',
   ]);
   // The highest throughput is on the top line (50k). 10 clients are at the left edge, and 100 at the right.

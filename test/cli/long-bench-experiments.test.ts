@@ -158,8 +158,15 @@ test('--tolerance fails a run on a slower disk, and a baseline without a matchin
   const earlier = join(directory, 'earlier.json');
   writeFileSync(earlier, JSON.stringify(saved));
   cluster.member('m1').disk({ delayMs: 50 });
-  assert.equal((await put('--baseline', earlier, '--tolerance', '50')).code, 1);
-  // A run may replace its own baseline.
+  const failed = await put('--baseline', earlier, '--tolerance', '50%', '--json', '-');
+  assert.deepEqual([failed.code, JSON.parse(failed.out).baseline.tolerancePercent], [1, 50]);
+  assert.match(failed.error, /Slower than the baseline/);
+  // A run that fails leaves its baseline, in any spelling of the path.
+  cluster.member('m1').disk({ delayMs: 2 * saved.cells[0].pairs[0][0].latencyMs.p99 + 50 });
+  const before = readFileSync(path, 'utf8');
+  assert.equal((await put('--baseline', path, '--tolerance', '0', '--json', `${directory}/./report.json`)).code, 1);
+  assert.equal(readFileSync(path, 'utf8'), before);
+  // A run that passes may replace its own baseline.
   assert.equal((await put('--baseline', path, '--json', path)).code, 0);
   assert.equal((JSON.parse(readFileSync(path, 'utf8')) as BenchReport).baseline?.figures.length, 3);
 });

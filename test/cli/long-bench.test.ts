@@ -78,7 +78,7 @@ test('bench --vs alternates two targets and writes ratios, JSON and a chart', as
     svg,
   ];
   const stdout = await runBench('put', ...flags);
-  assert.match(stdout, /1 clients: target 1 has \d+\.\d\dx the throughput/);
+  assert.match(stdout, /1 client: embedded has \d+\.\d\dx the throughput/);
   const report = JSON.parse(readFileSync(json, 'utf8')) as BenchReport;
   assert.deepEqual(
     report.outcomes.map(({ target, clients }) => [target, clients]),

@@ -12,6 +12,8 @@ export interface ValueByKind {
   /** An integer that may also have an exponent, as in `1e5`. */
   count: number;
   number: number;
+  /** A number that may end with `%`. */
+  percent: number;
   /** In milliseconds. */
   duration: number;
 }
@@ -68,6 +70,7 @@ const PLACEHOLDERS: Readonly<Record<FlagKind, string>> = {
   integer: 'N',
   int64: 'N',
   count: 'N',
+  percent: 'PERCENT',
   number: 'N',
   duration: 'TIME',
 };

@@ -19,6 +19,7 @@ const PARSERS: { readonly [Kind in FlagKind]: (text: string) => ValueByKind[Kind
   int64: text => toInt64(parseInteger(text)),
   count: text => [PARSERS.integer(text) ?? parseDecimal(text)].find(Number.isSafeInteger),
   number: text => parseDecimal(text) ?? PARSERS.integer(text),
+  percent: text => PARSERS.number(text.replace(/%$/, '')),
   duration: parseDurationMs,
 };
 
@@ -30,6 +31,7 @@ const DESCRIPTIONS: Readonly<Record<FlagKind, string>> = {
   int64: 'an integer',
   count: 'an integer',
   number: 'a number',
+  percent: 'a percentage',
   duration: 'a duration such as 500ms, 10s or 1m30s',
 };
 

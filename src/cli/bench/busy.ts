@@ -6,6 +6,7 @@ import { cpus } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CLOCK_TICK_MS, cpuMicros, elapsed } from '../../load/processes.js';
 import { readStolenTicks } from '../../runtime/proc.js';
+import { percent } from './numbers.js';
 
 /** Cumulative CPU times. Only the differences between two readings have a meaning. */
 export interface CpuTimes {
@@ -55,7 +56,12 @@ export function calculateOtherLoad(before: CpuTimes, after: CpuTimes): number {
   const ownMs = calculateOwnMs(before, after);
   const busyMs = after.busyMs - before.busyMs;
   // Some sandboxes report no CPU times.
-  return busyMs > ownMs ? (busyMs - ownMs) / (busyMs + after.idleMs - before.idleMs) : 0;
+  return busyMs > ownMs ? toShareOfCpus(busyMs - ownMs, before, after) : 0;
+}
+
+/** Returns CPU time as a fraction of all CPUs between two readings. The system counts in ticks, which can add too much. */
+export function toShareOfCpus(cpuMs: number, before: CpuTimes, after: CpuTimes): number {
+  return Math.min(1, cpuMs / (after.busyMs - before.busyMs + after.idleMs - before.idleMs));
 }
 
 /** Returns the warning with which a report begins if the machine was busy. The first sample precedes the run. */
@@ -63,7 +69,7 @@ export function describeBusyMachine(samples: readonly number[]): string | undefi
   const busy = samples.filter(fraction => fraction >= BUSY_CPU_FRACTION);
   const wasBusyBefore = (samples[0] ?? 0) >= BUSY_CPU_FRACTION;
   if (busy.length === 0 || (!wasBusyBefore && busy.length / samples.length < BUSY_SAMPLE_FRACTION)) return undefined;
-  const percent = Math.round((100 * busy.reduce((sum, fraction) => sum + fraction)) / busy.length);
-  const evidence = `other processes used ${percent}% of the CPUs in ${busy.length} of ${samples.length} samples`;
+  const mean = busy.reduce((sum, fraction) => sum + fraction) / busy.length;
+  const evidence = `other processes used ${percent(mean)} of the CPUs in ${busy.length} of ${samples.length} samples`;
   return `The machine was busy, so these figures are unreliable: ${evidence}. Repeat the run on an idle machine.`;
 }

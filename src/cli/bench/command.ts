@@ -26,7 +26,7 @@ import { LiveView } from './live.js';
 import { describeMachine } from './machine.js';
 import { type BenchProgram, createProgram } from './programs.js';
 import { formatSvg } from './report/charts.js';
-import { checkOutputs, isFilePath, writeOutput } from './report/files.js';
+import { checkOutputs, isFilePath, isSameFile, writeOutput } from './report/files.js';
 import { formatHtml } from './report/html.js';
 import { createReport, exitCodeOf, labelSides, type Report } from './report/report.js';
 import { summarize } from './report/summary.js';
@@ -54,11 +54,16 @@ export async function benchCommand(
   // The JSON report keeps the full names of the sides.
   const labeled = { ...report, ...createReport(program, labelSides(results), machine, notes), at: report.at };
   const summary = summarize(program, labeled);
+  const exitCode = exitCodeOf(report);
   if (json !== '-' && html !== '-') print.out(formatSummary(summary, createPaint(process.stdout.isTTY === true)));
-  if (json !== undefined) await writeJson(json, report, print);
+  // Standard output probably goes to a file, so the log would not say why the command has failed.
+  else if (exitCode !== 0) print.error(formatSummary(summary, createPaint(process.stderr.isTTY === true)));
+  if (exitCode !== 0 && isFilePath(json) && baseline !== undefined && isSameFile(json, baseline.path)) {
+    print.error(`kvorum: the run has failed, so its report does not replace the baseline ${escapeLine(json)}\n`);
+  } else if (json !== undefined) await writeJson(json, report, print);
   if (svg !== undefined) await writeOutput('svg', svg, formatSvg(labeled, summary), print);
   if (html !== undefined) await writeOutput('html', html, formatHtml(labeled, summary), print);
-  return exitCodeOf(report);
+  return exitCode;
 }
 
 function readBaseline(program: BenchProgram, { baseline: path, tolerance }: Values): Baseline | undefined {

@@ -34,7 +34,7 @@ export interface Figure {
 interface Comparison {
   /** Each side's median, or the values of the median pair, rounded as it is printed. */
   readonly values: readonly number[];
-  /** The p99 latencies that belong to `values`, if the figure has them. */
+  /** Each side's median p99, if the figure has latencies. */
   readonly p99Ms: readonly number[] | undefined;
   /** The first value divided by the second. NaN if they have no meaningful ratio. */
   readonly ratio: number;
@@ -42,6 +42,24 @@ interface Comparison {
   readonly spread: Spread;
   /** The side with the better value. Undefined unless there are enough pairs, and the ratio and interval favor it. */
   readonly ahead: number | undefined;
+}
+
+/** Returns the first side's throughput, divided by that of the second side if there is one. */
+export function ratioOf([one, other]: readonly Outcome[]): number {
+  return (one as Outcome).perSecond / (other?.perSecond ?? 1);
+}
+
+/**
+ * Returns the figures of a row for each side, from its measurements by pair and side. They are those of the pair with the
+ * median throughput or ratio, except that each latency is the side's median: the tail of one measurement varies too much.
+ */
+export function combinePairs(pairs: readonly (readonly Outcome[])[]): Outcome[] {
+  return findMedian(pairs, ratioOf).map((outcome, side) => {
+    const latencyMs = { ...outcome.latencyMs };
+    for (const name of Object.keys(latencyMs) as (keyof typeof latencyMs)[])
+      latencyMs[name] = median(pairs.map(pair => pair[side]!.latencyMs[name]));
+    return { ...outcome, latencyMs };
+  });
 }
 
 /** Converts readings, by pair and side, to figures. A row with an unknown value (NaN) is left out. */
@@ -67,21 +85,23 @@ export function compareSides(figure: Figure): Comparison {
   const favored = findFavoredSide(unit, ratio);
   const isDecided =
     pairs.length >= MIN_PAIRS && [spread.min, spread.max].every(end => findFavoredSide(unit, end) === favored);
-  return { ...compared, ahead: isDecided ? favored : undefined };
+  return { ...compared, p99Ms: figure.p99Ms && findMedians(figure.p99Ms), ahead: isDecided ? favored : undefined };
 }
 
-function compareMedians(figure: Figure): Omit<Comparison, 'ahead'> {
-  const findMedians = (pairs: Figure['pairs']) => [0, 1].map(side => round(median(pairs.map(pair => pair[side]!))));
+function findMedians(pairs: Figure['pairs']): number[] {
+  return [0, 1].map(side => round(median(pairs.map(pair => pair[side]!))));
+}
+
+function compareMedians(figure: Figure): Omit<Comparison, 'p99Ms' | 'ahead'> {
   const values = findMedians(figure.pairs);
   const ratio = figure.overloaded === undefined ? divide(values) : Number.NaN;
-  const p99Ms = figure.p99Ms && findMedians(figure.p99Ms);
-  return { values, p99Ms, ratio, spread: estimateMedian(listPairRatios(figure)) };
+  return { values, ratio, spread: estimateMedian(listPairRatios(figure)) };
 }
 
-function compareMedianPair({ pairs, p99Ms }: Figure): Omit<Comparison, 'ahead'> {
+function compareMedianPair({ pairs }: Figure): Omit<Comparison, 'p99Ms' | 'ahead'> {
   const ratios = pairs.map(([first = 0, second = 0]) => first / second);
   const at = findMedian([...ratios.keys()], each => ratios[each]!);
-  return { values: pairs[at]!.map(round), p99Ms: p99Ms?.[at], ratio: ratios[at]!, spread: spreadOf(ratios) };
+  return { values: pairs[at]!.map(round), ratio: ratios[at]!, spread: spreadOf(ratios) };
 }
 
 function listPairRatios({ pairs, overloaded }: Figure): number[] {

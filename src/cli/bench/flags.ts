@@ -141,9 +141,8 @@ const outputFlags = {
   svg: { kind: 'text', placeholder: 'FILE', help: 'write the main chart: by number of clients, or over time' },
   baseline: { kind: 'text', placeholder: 'FILE', help: 'compare the results with an earlier --json report' },
   tolerance: {
-    kind: 'number',
+    kind: 'percent',
     min: 0,
-    placeholder: 'PERCENT',
     help: "exit with 1 if a throughput or a p99 is this much worse than the baseline's",
   },
   ...helpFlags,

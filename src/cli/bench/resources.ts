@@ -3,7 +3,7 @@
 import { cpuMicros, elapsed } from '../../load/processes.js';
 import { type CpuQuota, countUsableCpus, readCpuQuota } from '../../runtime/machine.js';
 import type { Metrics } from '../connect/server-metrics.js';
-import { type CpuTimes, calculateOtherLoad, calculateOwnMs, readCpuTimes } from './busy.js';
+import { type CpuTimes, calculateOtherLoad, calculateOwnMs, readCpuTimes, toShareOfCpus } from './busy.js';
 import type { Target } from './target.js';
 
 /** A field is undefined if it could not be measured. */
@@ -78,7 +78,7 @@ export function toResources(before: Usage, after: Usage): Resources {
   // Without the cluster's CPU time, the cluster would count as another program.
   const knowsCluster = first.clusterMicros !== undefined && last.clusterMicros !== undefined;
   return {
-    ownLoad: knowsCluster ? calculateOwnMs(first, last) / 1_000 / seconds / after.cpus : undefined,
+    ownLoad: knowsCluster ? Math.min(1, calculateOwnMs(first, last) / 1_000 / seconds / after.cpus) : undefined,
     otherLoad: knowsCluster ? calculateOtherLoad(first, last) : undefined,
     machineLoad: calculateMachineLoad(first, last),
     meanFsyncMs: findHighest(of => (1_000 * of(`${FSYNC}_sum`)) / of(`${FSYNC}_count`)),
@@ -104,7 +104,7 @@ export function subtractUsage(before: Usage, after: Usage): Metrics[] {
 /** Some sandboxes report no CPU times. */
 function calculateMachineLoad(before: CpuTimes, after: CpuTimes): number | undefined {
   const busyMs = after.busyMs - before.busyMs;
-  return busyMs > 0 ? busyMs / (busyMs + after.idleMs - before.idleMs) : undefined;
+  return busyMs > 0 ? toShareOfCpus(busyMs, before, after) : undefined;
 }
 
 /**

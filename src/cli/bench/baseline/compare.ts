@@ -2,16 +2,15 @@
  * Compares a run with an earlier one. Pure.
  *
  * The rows are matched before the run, so that a baseline without a matching row wastes no measurement. Only the first
- * side of each run counts. Of several measurements, each figure is the median.
+ * side of each run counts. Its figures are those that the other tables show (combinePairs).
  *
  * Rows match if they have the same rate, or in a closed loop the same number of clients. If a run has several value
  * sizes, the size must match too.
  */
 import { invalidOption } from '../../../base/start-error.js';
 import { escapeLine } from '../../terminal/escape.js';
-import { compareSides, type Unit } from '../figures.js';
+import { combinePairs, compareSides, type Unit } from '../figures.js';
 import type { Cell, Outcome } from '../measure.js';
-import { median } from '../numbers.js';
 import type { BenchProgram } from '../programs.js';
 import type { MeasuredCell } from '../runner.js';
 import { type Difference, listDifferences } from './differences.js';
@@ -73,7 +72,7 @@ export function matchBaseline(
     );
   }
   // A row in which no request succeeded would let every throughput pass.
-  const candidates = report.cells.filter(cell => readMedian(cell, STATISTICS[0].read) > 0);
+  const candidates = report.cells.filter(cell => readFigure(cell, STATISTICS[0].read) > 0);
   const readSize = ({ pairs }: MeasuredCell): number => pairs[0]![0]!.valueBytes ?? report.plan.valueBytes;
   // With one size in each run, another size is a setting that differs, not another row.
   const hasSizes = program.plan.valueSizes.length > 1 || new Set(report.cells.map(readSize)).size > 1;
@@ -104,14 +103,12 @@ export function compareWithBaseline(report: ComparedReport, baseline: Baseline):
     const match = matches[at];
     if (match === undefined) return [];
     // Without a success there is no latency.
-    const statistics = readMedian(cell, STATISTICS[0].read) > 0 ? STATISTICS : STATISTICS.slice(0, 1);
+    const statistics = readFigure(cell, STATISTICS[0].read) > 0 ? STATISTICS : STATISTICS.slice(0, 1);
     return statistics.map(({ statistic, unit, read }): BaselineFigure => {
       const { row } = cell;
-      const { values, ratio } = compareSides({ row, unit, pairs: [[readMedian(cell, read), readMedian(match, read)]] });
+      const { values, ratio } = compareSides({ row, unit, pairs: [[readFigure(cell, read), readFigure(match, read)]] });
       const [value = 0, earlier = 0] = values;
-      const loss = statistic === 'throughput' ? earlier - value : value - earlier;
-      const exceedsTolerance =
-        tolerancePercent !== undefined && statistic !== 'p50' && 100 * loss > tolerancePercent * earlier;
+      const exceedsTolerance = tolerancePercent !== undefined && isBeyond(tolerancePercent, statistic, value, earlier);
       return { row, statistic, unit, value, earlier, ratio, exceedsTolerance };
     });
   });
@@ -126,6 +123,16 @@ export function compareWithBaseline(report: ComparedReport, baseline: Baseline):
   };
 }
 
-function readMedian({ pairs }: MeasuredCell, read: (outcome: Outcome) => number): number {
-  return median(pairs.map(([first]) => read(first!)));
+/** Whether a tolerance limits the time per request. A throughput cannot fall by 100% or more. */
+export function limitsTimePerRequest(tolerancePercent: number): boolean {
+  return tolerancePercent >= 100;
+}
+
+function isBeyond(percent: number, statistic: BaselineFigure['statistic'], value: number, earlier: number): boolean {
+  if (statistic !== 'throughput') return statistic === 'p99' && 100 * (value - earlier) > percent * earlier;
+  return 100 * (earlier - value) > percent * (limitsTimePerRequest(percent) ? value : earlier);
+}
+
+function readFigure({ pairs }: MeasuredCell, read: (outcome: Outcome) => number): number {
+  return read(combinePairs(pairs)[0]!);
 }

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { invalidOption, StartError } from '../../../base/start-error.js';
 import { decodeText } from '../../../base/text-encoding.js';
 import { describeFileError } from '../../../host/data/files.js';
+import { attempt } from '../../../runtime/file-errors.js';
 import { isObject } from '../../../runtime/value-rules.js';
 import type { BenchPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
@@ -21,33 +22,40 @@ export interface ComparedReport extends Pick<Results, 'cells'>, Partial<Omit<Res
 }
 
 const REMEDY = 'use a file that kvorum bench or kvorum bench OPERATION has written with --json';
+const REWRITE = 'repeat the earlier run with --json FILE';
 
 /** Throws StartError if the file cannot be read, or is no such report. */
 export function readEarlierReport(path: string): ComparedReport {
-  const report = parseJson(readFile(path));
+  const text = readText(path);
+  const report = attempt((): unknown => JSON.parse(text));
   if (isReport(report)) return report;
   const isComparison = isObject(report) && 'kvorum' in report && 'sides' in report;
-  const cause = isComparison ? 'is a report of bench compare or bench matrix' : 'is not a report of kvorum bench';
-  throw invalidOption(`--baseline: ${path} ${cause}; ${REMEDY}`);
+  if (isComparison) throw invalidOption(`--baseline: ${path} is a report of bench compare or bench matrix; ${REMEDY}`);
+  const problem = report === undefined ? explainInvalidJson(text) : undefined;
+  throw invalidOption(`--baseline: ${path} ${problem ?? `is not a report of kvorum bench; ${REMEDY}`}`);
 }
 
-function readFile(path: string): Uint8Array {
+/** Returns the cause and the remedy for what a shell's redirection or an interrupted copy leaves of a report. */
+function explainInvalidJson(text: string): string | undefined {
+  if (text.trim() === '') return `is empty, as after a run that failed or a redirection to the same file; ${REWRITE}`;
+  const start = text.search(/^\{\s*"kvorum"/m);
+  if (start === -1) return undefined;
+  const end = /^\}/m.exec(text.slice(start));
+  if (end === null) return `is cut off before the end of its report; ${REWRITE}`;
+  const remedy = 'delete those lines, or write the report with --json FILE instead of a redirection';
+  if (text.slice(0, start).trim() !== '') return `has other lines above its report, such as npm's banner; ${remedy}`;
+  return text.slice(start + end.index + 1).trim() === '' ? undefined : `has other lines below its report; ${remedy}`;
+}
+
+function readText(path: string): string {
   if (path === '') throw invalidOption('--baseline must not be empty');
   try {
-    return readFileSync(path);
+    return decodeText(readFileSync(path));
   } catch (error) {
     throw new StartError(
       'KVORUM_FILE_ACCESS',
       `--baseline: cannot read ${path}: ${describeFileError(error)}; ${REMEDY}`,
     );
-  }
-}
-
-function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(decodeText(bytes));
-  } catch {
-    return undefined;
   }
 }
 
@@ -60,7 +68,10 @@ function isReport(report: unknown): report is ComparedReport {
 
 function isCell(cell: unknown): boolean {
   if (!isObject(cell) || typeof cell.row !== 'string' || !isAmount(cell.clients)) return false;
-  return isListOf(cell.pairs, pair => isListOf(pair, isOutcome));
+  return (
+    isListOf(cell.pairs, pair => isListOf(pair, isOutcome)) &&
+    new Set((cell.pairs as unknown[][]).map(({ length }) => length)).size === 1
+  );
 }
 
 function isOutcome(outcome: unknown): boolean {

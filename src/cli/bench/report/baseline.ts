@@ -1,9 +1,9 @@
 /** The statements of a report about its baseline. */
 import { plural } from '../../../base/prose.js';
 import { escapeLine } from '../../terminal/escape.js';
-import type { BaselineResult } from '../baseline/compare.js';
+import { type BaselineResult, limitsTimePerRequest } from '../baseline/compare.js';
 import type { Figure } from '../figures.js';
-import { formatTime } from '../numbers.js';
+import { count, formatTime, percent } from '../numbers.js';
 import { createComparisonTable, type Fact, type Table } from './tables.js';
 
 export interface BaselineSummary {
@@ -34,6 +34,7 @@ export function summarizeBaseline(baseline: BaselineResult): BaselineSummary {
   });
   const facts: Fact[] = [
     ['baseline', `${path}, from kvorum ${kvorum} at ${formatTime(at)}`],
+    ...describeLargeTolerance(tolerancePercent),
     ...differences.map(({ kind, text }): Fact => [DIFFERENCE_LABELS[kind], text]),
     ...unmatchedRows.map((row): Fact => ['not compared', `${row}: the baseline has no such row`]),
   ];
@@ -49,4 +50,15 @@ function describeResult(worse: number, tolerancePercent: number | undefined): st
   if (tolerancePercent === undefined) return 'Compared with the baseline';
   if (worse === 0) return `Within the tolerance: no throughput or p99 is more than ${tolerancePercent}% worse`;
   return `Slower than the baseline: ${plural(worse, 'figure')} worse by more than ${tolerancePercent}%`;
+}
+
+function describeLargeTolerance(tolerancePercent: number | undefined): Fact[] {
+  if (tolerancePercent === undefined || !limitsTimePerRequest(tolerancePercent)) return [];
+  const factor = 1 + tolerancePercent / 100;
+  return [
+    [
+      'tolerance',
+      `${count(factor)} times as slow, so a throughput fails below ${percent(1 / factor)} of the baseline's`,
+    ],
+  ];
 }

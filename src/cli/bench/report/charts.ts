@@ -2,12 +2,12 @@
 
 import { plural } from '../../../base/prose.js';
 import { OPTIONS } from '../../../host/config/schema.js';
-import { compareSides } from '../figures.js';
+import { compareSides, ratioOf } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { spreadOf } from '../method.js';
 import { count } from '../numbers.js';
 import { describeSize } from '../programs.js';
-import { type BenchReport, describeSide, type MatrixReport, type Report, ratioOf } from './report.js';
+import { type BenchReport, describeSide, type MatrixReport, type Report } from './report.js';
 import type { Summary } from './summary.js';
 import {
   type Box,

@@ -2,11 +2,13 @@
  * The files of `kvorum bench --json`, `--svg` and `--html`. Each ends with the SHA-256 of the rest, so that the next
  * run detects edits. Files of the releases that wrote no digest are recognized by their layout.
  */
+
 import { createHash } from 'node:crypto';
-import { accessSync, constants, existsSync, statSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, realpathSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { invalidOption, StartError } from '../../../base/start-error.js';
 import { checkOutputPath, recognizeText, writeCheckedFile } from '../../../host/output/files.js';
+import { attempt, findErrorCode } from '../../../runtime/file-errors.js';
 import type { Printer } from '../../terminal/printer.js';
 
 interface Format {
@@ -64,7 +66,7 @@ function checkWritable(path: string, flag: Flag): void {
   try {
     accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
   } catch (error) {
-    const cause = `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`;
+    const cause = `cannot write ${path}: ${findErrorCode(error)}`;
     throw new StartError('KVORUM_FILE_ACCESS', `${cause}; choose another file with --${flag}`);
   }
 }
@@ -78,7 +80,7 @@ export async function writeOutput(flag: Flag, path: string, text: string, print:
     if (isFilePath(path)) writeCheckedFile(path, withDigest(FORMATS[flag], text));
     else writeFileSync(path, text, { flag: 'a' });
   } catch (error) {
-    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${(error as NodeJS.ErrnoException).code}`);
+    throw new StartError('KVORUM_FILE_ACCESS', `cannot write ${path}: ${findErrorCode(error)}`);
   }
 }
 
@@ -103,6 +105,11 @@ export function isFilePath(path: string | undefined): path is string {
   } catch {
     return true;
   }
+}
+
+/** Returns whether two paths lead to one existing file, also through a link or in another spelling. */
+export function isSameFile(path: string, other: string): boolean {
+  return attempt(() => realpathSync.native(path) === realpathSync.native(other)) ?? false;
 }
 
 function hasReportLayout(text: string): boolean {

@@ -4,10 +4,11 @@ import { KVORUM_VERSION } from '../../../base/version.js';
 import { type Baseline, type BaselineResult, compareWithBaseline } from '../baseline/compare.js';
 import { describeBusyMachine } from '../busy.js';
 import type { GroupResult } from '../compare/run.js';
+import { combinePairs, ratioOf } from '../figures.js';
 import type { BenchPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
 import type { Outcome } from '../measure.js';
-import { countErrors, findMedian, type Goal, type Spread, spreadOf } from '../method.js';
+import { countErrors, type Goal, type Spread, spreadOf } from '../method.js';
 import type { BenchProgram } from '../programs.js';
 import type { Results } from '../runner.js';
 import { listLimits, listVerdicts, type OperationLimit, type Verdict } from './verdicts.js';
@@ -25,9 +26,9 @@ interface CommonReport extends Results {
 export interface BenchReport extends CommonReport {
   readonly plan: BenchPlan;
   readonly targets: readonly { readonly name: string; readonly endpoints: readonly string[] }[];
-  /** For each cell, the outcomes of its median pair. */
+  /** For each cell, the outcome of each side, as {@link combinePairs} returns it. */
   readonly outcomes: readonly Outcome[];
-  /** For each cell, the first target's throughput and p99 divided by the second's, in the median pair. */
+  /** For each cell, the first target's throughput and p99 in `outcomes`, divided by the second's. */
   readonly ratios: readonly {
     readonly clients: number;
     readonly perSecond: number;
@@ -75,7 +76,7 @@ export function createReport(
     const sides = clusters.map(({ name }) => name);
     return { ...head, sides, load: machine.load, failed, ...tail, ...(groups && { groups }) };
   }
-  const medians = cells.map(({ pairs }) => findMedian(pairs, ratioOf));
+  const medians = cells.map(({ pairs }) => combinePairs(pairs));
   const ratios = cells.flatMap(({ clients, pairs }, at) => {
     const [one, other] = medians[at] as Outcome[];
     if (one === undefined || other === undefined) return [];
@@ -102,11 +103,6 @@ export function labelSides(results: RunResults): RunResults {
     const label = results.clusters[side]?.label ?? name;
     return isAmbiguous ? `${renameEmbedded(label)} ${side + 1}` : label;
   });
-}
-
-/** Returns the first side's throughput, divided by that of the second side if there is one. */
-export function ratioOf([one, other]: readonly Outcome[]): number {
-  return (one as Outcome).perSecond / (other?.perSecond ?? 1);
 }
 
 /** Returns the outcomes of one side, or of all sides, in the order in which they were measured. */

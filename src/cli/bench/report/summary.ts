@@ -101,11 +101,11 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   }
   if (report.verdicts === undefined) {
     const captions = report.ratios.map(({ clients, valueBytes, perSecond, p99, spread }) => {
-      const row = `${count(clients)} clients${describeSize(report.plan, valueBytes)}`;
+      const row = `${plural(clients, 'client')}${describeSize(report.plan, valueBytes)}`;
       if (!Number.isFinite(perSecond * p99)) return `${row}: no ratio, because a target had no success`;
       const ratios = `${perSecond.toFixed(2)}x the throughput, ${p99.toFixed(2)}x the p99`;
       const pairs = `throughput ratio in ${plural(program.pairs, 'pair')}: ${formatSpread(spread)}`;
-      return `${row}: target 1 has ${ratios}\n  ${pairs}`;
+      return `${row}: ${report.clusters[0]?.name} has ${ratios}\n  ${pairs}`;
     });
     return {
       ...common,
@@ -120,8 +120,8 @@ export function summarize(program: BenchProgram, report: Report): Summary {
   const figures = report.cells.map(cell => ({ ...toThroughput(cell), usesMedianPair: true }));
   const tables = sides.length > 1 ? [createComparisonTable('phase', sides, figures)] : [];
   const captions = [
-    `medians of ${program.pairs} measurements; each must reach the goal`,
-    ...(sides.length > 1 ? ['the comparison shows the pair with the median ratio'] : []),
+    `medians of ${program.pairs} measurements; each must reach the goal, and the worst miss is shown`,
+    ...(sides.length > 1 ? ['the throughputs are those of the pair with the median ratio'] : []),
   ];
   return { ...common, subject: '', verdicts, tables, captions: program.pairs > 1 ? captions : [] };
 }
@@ -197,7 +197,7 @@ function summarizeVerdict(report: BenchReport, verdict: Verdict, side: number): 
       ...(otherErrors > 0 ? [['errors', `${plural(otherErrors, 'write')} failed in other phases`] as const] : []),
       ['criteria', criteria],
     ],
-    phases: createPhaseTable(report, side, offered),
+    phases: createPhaseTable(report, side, offered.valueBytes),
     titleSuffix: describeSide(report, cluster.name) + describeSize(report.plan, offered.valueBytes),
   };
 }

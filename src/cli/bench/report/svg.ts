@@ -69,6 +69,11 @@ export function rect({ left, top, width, height }: Box, color: string, opacity =
   return `<rect x="${x}" y="${y}" width="${w}" height="${h}" fill="${color}" fill-opacity="${opacity}"/>`;
 }
 
+/** Returns an invisible area with a tooltip. */
+export function tooltip(box: Box, words: string): string {
+  return rect(box, Color.background, 0).replace(/\/>$/, () => `><title>${escapeHtml(words)}</title></rect>`);
+}
+
 export function line(from: Point, to: Point, color: string): string {
   return `<path d="M${formatPoints([from])}L${formatPoints([to])}" stroke="${color}"/>`;
 }

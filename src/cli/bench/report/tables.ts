@@ -1,11 +1,11 @@
 /** The tables of a report, as text cells. */
-import { compareSides, type Figure, formatRatio, formatValue } from '../figures.js';
+import { combinePairs, compareSides, type Figure, formatRatio, formatValue, ratioOf } from '../figures.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, findMedian, type Spread, spreadOf } from '../method.js';
 import { count, milliseconds } from '../numbers.js';
 import type { MeasuredCell } from '../runner.js';
 import { MEMBER_STAGES } from '../stages.js';
-import { type BenchReport, type MatrixReport, ratioOf } from './report.js';
+import type { BenchReport, MatrixReport } from './report.js';
 
 export interface Table {
   readonly head: readonly string[];
@@ -60,30 +60,29 @@ export function createOperationTable({ plan, outcomes }: BenchReport): Table {
   };
 }
 
-/**
- * Returns the phases of the side and value size of a verdict, whose measurement at the goal's rate is `offered`. Of
- * several measurements of another phase it shows the median one. The errors are those of all.
- */
-export function createPhaseTable({ warmUps, cells }: BenchReport, side: number, offered: Outcome): Table {
+/** Returns the phases of one side and value size. The errors are those of all measurements of a phase. */
+export function createPhaseTable({ warmUps, cells }: BenchReport, side: number, valueBytes: number | undefined): Table {
   const phases = [
     ...(warmUps[side] ?? []).map(outcome => ({
       row: outcome.rate === undefined ? 'warm-up' : 'warm-up at rate',
+      outcome,
       runs: [outcome],
     })),
-    ...cells.map(({ row, pairs }) => ({ row, runs: pairs.map(pair => pair[side] as Outcome) })),
+    ...cells.map(({ row, pairs }) => ({
+      row,
+      outcome: combinePairs(pairs)[side]!,
+      runs: pairs.map(pair => pair[side] as Outcome),
+    })),
   ];
   const rows = phases
-    .filter(({ runs }) => runs[0]?.valueBytes === offered.valueBytes)
-    .map(({ row, runs }) => {
-      const outcome = runs.includes(offered) ? offered : findMedian(runs, ({ perSecond }) => perSecond);
-      return [
-        row,
-        `${outcome.seconds.toFixed(1)} s`,
-        count(outcome.perSecond),
-        ...(['p50', 'p99', 'p999'] as const).map(statistic => formatLatency(outcome, statistic)),
-        count(runs.reduce((sum, run) => sum + countErrors(run), 0)),
-      ];
-    });
+    .filter(({ outcome }) => outcome.valueBytes === valueBytes)
+    .map(({ row, outcome, runs }) => [
+      row,
+      `${outcome.seconds.toFixed(1)} s`,
+      count(outcome.perSecond),
+      ...(['p50', 'p99', 'p999'] as const).map(statistic => formatLatency(outcome, statistic)),
+      count(runs.reduce((sum, run) => sum + countErrors(run), 0)),
+    ]);
   return { head: ['phase', 'time', 'writes/s', 'p50', 'p99', 'p99.9', 'errors'], rows, textColumns: [0] };
 }
 

@@ -17,12 +17,16 @@ import {
   rect,
   roundSteps,
   text,
+  tooltip,
   WIDTH,
 } from './svg.js';
 
 const LEFT = 70;
 const PLOT_WIDTH = WIDTH - LEFT - 24;
 const LANE_HEIGHT = 22;
+/** The space for the labels of the phases, which have up to two lines. */
+const LANES_TOP = 38;
+const LABEL_PADDING = 4;
 /** Longer runs are drawn with wider intervals. */
 const MAX_POINTS = 400;
 const STATE_COLORS: Readonly<Record<MemberState, string>> = {
@@ -49,28 +53,41 @@ export function drawTimeline(report: Report, side: number, unit: string): Chart 
   const spanMs = Math.max(1, ...listOutcomes(report).map(({ fromMs, seconds }) => fromMs + seconds * 1000 - originMs));
   const x: Scale = atMs => LEFT + PLOT_WIDTH * Math.min(1, Math.max(0, (atMs - originMs) / spanMs));
   const series = outcomes.map(outcome => listSamples(outcome, spanMs / MAX_POINTS));
-  const rates: Box = { left: LEFT, top: 56 + history.length * LANE_HEIGHT, width: PLOT_WIDTH, height: 170 };
+  const rates: Box = { left: LEFT, top: LANES_TOP + 32 + history.length * LANE_HEIGHT, width: PLOT_WIDTH, height: 170 };
   const latencies: Box = { ...rates, top: rates.top + rates.height + 40, height: 100 };
   const bottom = latencies.top + latencies.height;
-  const phases = outcomes.flatMap(({ row, fromMs, seconds }) => {
-    const [from, to] = [x(fromMs), x(fromMs + seconds * 1000)];
-    const label = fits(row, to - from) ? [text(from + 4, 16, row, { color: Color.text })] : [];
-    return [line([from, 4], [from, bottom], Color.divider), ...label];
+  const phases = outcomes.map(({ row, fromMs, seconds }) => {
+    const left = x(fromMs);
+    return { row, box: { left, top: 4, width: x(fromMs + seconds * 1000) - left, height: bottom - 4 } };
   });
   const ticks = roundSteps(spanMs / 1000, 12).filter(seconds => seconds * 1000 <= spanMs);
   return {
     title: `Throughput and latency over time${describeSide(report, name)}`,
     height: bottom + 28,
     elements: [
-      ...phases,
-      ...history.flatMap((member, lane) => drawMember(member, 24 + lane * LANE_HEIGHT, x)),
+      ...phases.flatMap(({ row, box }) => drawPhase(row, box)),
+      ...history.flatMap((member, lane) => drawMember(member, LANES_TOP + lane * LANE_HEIGHT, x)),
       ...drawLegend(history, rates.top - 8),
       ...drawRates(rates, series, x, unit),
-      ...outcomes.flatMap(outcome => drawGaps(rates, outcome, x)),
+      ...drawGaps(rates, outcomes, x),
       ...drawLatencies(latencies, series, x),
       ...ticks.map(tick => text(x(originMs + tick * 1000), bottom + 18, `${formatTick(tick)} s`, { anchor: 'middle' })),
+      // Last, so that no other element takes the pointer.
+      ...phases.map(({ row, box }) => tooltip(box, row)),
     ],
   };
+}
+
+/** Draws the start of a phase, and those of the last two parts of its name that fit, such as its clients and its size. */
+function drawPhase(row: string, { left, top, width, height }: Box): string[] {
+  const isShort = (words: string): boolean => fits(words, width - 2 * LABEL_PADDING);
+  const lines = isShort(row) ? [row] : row.split(', ').slice(-2);
+  return [
+    line([left, top], [left, top + height], Color.divider),
+    ...lines.flatMap((words, at) =>
+      isShort(words) ? text(left + LABEL_PADDING, top + 12 + 14 * at, words, { color: Color.text }) : [],
+    ),
+  ];
 }
 
 /** Merges the intervals of a timeline into samples of at least `minMs`. Latencies are the highest of the intervals. */
@@ -138,13 +155,15 @@ function drawRates(box: Box, series: readonly Sample[][], x: Scale, unit: string
 }
 
 /** Shades every gap, and labels the longest. */
-function drawGaps(box: Box, { gaps, fromMs }: Outcome, x: Scale): string[] {
-  const longestMs = gaps.reduce((max, { durationMs }) => Math.max(max, durationMs), 0);
-  return gaps.flatMap(({ atMs, durationMs }) => {
-    const [left, right] = [x(fromMs + atMs), x(fromMs + atMs + durationMs)];
+function drawGaps(box: Box, outcomes: readonly Outcome[], x: Scale): string[] {
+  const gaps = outcomes
+    .flatMap(({ gaps, fromMs }) => gaps.map(({ atMs, durationMs }) => ({ atMs: fromMs + atMs, durationMs })))
+    .sort((one, other) => other.durationMs - one.durationMs);
+  return gaps.flatMap(({ atMs, durationMs }, at) => {
+    const [left, right] = [x(atMs), x(atMs + durationMs)];
     const shade = rect({ ...box, left, width: right - left }, Color.bad, 0.12);
-    if (durationMs < longestMs) return [shade];
-    const middle = Math.min((left + right) / 2, WIDTH - 50);
+    if (at > 0) return [shade];
+    const middle = Math.min(Math.max((left + right) / 2, LEFT + 50), WIDTH - 50);
     return [shade, text(middle, box.top + 14, `gap: ${count(durationMs)} ms`, { color: Color.bad, anchor: 'middle' })];
   });
 }

@@ -1,7 +1,8 @@
 /** Judges the measurements of a run: whether the goal was reached, and which resource has limited the maximum. Pure. */
 import { type Cause, findCauses, findLimit, type Limit } from '../causes.js';
+import { combinePairs } from '../figures.js';
 import type { Outcome } from '../measure.js';
-import { describeGoal, findMedian, findShortfalls, type Goal } from '../method.js';
+import { describeGoal, findShortfalls, type Goal } from '../method.js';
 import type { Results } from '../runner.js';
 
 export interface Verdict {
@@ -10,7 +11,7 @@ export interface Verdict {
   readonly isReached: boolean;
   readonly criteria: string;
   readonly shortfalls: readonly string[];
-  /** The measurement at the goal's rate: of several, the one with the highest p99 that missed, or else the median. */
+  /** The measurement at the goal's rate: of several, the one with the highest p99 that missed, or else the medians. */
   readonly offered: Outcome;
   /** The closed-loop measurement with the highest median throughput. */
   readonly maximum: Outcome;
@@ -23,15 +24,14 @@ export interface Verdict {
 /** The limit of an operation's highest throughput. */
 export type OperationLimit = Limit & Pick<Outcome, 'target' | 'clients' | 'valueBytes'>;
 
-/** The measurements of one side and value size, by cell and pair. */
-type Series = readonly (readonly Outcome[])[];
+/** The cells of one side and value size: the measurements of each, and their combined figures. */
+type Series = readonly { readonly runs: readonly Outcome[]; readonly combined: Outcome }[];
 
 /** Returns a verdict for each value size and side, in that order. */
 export function listVerdicts(goal: Goal, results: Results, wasMachineBusy: boolean): Verdict[] {
-  return listSeries(results).map(([atRate = [], ...closed], at) => {
-    const runs = atRate.toSorted((left, right) => right.latencyMs.p99 - left.latencyMs.p99);
-    const offered =
-      runs.find(run => findShortfalls(goal, run).length > 0) ?? findMedian(runs, run => run.latencyMs.p99);
+  return listSeries(results).map(([atRate, ...closed], at) => {
+    const runs = atRate!.runs.toSorted((left, right) => right.latencyMs.p99 - left.latencyMs.p99);
+    const offered = runs.find(run => findShortfalls(goal, run).length > 0) ?? atRate!.combined;
     const shortfalls = findShortfalls(goal, offered);
     const isReached = shortfalls.length === 0;
     const warmUps = results.warmUps[at % results.clusters.length] ?? [];
@@ -63,12 +63,14 @@ function listSeries({ cells, clusters }: Results): Series[] {
   const sizes = new Set(cells.map(({ pairs }) => pairs[0]![0]!.valueBytes));
   return [...sizes].flatMap(size => {
     const own = cells.filter(({ pairs }) => pairs[0]![0]!.valueBytes === size);
-    return clusters.map((_, side) => own.map(({ pairs }) => pairs.map(pair => pair[side]!)));
+    return clusters.map((_, side) =>
+      own.map(({ pairs }) => ({ runs: pairs.map(pair => pair[side]!), combined: combinePairs(pairs)[side]! })),
+    );
   });
 }
 
 function findMaximum(closed: Series, wasMachineBusy: boolean): Pick<Verdict, 'maximum' | 'limit'> {
-  const medians = closed.map(runs => findMedian(runs, ({ perSecond }) => perSecond));
+  const medians = closed.map(({ combined }) => combined);
   const maximum = medians.reduce((best, outcome) => (outcome.perSecond > best.perSecond ? outcome : best));
   const hasMostClients = medians.every(({ clients }) => clients <= maximum.clients);
   return { maximum, limit: findLimit(maximum, hasMostClients, wasMachineBusy) };
