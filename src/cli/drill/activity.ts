@@ -117,6 +117,8 @@ export class Activity implements Observer {
   /** The latest arrival of a call that has failed or stalled, and when such a call was last seen. */
   lastFailure = { arrivedMs: NEVER, seenMs: NEVER, text: '' };
   firstSuccessMs: number | undefined;
+  /** The number of finished requests, including those of the probe and the check, but no renewals of leases. */
+  requestCount = 0;
   /** Whether a read may have returned a key. */
   hasReadData = false;
   /** When the program last began to watch a range or to write a key. */
@@ -169,6 +171,7 @@ export class Activity implements Observer {
   onFinished(passage: Passage, status: ErrorStatus | undefined): void {
     const { request, response, origin, arrivedMs } = passage;
     const { kind, method, isInternal } = request;
+    if (kind !== 'event' && method !== 'LeaseKeepAlive') this.requestCount += 1;
     if (kind === 'event' || origin.proxy === PROBE_PROXY) return;
     // The name of the isolated member is known only after the incident, so the failures at all members are recorded.
     if (status !== undefined || origin.member === this.isolatedMember) this.#recordTry(origin.member, arrivedMs);

@@ -4,12 +4,13 @@ import { type Baseline, isIdle, listExpectations } from './baseline.js';
 import type { CausedIncident, Evidence } from './expectations/expectation.js';
 import { describeUnreplacedLeases, exists } from './expectations/leases.js';
 import { listRejectedMethods } from './expectations/login.js';
+import { describeProbe, hasProbeFailed, type ProbeState, succeedsWithoutRequests } from './expectations/probe.js';
 import { type Finding, has, isProven, judge, report } from './findings.js';
 import type { Outcome } from './outcome.js';
 import { gather, prove } from './proof.js';
 import type { Decision } from './recovery.js';
 import type { ShellResult } from './shell.js';
-import { listLateActivity, toLateGaps } from './untested.js';
+import { CACHED_PROBE_GAP, listLateActivity, toLateGaps } from './untested.js';
 
 /** The state at the end of a trial. */
 export interface Ending {
@@ -41,22 +42,38 @@ export function conclude(incident: CausedIncident, baseline: Baseline, ending: E
   const kept = hasFailed || exit === undefined ? decision : undefined;
   const late = kept ? listLateActivity(baseline, incident.activity, kept.evidence.claimed) : [];
   const tokens = hasFailed || !kept ? explainTokens(baseline, gather(incident, baseline, nowMs), ending) : undefined;
+  const probe = decision?.probe;
+  const failedProbe = decision?.hasFailed ? probe : undefined;
   const judgment = judge([
     ...(kept ? completeFindings(baseline, kept, ending) : report('exit', `the program ${exit}`)),
     // A probe tells when the start is over. Without one, the incident may have come too early.
     ...report('doubt', late.length > 0 && !hasProbe && !hasFailed ? LATE_START : undefined),
-    ...[checkFailure, tokens, decision?.probeLine].flatMap(text => report('problem', text)),
+    ...[checkFailure, tokens, failedProbe && describeProbe(failedProbe)].flatMap(text => report('problem', text)),
     ...report('starved', ending.starvation),
   ]);
   const recoveryMs = Math.round((decision?.begunMs ?? nowMs) - incident.endedMs);
+  const lacksVerdict = judgment.verdict === 'not-applicable' && judgment.isInconclusive;
+  // The recovery of an idle program needs its requests. That of any other rests on its watches, leases and loops.
+  const isCached = !hasFailed && !isIdle(baseline) && probe !== undefined && succeedsWithoutRequests(probe);
   return {
     ...judgment,
-    gaps: toLateGaps(late, hasProbe),
+    reasons: [...judgment.reasons, ...(lacksVerdict ? describeAttempts(incident, probe) : [])],
+    gaps: [...toLateGaps(late, hasProbe), ...(isCached ? [CACHED_PROBE_GAP] : [])],
     ...(judgment.verdict === 'recovered' && { recoveryMs }),
     ...(tokens === CANCELED_BY_DRILL && { remedy: INCIDENTS['compact-watches'].remedy }),
-    ...(decision?.probeOutput && { probeOutput: decision.probeOutput }),
+    ...(failedProbe && hasProbeFailed(failedProbe) && { probeOutput: failedProbe.lastLines }),
     ...(checkFailure && { checkOutput: check.lastLines }),
   };
+}
+
+/** Returns a line with the probe's count and the last failed request, which may show a bug although they prove none. */
+function describeAttempts({ activity, beganMs }: CausedIncident, probe: ProbeState | undefined): string[] {
+  const { seenMs, text } = activity.lastFailure;
+  const parts = [
+    ...(probe === undefined ? [] : [describeProbe(probe)]),
+    ...(seenMs >= beganMs ? [`the last failed request was ${text}`] : []),
+  ];
+  return parts.length === 0 ? [] : [parts.join('; ')];
 }
 
 function completeFindings(baseline: Baseline, { findings, evidence }: Decision, ending: Ending): Finding[] {

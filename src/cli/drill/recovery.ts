@@ -8,7 +8,7 @@
 import { type Baseline, isIdle } from './baseline.js';
 import { checkFailingRequests, ERROR_FREE_MS } from './expectations/errors.js';
 import { type CausedIncident, type Evidence, STEADY_MS } from './expectations/expectation.js';
-import { describeProbe, hasProbeFailed, type ProbeState, proveProbe } from './expectations/probe.js';
+import { type ProbeState, proveProbe } from './expectations/probe.js';
 import { describeUnserved } from './expectations/requests.js';
 import { type Finding, has, isProven, report } from './findings.js';
 import { gather, prove } from './proof.js';
@@ -22,9 +22,8 @@ export interface Decision {
   readonly evidence: Evidence;
   /** Since when only confirmations had been missing. */
   readonly begunMs: number | undefined;
-  /** Present after a failure with a probe. */
-  readonly probeLine?: string;
-  readonly probeOutput?: readonly string[] | undefined;
+  /** The runs of the probe since the incident has ended. */
+  readonly probe: ProbeState | undefined;
 }
 
 /** The shortest wait for failing requests to stop. It exceeds etcd's request timeout of 7 s. */
@@ -97,18 +96,13 @@ export class Recovery {
     const isExplained = proofs.some(({ text }) => text.includes(evidence.activity.lastFailure.text));
     const findings = isExplained ? proofs : [...proofs, ...errors];
     const hasFailed = has([...findings, ...proveProbe(probe, evidence)], 'problem');
-    const decision = { hasFailed, findings, evidence, begunMs: this.#begunMs };
+    const decision = { hasFailed, findings, evidence, begunMs: this.#begunMs, probe };
     if (probe === undefined || !hasFailed) return decision;
     // If only the probe has failed, the program's requests show the cause.
     const { arrivedMs, text } = evidence.activity.lastFailure;
     const unserved = isIdle(this.#baseline) ? describeUnserved(evidence) : undefined;
     const cause = arrivedMs > findHalfTimeMs(evidence) ? `requests of the program failed (${text})` : unserved;
-    return {
-      ...decision,
-      findings: has(findings, 'problem') ? findings : [...proofs, ...report('problem', cause)],
-      probeLine: describeProbe(probe),
-      probeOutput: hasProbeFailed(probe) ? probe.lastLines : undefined,
-    };
+    return { ...decision, findings: has(findings, 'problem') ? findings : [...proofs, ...report('problem', cause)] };
   }
 }
 

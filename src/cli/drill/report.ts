@@ -32,6 +32,9 @@ export interface DrillResult {
   readonly stopped: { readonly name: IncidentName; readonly error: Error } | undefined;
 }
 
+/** The verdicts as the text has them. In JSON, `inconclusive` is a `not-applicable` with `isInconclusive`. */
+const LABELS = [...VERDICTS, 'inconclusive'] as const;
+
 /** Returns the verdict of a trial and, after a failure or an exit, what a user needs to fix it. */
 export function formatTrial(result: TrialResult, options: ReportOptions): string[] {
   return [...formatVerdict(result, options), ...(hasFailedOrExited(result) ? formatDetails(result, options) : [])];
@@ -39,10 +42,10 @@ export function formatTrial(result: TrialResult, options: ReportOptions): string
 
 /** Returns what the verdicts rest on, what they do not cover, and their counts. */
 export function formatSummary({ results, stopped }: DrillResult, policy: Policy): string[] {
-  const counts = VERDICTS.flatMap(wanted => {
-    const all = results.filter(({ verdict }) => verdict === wanted);
+  const counts = LABELS.flatMap(wanted => {
+    const all = results.filter(each => labelOf(each) === wanted);
     const notes = Object.entries({
-      inconclusive: all.filter(({ isInconclusive }) => isInconclusive).length,
+      inconclusive: wanted === 'inconclusive' ? 0 : all.filter(({ isInconclusive }) => isInconclusive).length,
       allowed: all.filter(each => isAllowed(each, policy)).length,
     }).flatMap(([note, count]) => (count > 0 ? [`${count} ${note}`] : []));
     const suffix = notes.length > 0 ? ` (${notes.join(', ')})` : '';
@@ -54,7 +57,7 @@ export function formatSummary({ results, stopped }: DrillResult, policy: Policy)
     formatTested(results[0] as TrialResult),
     ...describeGaps(results.flatMap(({ gaps }) => gaps)).map(text => `Not tested: ${escapeLine(text)}.`),
     ...listUnneededAllowances(results, policy).map(name => `--allow-failure ${name} is no longer needed; remove it.`),
-    `${hasTested(results) ? '' : 'Nothing was tested: '}${counts.join(', ')}`,
+    `${describeLackOfVerdicts(results)}${counts.join(', ')}`,
     ...(strict.length > 0 ? [`--strict fails the drill because of ${formatList(strict)}.`] : []),
     ...(stopped ? [`The drill is incomplete, because of an error in ${stopped.name}.`] : []),
   ];
@@ -79,9 +82,20 @@ export function formatJson({ results, stopped }: DrillResult, options: ReportOpt
   );
 }
 
+function labelOf({ verdict, isInconclusive }: TrialResult): (typeof LABELS)[number] {
+  return verdict === 'not-applicable' && isInconclusive ? 'inconclusive' : verdict;
+}
+
+function describeLackOfVerdicts(results: readonly TrialResult[]): string {
+  if (hasTested(results)) return '';
+  const wasTried = results.some(({ isInconclusive, affected }) => isInconclusive && affected !== undefined);
+  return wasTried ? 'No recovery was shown: ' : 'Nothing was tested: ';
+}
+
 function formatVerdict(result: TrialResult, options: ReportOptions): string[] {
-  const { name, verdict, isInconclusive, recoveryMs = 0, reasons, warnings, substitutions } = result;
+  const { name, isInconclusive, recoveryMs = 0, reasons, warnings, substitutions } = result;
   const { paint } = options;
+  const label = labelOf(result);
   // The last reason may be the probe's line.
   const [first, ...others] = [...shorten(reasons.slice(0, -1)), ...reasons.slice(-1)].map(escapeLine);
   const text = {
@@ -89,8 +103,10 @@ function formatVerdict(result: TrialResult, options: ReportOptions): string[] {
     failed: `${paint('red', 'FAILED')}  ${first}`,
     exited: `${paint('yellow', 'exited')}  ${first}`,
     'not-applicable': `${paint('dim', 'not applicable:')} ${first}`,
-  }[verdict];
-  const marks = `${isInconclusive ? ' (inconclusive)' : ''}${isAllowed(result, options) ? ' (allowed)' : ''}`;
+    inconclusive: `${paint('yellow', 'inconclusive:')} ${first}`,
+  }[label];
+  const isGuess = isInconclusive && label !== 'inconclusive';
+  const marks = `${isGuess ? ' (inconclusive)' : ''}${isAllowed(result, options) ? ' (allowed)' : ''}`;
   const notes = [
     ...others.map(reason => `        ${reason}`),
     ...shorten(warnings).map(each => paint('yellow', `warning: ${escapeLine(each)}`)),

@@ -335,7 +335,7 @@ class Trial {
     const { probe } = this.#drill;
     if (probe === undefined) return undefined;
     const timeoutMs = Math.max(this.#timeoutMs / PROBE_RUNS_PER_TIMEOUT, PROBE_TIMEOUT_MS_MIN);
-    return new ProbeLoop(signal => this.#ask(probe, signal, timeoutMs), isNeeded);
+    return new ProbeLoop(signal => this.#ask(probe, signal, timeoutMs), isNeeded, this.#activity);
   }
 
   /** Runs the probe or the check once. */

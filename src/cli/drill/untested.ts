@@ -8,6 +8,12 @@ import { formatNames } from './lines.js';
 import { parentOf, toPattern } from './names.js';
 import type { Gap } from './outcome.js';
 
+export const CACHED_PROBE_GAP: Gap = {
+  subject: "the program's requests behind ",
+  names: ['--probe'],
+  explanation: ', because the probe succeeded in runs that caused no request; use one that no cache can answer',
+};
+
 /**
  * Returns the watches and leased keys that are of a new kind since the baseline, and that replace no others. They show
  * that the start may not have been over, which the next of a program's jobs does not.

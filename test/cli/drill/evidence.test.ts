@@ -34,6 +34,13 @@ for (const name of OUTAGES) {
   ]);
 }
 
+testProgram('a server with a cache and a watch', s => s.read().watch(11).ask(true), [
+  ['answers every probe', 'lose-quorum', probing(idle), 'recovered, untested'],
+  ['refills its cache once', 'lose-quorum', s => probing(idle)(probing(reading, 1)(s)), 'recovered, untested'],
+  ['reads for every probe', 'lose-quorum', probing(reading), 'recovered'],
+  ['gets the write of each probe', 'lose-quorum', probing(s => s.set({ proxy: PROBE_PROXY }).put('a')), 'recovered'],
+]);
+
 const losing: Steps = s => s.ask(false, 50, () => s.readAt(1));
 testProgram('a server with a cache, which loses a request,', s => s.readAt(1).ask(true), [
   ['refills its cache', 'isolate-member', s => probing(idle)(losing(s).readAt(2).readAt(3)), UNKNOWN],
@@ -44,6 +51,13 @@ testProgram('a server with a cache, which loses a request,', s => s.readAt(1).as
     'recovered',
   ],
 ]);
+
+test("a trial without a verdict reports the probe's count and the last failed request", () => {
+  const after: Steps = s => probing(idle)(losing(s).readAt(2));
+  const { reasons } = new Script().readAt(1).ask(true).drill('isolate-member', after);
+  const [, successes, runs] = /succeeded in (\d+) of (\d+) runs; .* Range at m1: /.exec(reasons.at(-1) ?? '') ?? [];
+  assert.equal(Number(runs) - Number(successes), 1, reasons.join());
+});
 
 test('a drill with only a check does not wait for the requests of an idle program', () => {
   const script = new Script().read();

@@ -229,7 +229,8 @@ testProgram('a probe', s => s.read().ask(true), [
 ]);
 
 testProgram('a poller with a probe', s => polling(s.ask(true)), [
-  ['continues', 'restart', s => s.every(100, () => s.ask(true).read()), 'recovered'],
+  ['continues', 'restart', s => s.every(100, () => s.ask(true, 50, () => s.read()).read()), 'recovered'],
+  ['continues behind a cache', 'restart', s => s.every(100, () => s.ask(true).read()), 'recovered, untested'],
   ['reads only for the probe', 'restart', s => s.every(100, () => s.ask(true, 50, () => s.read())), 'failed'],
 ]);
 

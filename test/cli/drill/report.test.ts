@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { INCIDENT_NAMES, type IncidentName } from '../../../src/base/incidents.js';
 import { hasPassed, listUnneededAllowances, type Outcome, type TrialResult } from '../../../src/cli/drill/outcome.js';
-import { formatSummary, formatTrial } from '../../../src/cli/drill/report.js';
+import { formatJson, formatSummary, formatTrial } from '../../../src/cli/drill/report.js';
 import { runTrials } from '../../../src/cli/drill/schedule.js';
 import { createPaint } from '../../../src/cli/terminal/style.js';
 import { createDeferred } from '../../../src/runtime/deferred.js';
@@ -44,6 +44,18 @@ test('a drill that has tested nothing says so, and fails under --strict', () => 
     [true, false, false],
   );
   assert.match(formatSummary({ results, stopped: undefined }, DEFAULT).at(-1) ?? '', /^Nothing was tested/);
+});
+
+test('the text calls a trial without a verdict inconclusive, and the JSON not-applicable', () => {
+  const affected = { summary: 'isolated m1' } as TrialResult['affected'];
+  const result = { ...createResult('isolate-member', 'not-applicable', true), reasons: ['too few requests'], affected };
+  const options = { ...DEFAULT, paint: createPaint(false), formatCommand: String };
+  const drill = { results: [result], stopped: undefined };
+  const text = [...formatTrial(result, options), ...formatSummary(drill, DEFAULT)].join('\n');
+  assert.match(text, /^isolate-member +inconclusive: too few requests\n.*: 1 inconclusive$/s);
+  assert.doesNotMatch(text, /applicable|Nothing was tested/);
+  const { incidents, hasTested } = JSON.parse(formatJson(drill, options));
+  assert.deepEqual([incidents[0].verdict, incidents[0].isInconclusive, hasTested], ['not-applicable', true, false]);
 });
 
 test('the summary has each gap once, although the trials have other ids and names in it', () => {

@@ -26,6 +26,7 @@ const NEW_PROBE: ProbeState = {
   runs: 0,
   failures: 0,
   successes: 0,
+  successesWithRequest: 0,
   streakStartMs: undefined,
   idleSinceMs: undefined,
   failure: undefined,
@@ -155,12 +156,15 @@ export class Script {
   ask(succeeds: boolean, durationMs = 50, during: Steps = s => s): this {
     if (this.#recovery?.needsProbe === false) return this;
     const before = this.probe ?? NEW_PROBE;
-    const { runs, failures, successes, streakStartMs = this.nowMs } = before;
+    const { requestCount } = this.activity;
+    const { runs, failures, successes, successesWithRequest, streakStartMs = this.nowMs } = before;
     this.probe = { ...before, streakStartMs, idleSinceMs: undefined };
     const finished = { ...this.probe, runs: runs + 1, idleSinceMs: during(this).wait(durationMs).nowMs };
+    const hadRequest = this.activity.requestCount > requestCount;
+    const noStreak = { successes: 0, successesWithRequest: 0, streakStartMs: undefined };
     this.probe = succeeds
-      ? { ...finished, successes: successes + 1 }
-      : { ...finished, failures: failures + 1, successes: 0, streakStartMs: undefined, failure: 'exited with code 1' };
+      ? { ...finished, successes: successes + 1, successesWithRequest: successesWithRequest + Number(hadRequest) }
+      : { ...finished, ...noStreak, failures: failures + 1, failure: 'exited with code 1' };
     return this;
   }
 

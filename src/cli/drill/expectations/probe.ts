@@ -9,6 +9,8 @@ export interface ProbeState {
   readonly failures: number;
   /** Number of successes since the last failure. */
   readonly successes: number;
+  /** Number of those successes during which the cluster has finished a request. */
+  readonly successesWithRequest: number;
   /** The start of the first run after the last failure. */
   readonly streakStartMs: number | undefined;
   /** The end of the last run; undefined during a run. */
@@ -25,6 +27,11 @@ const SUCCESSES_MIN = 10;
 /** Returns whether the probe has failed, and has not succeeded often enough since. */
 export function hasProbeFailed({ successes, failure }: ProbeState): boolean {
   return failure !== undefined && successes < SUCCESSES_MIN;
+}
+
+/** Returns whether the probe has enough successes only if those count that have not reached the cluster. */
+export function succeedsWithoutRequests({ successes, successesWithRequest }: ProbeState): boolean {
+  return successes >= SUCCESSES_MIN && successesWithRequest < SUCCESSES_MIN;
 }
 
 export function describeProbe(probe: ProbeState): string {
