@@ -3,19 +3,21 @@
 const WORD = String.raw`(?:'[^']*'|"(?:[^"\\]|\\.)*"|\\.|[^\s;&|()<>'"\\])+`;
 /** A redirection, the end of a command, or a word. */
 const TOKEN = new RegExp(String.raw`\d*&?[<>]+[&|]?\s*${WORD}|(?<end>[;&|()\n])|(?<word>${WORD})`, 'gs');
+/** A comment begins only at the start of a word. After `)`, the word of a substitution may continue. */
+const COMMENT_OR_WORD = new RegExp(String.raw`(?<!\))(?:\\\n)*#[^\n]*|(${WORD})`, 'gs');
 const QUOTED = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)/gs;
 /** A variable, a substitution or a pattern, which may give any number of words. */
 const EXPANSION = /[$`*?~]/;
 
 /** Returns false if a script starts anything in the background or with `nohup`. */
 export function isForeground(script: string): boolean {
-  return !/(^|[^&>|])&(?![&>])|\bnohup\b/.test(script.replace(/'[^']*'|"(?:[^"\\]|\\.)*"/g, ''));
+  return !/(^|[^&>|])&(?![&>])|\bnohup\b/.test(removeComments(script).replace(/'[^']*'|"(?:[^"\\]|\\.)*"/g, ''));
 }
 
 /** Returns the arguments of each command that runs the program, without quotes and redirections. */
 export function listInvocations(script: string, isProgram: (word: string) => boolean): string[][] {
   const commands: string[][] = [[]];
-  for (const { groups } of script.replaceAll('\\\n', '').matchAll(TOKEN)) {
+  for (const { groups } of removeComments(script).replaceAll('\\\n', '').matchAll(TOKEN)) {
     if (groups?.end !== undefined) commands.push([]);
     if (groups?.word !== undefined) commands.at(-1)?.push(unquote(groups.word));
   }
@@ -28,6 +30,10 @@ export function givesArguments(words: readonly string[], args: readonly string[]
   const firstUnknown = words.findIndex(word => EXPANSION.test(word));
   const known = firstUnknown < 0 ? words : words.slice(0, firstUnknown);
   return known.every((word, at) => word === args[at]) && (firstUnknown >= 0 || words.length === args.length);
+}
+
+function removeComments(script: string): string {
+  return script.replace(COMMENT_OR_WORD, '$1');
 }
 
 function unquote(word: string): string {

@@ -18,7 +18,11 @@ const base = temporaryDirectory();
 mkdirSync(join(base, 'node_modules', '.bin'), { recursive: true });
 const shim = `#!/bin/sh\nexec node '${KVORUM}' "$@"\n`;
 writeFileSync(join(base, 'node_modules', '.bin', 'kvorum'), shim, { mode: 0o755 });
-const scripts = { dev: 'npm run etcd', etcd: `kvorum ${flags}`, background: `nohup kvorum ${flags} > log 2>&1 &` };
+const scripts = {
+  dev: "npm run etcd # it's nested",
+  etcd: `kvorum ${flags} # keys & leases`,
+  background: `nohup kvorum ${flags} > log 2>&1 &`,
+};
 writeFileSync(join(base, 'package.json'), JSON.stringify({ name: 'user', version: '1.0.0', scripts }));
 
 /** Starts npm in a process group of its own, and kills the group when the test ends. */

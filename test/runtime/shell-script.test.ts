@@ -2,13 +2,28 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../src/base/prng.js';
-import { givesArguments, listInvocations } from '../../src/runtime/shell-script.js';
+import { givesArguments, isForeground, listInvocations } from '../../src/runtime/shell-script.js';
 import { readOutput } from '../support/command.js';
 import { needsPosix } from '../support/platform.js';
 
-const PIECES = ['a', '--port=0', "'b c'", '"d; e"', '"f\\"g"', "'h\\'", '\\ i', '""', "'&|'", '"<(j)>"', '2'];
+const PIECES = [
+  'a',
+  '--port=0',
+  "'b c'",
+  '"d; e"',
+  '"f\\"g"',
+  "'h\\'",
+  '\\ i',
+  '""',
+  "'&|'",
+  '"<(j)>"',
+  '2',
+  'k#',
+  "' #l'",
+  '\\#',
+];
 const GAPS = [' ', '  ', ' 2>/dev/null ', ' </dev/null ', ' 2>&1 ', ' \\\n '];
-const SEPARATORS = ['; ', ' && ', '\n', ' | cat; ', '; (true) && X=1 '];
+const SEPARATORS = ['; ', ' && ', '\n', ' | cat; ', '; (true) && X=1 ', " # show it's \\\n", ';#"\n', ' \\\n# m\n'];
 
 test('listInvocations returns the arguments that sh passes, for generated scripts', needsPosix('runs sh'), async () => {
   const prng = new Prng(1);
@@ -37,5 +52,15 @@ for (const [words, args, expected] of [
 ] as const) {
   test(`givesArguments is ${expected} for the words "${words}" and the arguments "${args}"`, () => {
     assert.equal(givesArguments(words.split(' '), args.split(' ')), expected);
+  });
+}
+
+for (const [script, expected] of [
+  ['kvorum # this & nohup', true],
+  ["kvorum # it's\nkvorum & # it's", false],
+  ['kvorum "#" a#b $# $(true)# &', false],
+] as const) {
+  test(`isForeground is ${expected} for the script ${JSON.stringify(script)}`, () => {
+    assert.equal(isForeground(script), expected);
   });
 }
