@@ -1,11 +1,16 @@
 /**
- * The kvorum library: an etcd-compatible cluster that runs in this process, and a client for kvorum or etcd.
+ * An etcd-compatible cluster that runs in this process. {@link startCluster} takes {@link ClusterOptions}, and returns a
+ * {@link Cluster}. This entry point also exports everything of {@link "kvorum/client" | kvorum/client}.
  *
- *     import { connect, startCluster } from 'kvorum';
- *     const cluster = await startCluster();
- *     await cluster.client().put('greeting', 'hello');
+ * ```ts
+ * import { startCluster } from 'kvorum';
  *
- *     const client = connect({ endpoints: 'etcd.example:2379' }); // the same API over the network
+ * const cluster = await startCluster();
+ * await cluster.client().put('greeting', 'hello');
+ * await cluster.close();
+ * ```
+ *
+ * @module kvorum
  */
 import type { Cluster } from './host/cluster/cluster.js';
 import type { ClusterOptions } from './host/config/options.js';

@@ -1,10 +1,16 @@
 /**
- * `kvorum/client`: the client for kvorum and etcd servers. It loads no server code and no native addon, and can be
- * bundled. `kvorum` exports the same functions and classes.
+ * The client for kvorum and etcd servers. It loads no server code and no native addon, and can be bundled. `kvorum`
+ * exports the same functions and classes. {@link connect} returns an {@link EtcdClient}, which has all operations.
  *
- *     import { connect } from 'kvorum/client';
- *     using client = connect({ endpoints: 'etcd.example:2379' });
- *     await client.put('greeting', 'hello');
+ * ```ts
+ * import { connect } from 'kvorum/client';
+ *
+ * const client = connect({ endpoints: '127.0.0.1:2379' });
+ * await client.put('greeting', 'hello');
+ * client.close();
+ * ```
+ *
+ * @module kvorum/client
  */
 export { KvorumError, type KvorumErrorCode } from '../base/errors.js';
 export { GrpcCode } from '../wire/errors.js';

@@ -1,8 +1,13 @@
 /**
  * A real Kubernetes API server on a kvorum cluster in this process, for tests.
  *
- *     import { startKubernetes } from 'kvorum/kubernetes';
- *     const k8s = await startKubernetes({ manifests: ['config/crd'] });
+ * ```ts
+ * import { startKubernetes } from 'kvorum/kubernetes';
+ *
+ * const k8s = await startKubernetes({ manifests: ['config/crd'] });
+ * ```
+ *
+ * @module kvorum/kubernetes
  */
 import { startCluster } from 'kvorum';
 import { findBaseDirectory } from '../runtime/base-directory.js';

@@ -1,11 +1,17 @@
 /**
- * `kvorum/simulator`: runs your code with the real client against a cluster whose faults depend on a seed.
+ * Runs your code with the real client against a cluster whose faults depend on a seed.
  *
- *     await simulate({ seed: 1, runs: 100 }, async world => {
- *       const client = world.cluster.client();
- *       await client.put('greeting', 'hello');
- *       await world.sleep(1_000);
- *     });
+ * ```ts
+ * import { simulate } from 'kvorum/simulator';
+ *
+ * await simulate({ seed: 1, runs: 100 }, async world => {
+ *   const client = world.cluster.client();
+ *   await client.put('greeting', 'hello');
+ *   await world.sleep(1_000);
+ * });
+ * ```
+ *
+ * @module kvorum/simulator
  */
 
 export type { TestCluster, TestMember, TestProxy } from '../host/cluster/test-cluster.js';

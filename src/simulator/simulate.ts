@@ -10,9 +10,8 @@ import type { World } from './world.js';
 let isRunning = false;
 
 /**
- * Runs `scenario` against a simulated cluster, once for each seed. Inside the scenario, timers, clocks and
- * random values
- * follow the simulation, and real I/O is an error. Other code in the thread is not affected.
+ * Runs `scenario` against a simulated cluster, once for each seed. Inside the scenario, timers, clocks and random
+ * values follow the simulation, and real I/O is an error. Other code in the thread is not affected.
  *
  * @param options - The first seed, the number of runs and the shape of the cluster.
  * @param scenario - The code under test. A run ends when its promise settles; pending timers and calls are dropped.

@@ -1,4 +1,8 @@
-/** `useCluster`: a clean cluster for each test, in node:test, mocha, jest, vitest, or any runner with hooks. */
+/**
+ * `useCluster`: a clean cluster for each test, in node:test, mocha, jest, vitest, or any runner with hooks.
+ *
+ * @module kvorum/testing
+ */
 import { Fixture } from './core/fixture.js';
 import { checkOptions } from './core/options.js';
 import { ClusterPool } from './core/pool.js';

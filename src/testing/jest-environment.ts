@@ -1,4 +1,10 @@
-/** jest's `testEnvironment: 'kvorum/testing/jest-environment'`, which leaves `preset` free for ts-jest and others. */
+/**
+ * A jest environment with the globals of {@link "kvorum/testing/jest" | kvorum/testing/jest}. Select it with
+ * `testEnvironment: 'kvorum/testing/jest-environment'`, which leaves `preset` free for ts-jest and others. It takes the
+ * options of the cluster from `testEnvironmentOptions`.
+ *
+ * @module kvorum/testing/jest-environment
+ */
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -6,7 +12,7 @@ import { argumentError } from '../base/errors.js';
 import { FILE_OPTIONS_KEY, type FileOptions } from './jest-options.js';
 import type { KubernetesFixtureOptions } from './types.js';
 
-/** The parts of jest's configuration that are read here. */
+/** The parts of jest's configuration that the environment reads. */
 export interface Config {
   readonly projectConfig: {
     readonly rootDir: string;
@@ -16,9 +22,10 @@ export interface Config {
   };
 }
 
-/** The parts of a jest environment that are used here. */
+/** The parts of a jest environment that kvorum uses. */
 export interface Environment {
   readonly global: object;
+  /** Ends the environment after a test file. */
   teardown(): Promise<void>;
 }
 
@@ -31,10 +38,14 @@ const BASE_OPTIONS = new Set(['customExportConditions', 'globalsCleanup', 'html'
 const APPLICATION_OBJECTS = ['logger', 'metricsRegistry'];
 
 /**
- * Creates the base environment, by default jest-environment-node, and adds kvorum's setup file to the test file's. jest
- * calls this function with `new`. The base class depends on the configuration, so it cannot be extended statically.
+ * Creates the environment of one test file. jest calls this function with `new`.
+ *
+ * @param config - jest's configuration.
+ * @param context - jest's context, which is passed on to the base environment.
+ * @returns The base environment, by default jest-environment-node, with kvorum's setup file.
  */
 export default function KvorumEnvironment(config: Config, context: unknown): Environment {
+  // The base class depends on the configuration, so it cannot be extended statically.
   const { rootDir, setupFilesAfterEnv, testEnvironmentOptions } = config.projectConfig;
   const { baseEnvironment = 'node', baseOptions, setup, kubernetes, ...rest } = testEnvironmentOptions;
   const entries = Object.entries(rest);

@@ -1,6 +1,11 @@
 /**
  * The types of the globals that kvorum's jest preset and environment define. Add `import 'kvorum/testing/jest'` to one
  * file of the project, or `"types": ["kvorum/testing/jest"]` to its tsconfig.json.
+ *
+ * The globals are `cluster`, `client` and `endpoints`, as in {@link ClusterFixtures}, and `kubernetes`, which is a
+ * {@link LazyKubernetes}.
+ *
+ * @module kvorum/testing/jest
  */
 import type { Cluster, EtcdClient } from 'kvorum';
 import type { LazyKubernetes } from './types.js';

@@ -1,4 +1,8 @@
-/** Playwright's `test` with the fixtures `cluster`, `client`, `endpoints` and `kubernetes`. */
+/**
+ * Playwright's `test` with the fixtures `cluster`, `client`, `endpoints` and `kubernetes`.
+ *
+ * @module kvorum/testing/playwright
+ */
 import {
   test as base,
   type PlaywrightTestArgs,

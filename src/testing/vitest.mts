@@ -1,4 +1,8 @@
-/** vitest's `test` with the fixtures `cluster`, `client`, `endpoints` and `kubernetes`. */
+/**
+ * vitest's `test` with the fixtures `cluster`, `client`, `endpoints` and `kubernetes`.
+ *
+ * @module kvorum/testing/vitest
+ */
 import { test as base, beforeEach, type TestAPI } from 'vitest';
 import { HOOK_TIMEOUT_MS } from './core/options.js';
 import { ClusterPool } from './core/pool.js';

@@ -41,13 +41,20 @@ const ROOT_PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md'];
 
 export const pages: readonly Page[] = [...ROOT_PAGES, ...guides.sort().map(name => `docs/${name}`)].map(readPage);
 
+/** The generated API reference. Its code blocks are signatures and excerpts, so no test runs them. */
+export const apiPages: readonly Page[] = readdirSync(join(packageRoot, 'docs/api')).map(name =>
+  readPage(`docs/api/${name}`),
+);
+
 /** Returns whether a link's file exists in the repository, and its heading if it has an anchor. */
 export function isValidLink(page: Page, link: string): boolean {
   if (/^https?:/.test(link)) return true;
   const [file = '', anchor] = link.split('#');
   const path = file === '' ? page.path : posix.join(posix.dirname(page.path), file);
   if (!existsSync(join(packageRoot, path))) return false;
-  return anchor === undefined || pages.find(other => other.path === path)?.anchors.has(anchor) === true;
+  return (
+    anchor === undefined || [...pages, ...apiPages].find(other => other.path === path)?.anchors.has(anchor) === true
+  );
 }
 
 function readPage(path: string): Page {
@@ -66,7 +73,13 @@ function readPage(path: string): Page {
   });
   const headings = [...prose.matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading as string));
   const links = [...prose.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target]) => target as string);
-  return { path, text, prose, blocks, links, anchors: new Set(headings) };
+  // GitHub numbers the repetitions of a heading.
+  const numbered = headings.map((anchor, at) => {
+    const earlier = headings.slice(0, at).filter(other => other === anchor).length;
+    return earlier === 0 ? anchor : `${anchor}-${earlier}`;
+  });
+  const ids = [...prose.matchAll(/<a id="([^"]+)">/g)].map(([, id]) => id as string);
+  return { path, text, prose, blocks, links, anchors: new Set([...numbered, ...ids]) };
 }
 
 /** Converts a heading to its anchor, as GitHub does. */

@@ -11,14 +11,14 @@ import { startTestCluster } from '../support/cluster.js';
 import { scrape } from '../support/exposition.js';
 import { packageRoot } from '../support/package-root.js';
 import { readFlagsByCommand } from './cli-flags.js';
-import { isValidLink, pages } from './pages.js';
+import { apiPages, isValidLink, pages } from './pages.js';
 
 const everything = pages.map(({ text }) => text).join('\n');
 const flagsByCommand = await readFlagsByCommand();
 const flags = new Set([...flagsByCommand.values()].flatMap(each => [...each]));
 
 test('every link in the documentation resolves', () => {
-  const dead = pages.flatMap(page =>
+  const dead = [...pages, ...apiPages].flatMap(page =>
     page.links.filter(link => !isValidLink(page, link)).map(link => `${page.path}: ${link}`),
   );
   assert.deepEqual(dead, []);
@@ -35,6 +35,23 @@ test('every path and npm script in the documentation exists', () => {
   assert.deepEqual(missing, []);
   const { scripts } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { scripts: object };
   for (const [, name] of everything.matchAll(/npm run ([\w:-]+)/g)) assert.ok((name as string) in scripts, name);
+});
+
+test('no page for users cites a source file, which the package lacks', () => {
+  const forUsers = [...pages, ...apiPages].filter(
+    ({ path }) => !/architecture|design-|how-to|invariants|CONTRIB/.test(path),
+  );
+  assert.deepEqual(
+    forUsers.flatMap(({ path, prose }) => (prose.match(/`src\/[\w/-]+\.ts`/g) ?? []).map(cited => `${path}: ${cited}`)),
+    [],
+  );
+});
+
+test('the API reference has a page for each entry point', () => {
+  const { exports } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { exports: object };
+  const names = Object.keys(exports).filter(name => name !== './package.json');
+  const titles = apiPages.map(({ prose }) => /^# (kvorum.*)/m.exec(prose)?.[1]).filter(Boolean);
+  assert.deepEqual(titles.sort(), names.map(name => posix.join('kvorum', name)).sort());
 });
 
 test("no sample has a top-level await using, which would close its resource before a server's first request", () => {
@@ -210,7 +227,8 @@ test('every option is documented', () => {
     .filter(name => name.endsWith('.ts') && name !== join('simulator', 'cluster.ts'))
     .map(name => readFileSync(join(packageRoot, 'src', name), 'utf8'))
     .join('\n');
-  const named = new Set([...everything.matchAll(/`[^`\n]+`/g)].flatMap(([code]) => code.match(/\w+/g) ?? []));
+  const manual = [everything, ...apiPages.map(({ prose }) => prose)].join('\n');
+  const named = new Set([...manual.matchAll(/`[^`\n]+`/g)].flatMap(([code]) => code.match(/\w+/g) ?? []));
   for (const type of OPTION_TYPES) {
     const body = new RegExp(`^export interface ${type}\\b[^{]*\\{\\n(.*?)^\\}`, 'ms').exec(sources)?.[1];
     assert.ok(body !== undefined, `no interface ${type}`);

@@ -4,17 +4,7 @@
  * A cause is named only on evidence for it. A thread that waits for a CPU looks busy, and its fsyncs look slow, so neither
  * is evidence while the CPUs are saturated, contended or throttled.
  *
- *     kind             cause of a missed goal                                 limit of a maximum
- *     errors           a write failed                                         more than 1% failed
- *     other-programs   25% of the CPUs, or 10% while 20% or less was idle     25%, while 20% or less was idle
- *     cpus             90% busy, or throttled in 5% of the periods            80% busy, or throttled
- *     thread           90% busy                                               80%; 90% for the load generator
- *     clients          --clients delayed 1% of the writes                     the most clients saturated nothing
- *     fsync            mean above a tenth of --max-p99, or one above half     45% of a member's time
- *
- * If a thread is saturated, 80% of the CPUs are enough for the cause `cpus`. A member's syncs count as its busy time if
- * they are the smaller part of it. A member that spends 45% of its time in syncs also explains a rate that was not
- * sustained.
+ * docs/benchmark-method.md lists the thresholds.
  */
 import { BUSY_CPU_FRACTION } from './busy.js';
 import type { Outcome } from './measure.js';
