@@ -99,12 +99,6 @@ test('wait rejects an invalid timeout and concurrent waits', () => {
   bell.close();
 });
 
-test('a spinning wait detects a ring', () => {
-  const bell = new Doorbell(createDoorbell(), { spinsMax: 1000 });
-  bell.ring();
-  assert.equal(bell.wait(FOREVER_MS), undefined);
-});
-
 test('block sees each earlier ring once', () => {
   const bell = new Doorbell(createDoorbell());
   assert.equal(bell.block(1), false);

@@ -12,7 +12,6 @@ export interface LitmusData {
   /** Maximum iterations of the busy loop before each step. */
   readonly delaysMax: number;
   readonly timeoutMs: number;
-  readonly spinsMax: number;
   /** Half of the sleeps block the thread. */
   readonly blocks?: boolean;
   readonly bells: readonly DoorbellBuffer[];
@@ -25,8 +24,8 @@ export interface LitmusResult {
   readonly waits: number;
 }
 
-const { side, rounds, delaysMax, timeoutMs, spinsMax, blocks, bells, counters } = workerData as LitmusData;
-const mine = new Doorbell(bells[side]!, { spinsMax });
+const { side, rounds, delaysMax, timeoutMs, blocks, bells, counters } = workerData as LitmusData;
+const mine = new Doorbell(bells[side]!);
 const theirs = new Doorbell(bells[1 - side]!);
 const cells = new Int32Array(counters);
 const myCell = side * 32;

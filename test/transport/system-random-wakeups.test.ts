@@ -17,22 +17,18 @@ for (const [name, options] of Object.entries({
     rounds: fewOrMany(2_000, 20_000),
     delaysMax: 0,
     timeoutMs: FOREVER_MS,
-    spinsMax: 0,
   },
   'rings at random moments around arming': {
     rounds: fewOrMany(500, 8000),
     delaysMax: 3000,
     timeoutMs: FOREVER_MS,
-    spinsMax: 0,
   },
   'alternating between block and wait': {
     rounds: fewOrMany(500, 8000),
     delaysMax: 3000,
     timeoutMs: FOREVER_MS,
-    spinsMax: 0,
     blocks: true,
   },
-  'with a spin before arming': { rounds: fewOrMany(500, 8000), delaysMax: 3000, timeoutMs: FOREVER_MS, spinsMax: 500 },
 })) {
   test(`no wakeup is lost between two threads: ${name}`, async t => {
     const data = { ...options, bells: [createDoorbell(), createDoorbell()], counters: new SharedArrayBuffer(256) };
