@@ -106,7 +106,9 @@ export class Cluster implements TestCluster {
     this.#controls.topology.isReachable(name),
   );
   readonly #ringReader: RingReader;
-  readonly #mesh: Mesh;
+  readonly #mesh = new Mesh();
+  readonly #clockOffset = new ClockOffset();
+  readonly #logEvent = (event: string): void => this.logger.info(event);
   readonly #controls: ClusterControls<MemberSupervisor>;
   readonly #checkpoints: Checkpoints;
   readonly #incidents: Incidents;
@@ -124,87 +126,18 @@ export class Cluster implements TestCluster {
   #backups: Backups | undefined;
   #closing: Promise<void> | undefined;
 
-  private constructor({
-    directory,
-    savedPorts,
-    options,
-    resolved,
-    auth,
-    bootstrap,
-    tls,
-    log,
-    metrics,
-    threads,
-    remote,
-    memberName,
-    startedBy,
-    closed,
-  }: ClusterParts) {
-    this.#remote = remote;
-    this.#closed = closed;
-    this.#auth = auth;
-    const { logger } = log;
-    const hostDoorbell = this.#hostDoorbell;
-    const mesh = new Mesh();
-    const clockOffset = new ClockOffset();
-    const record = (event: string): void => logger.info(event);
-    this.#proxies = new Proxies({
-      clock: realClock,
-      record,
-      onCreate: proxy => this.#internals.scope?.add(() => proxy.close()),
-      openChannel: (pinning, proxy) => this.#openUserChannel(pinning, proxy),
-      createClient: channel => this.#createUserClient(channel),
-    });
-    const createMember = (identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor => {
-      const context = { directory, resolved, bootstrap, mesh, hostDoorbell, clockOffset, logger, membership, threads };
-      const member = createSupervisor(
-        {
-          ...context,
-          damage: this.#damage,
-          replacer: this.#replacer,
-          interceptor: this.#interceptor,
-          thirdPartyLeases: this.#thirdPartyLeases,
-          remote,
-          memberName,
-        },
-        identity,
-        endpoint,
-      );
-      this.#proxies.addMember(identity.id, endpoint, member.whenRemoved, logger);
-      endpoint.onListeningChange = updateRecord;
-      updateRecord();
-      return member;
-    };
-    const updateRecord = (): void => this.#recorder.update();
-    const client = this.#clientWith(SERVER_CONTEXT);
-    const follow = remote?.follow.bind(remote);
-    const membership = new MembershipManager(
-      { directory, resolved, auth, mesh, logger, tls, client, createMember, onRemoved: updateRecord, follow },
-      bootstrap.description,
-    );
-    const crlFiles = [resolved.tls?.clientCrlFile, remote?.crlFile].flatMap(path => (path ? [resolve(path)] : []));
-    this.#recorder = new Recorder(
-      { directory, membership, savedPorts, logger },
-      { startedBy, tls: tls?.clientFiles, crlFiles },
-    );
+  /** The parts refer to each other, so each one reads the later ones only through a callback. */
+  private constructor(parts: ClusterParts) {
+    const { directory, options, resolved, auth, bootstrap, tls, log, metrics, remote } = parts;
     this.#options = options;
     this.#resolved = resolved;
+    this.#auth = auth;
     this.#directory = directory;
-    this.#membership = membership;
-    this.#supervisors = membership.members;
-    this.#damage = new DamageReport(membership, directory);
-    this.#mesh = mesh;
-    this.#ringReader = new RingReader(
-      hostDoorbell,
-      membership.members,
-      () => this.closed,
-      options.tuneV8 === true,
-      remote,
-    );
-    this.logger = logger;
     this.#log = log;
     this.#metrics = metrics;
-    metrics?.follow(membership.members);
+    this.#remote = remote;
+    this.#closed = parts.closed;
+    this.logger = log.logger;
     this.tls = tls?.credentials;
     const dataDir = options.dataDir ?? directory.path;
     // Unlike a getter of the class, an own property is copied by `{ ...cluster }`.
@@ -212,29 +145,88 @@ export class Cluster implements TestCluster {
       enumerable: true,
       get: () => currentPath(resolved.baseDirectory, dataDir),
     });
-    this.members = membership.members;
-    const { electionTimeoutMs } = resolved.settings;
-    this.#controls = new ClusterControls({
+
+    const client = this.#clientWith(SERVER_CONTEXT);
+    this.#proxies = this.#createProxies();
+    const membership = this.#createMembership(parts, client);
+    const { members } = membership;
+    this.#membership = membership;
+    this.#supervisors = members;
+    this.members = members;
+    this.#recorder = this.#createRecorder(parts);
+    this.#damage = new DamageReport(membership, directory);
+    this.#ringReader = new RingReader(this.#hostDoorbell, members, () => this.closed, options.tuneV8 === true, remote);
+    metrics?.follow(members);
+    this.#controls = this.#createControls();
+    this.#internals = this.#createInternals(parts);
+    const { requests } = this.#controls;
+    this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session, this.#internals);
+    this.#incidents = this.#createIncidents(client);
+    this.#replacer = new Replacer({ membership, requests, damage: this.#damage, directory, logger: this.logger });
+    for (const { identity, endpoint } of bootstrap.members) this.#createMember(parts, identity, endpoint);
+  }
+
+  #createProxies(): Proxies {
+    return new Proxies({
       clock: realClock,
-      clockOffset,
-      network: mesh,
-      membership,
-      electionTimeoutMs,
-      tokens: auth.tokens,
+      record: this.#logEvent,
+      onCreate: proxy => this.#internals.scope?.add(() => proxy.close()),
+      openChannel: (pinning, proxy) => this.#openUserChannel(pinning, proxy),
+      createClient: channel => this.#createUserClient(channel),
+    });
+  }
+
+  #createMembership(parts: ClusterParts, client: EtcdClient): MembershipManager {
+    const { directory, resolved, auth, tls, remote, bootstrap } = parts;
+    return new MembershipManager(
+      {
+        directory,
+        resolved,
+        auth,
+        mesh: this.#mesh,
+        logger: this.logger,
+        tls,
+        client,
+        createMember: (identity, endpoint) => this.#createMember(parts, identity, endpoint),
+        onRemoved: () => this.#recorder.update(),
+        follow: remote?.follow.bind(remote),
+      },
+      bootstrap.description,
+    );
+  }
+
+  #createRecorder({ directory, savedPorts, resolved, remote, startedBy, tls }: ClusterParts): Recorder {
+    const crlFiles = [resolved.tls?.clientCrlFile, remote?.crlFile].flatMap(path => (path ? [resolve(path)] : []));
+    return new Recorder(
+      { directory, membership: this.#membership, savedPorts, logger: this.logger },
+      { startedBy, tls: tls?.clientFiles, crlFiles },
+    );
+  }
+
+  #createControls(): ClusterControls<MemberSupervisor> {
+    return new ClusterControls({
+      clock: realClock,
+      clockOffset: this.#clockOffset,
+      network: this.#mesh,
+      membership: this.#membership,
+      electionTimeoutMs: this.#resolved.settings.electionTimeoutMs,
+      tokens: this.#auth.tokens,
       interceptor: this.#interceptor,
       thirdPartyLeases: this.#thirdPartyLeases,
-      record,
+      record: this.#logEvent,
       listProxies: () => this.proxies,
       isClosed: () => this.closed,
       onHeal: () => this.#incidents.heal(),
       memberClient: port => this.#clientWith(SERVER_CONTEXT, port),
       awaited: keepAliveUntil,
     });
-    const { requests } = this.#controls;
-    this.#internals = new ClusterInternals({
+  }
+
+  #createInternals({ auth, startedBy, log, metrics, savedPorts, directory }: ClusterParts): ClusterInternals {
+    return new ClusterInternals({
       auth,
-      members: membership.members,
-      membership,
+      members: this.#supervisors,
+      membership: this.#membership,
       controls: this.#controls,
       recorder: this.#recorder,
       startedBy,
@@ -253,28 +245,48 @@ export class Cluster implements TestCluster {
       createCheckpoint: options => this.#checkpoints.create(options),
       hasCheckpoint: checkpoint => this.#checkpoints.has(checkpoint),
     });
-    this.#checkpoints = new Checkpoints(requests, membership, auth, bootstrap.session, this.#internals);
-    this.#incidents = new Incidents(
+  }
+
+  #createIncidents(client: EtcdClient): Incidents {
+    return new Incidents(
       {
         controls: this.#controls,
-        members: membership.members,
+        members: this.#supervisors,
         interceptor: this.#interceptor,
         checkpoints: this.#checkpoints,
-        tokens: auth.tokens,
+        tokens: this.#auth.tokens,
         client,
-        electionTimeoutMs,
-        isTemporary: resolved.dataDir === undefined,
+        electionTimeoutMs: this.#resolved.settings.electionTimeoutMs,
+        isTemporary: this.#resolved.dataDir === undefined,
       },
-      record,
+      this.#logEvent,
     );
-    this.#replacer = new Replacer({
-      membership,
-      requests,
-      damage: this.#damage,
+  }
+
+  #createMember(parts: ClusterParts, identity: MemberIdentity, endpoint: Endpoint): MemberSupervisor {
+    const { directory, resolved, bootstrap, threads, remote, memberName } = parts;
+    const context = {
       directory,
-      logger,
-    });
-    for (const { identity, endpoint } of bootstrap.members) createMember(identity, endpoint);
+      resolved,
+      bootstrap,
+      threads,
+      remote,
+      memberName,
+      mesh: this.#mesh,
+      hostDoorbell: this.#hostDoorbell,
+      clockOffset: this.#clockOffset,
+      logger: this.logger,
+      membership: this.#membership,
+      damage: this.#damage,
+      replacer: this.#replacer,
+      interceptor: this.#interceptor,
+      thirdPartyLeases: this.#thirdPartyLeases,
+    };
+    const member = createSupervisor(context, identity, endpoint);
+    this.#proxies.addMember(identity.id, endpoint, member.whenRemoved, this.logger);
+    endpoint.onListeningChange = () => this.#recorder.update();
+    this.#recorder.update();
+    return member;
   }
 
   /**
