@@ -3,7 +3,7 @@
  * use, not when the pool starts.
  */
 import { conserveAddressSpace } from '../src/transport/address-space.js';
-import { classifyError, type Failure } from '../src/transport/failure.js';
+import { classifySystemError, type Failure } from '../src/transport/failure.js';
 import { StoreGate } from '../src/transport/store-gate.js';
 import type {
   CertificateTask,
@@ -89,7 +89,7 @@ function runStoreJob<Jobs, Value>(
 
 /** A thrown error would reach the host without its code. Any error that is not the system's is a bug, and is thrown. */
 function reportSystemError(error: unknown): TaskOutcome<never> {
-  const failure = classifyError(error);
+  const failure = classifySystemError(error);
   if (failure.kind === 'other') throw error;
   return { failure };
 }

@@ -5,9 +5,16 @@
  */
 
 import { tmpdir } from 'node:os';
+import type { KvorumErrorCode } from '../base/errors.js';
 import { StartError } from '../base/start-error.js';
 import { explainFileError } from '../runtime/file-errors.js';
-import { classifyError, FailureError, type FailureKind, listCauses } from '../transport/failure.js';
+import {
+  classifySystemError,
+  FailureError,
+  type FailureKind,
+  listCauses,
+  NO_SPACE_REMEDY,
+} from '../transport/failure.js';
 import { nameOf } from './config/option-names.js';
 
 /**
@@ -18,23 +25,28 @@ import { nameOf } from './config/option-names.js';
  */
 export function explainStartError(error: unknown, dataDir: string | undefined): unknown {
   const directory = dataDir ?? tmpdir();
-  const { kind, message, path = directory } = classifyError(error);
+  const { kind, message, path = directory, remedy: given } = classifySystemError(error);
   const remedy = findRemedy(kind) ?? findNodeRemedy(error);
-  if (remedy === undefined || message.includes(remedy)) return error;
+  if (remedy === undefined || given !== undefined) return error;
   // Node appends a list of modules to some messages.
   const line = message.replace(/\n.*/s, '');
   const cause = line.includes(path) ? line : `${line} (${path})`;
   if (error instanceof StartError) {
     if (hasRemedy(error, kind)) return error;
-    return new StartError(error.code, `${cause}; ${remedy}`, { cause: error.cause });
+    return withRemedy(error.code, cause, remedy, error.cause);
   }
   if (kind === 'noSpace') {
-    return new StartError('KVORUM_NO_SPACE', `no space left on the disk of ${directory}; ${remedy}`, { cause: error });
+    return withRemedy('KVORUM_NO_SPACE', `no space left on the disk of ${directory}`, remedy, error);
   }
   const fileError = explainFileError(error);
   if (kind === 'system' && fileError !== error) return fileError;
   const code = 'syscall' in Object(error) ? 'KVORUM_FILE_ACCESS' : 'KVORUM_START_FAILED';
-  return new StartError(code, `cannot start: ${cause}; ${remedy}`, { cause: error });
+  return withRemedy(code, `cannot start: ${cause}`, remedy, error);
+}
+
+/** An error may be explained at several levels of a start, so it records its remedy. Users do not see that property. */
+function withRemedy(code: KvorumErrorCode, problem: string, remedy: string, cause: unknown): StartError {
+  return Object.defineProperty(new StartError(code, `${problem}; ${remedy}`, { cause }), 'remedy', { value: remedy });
 }
 
 /** The main thread adds a remedy where it expects an error of the system. Other threads never do. */
@@ -46,7 +58,7 @@ function hasRemedy(error: StartError, kind: FailureKind): boolean {
 function findRemedy(kind: FailureKind): string | undefined {
   switch (kind) {
     case 'noSpace':
-      return 'free some space there, or keep the data elsewhere';
+      return NO_SPACE_REMEDY;
     case 'shortage':
       return 'raise the limits on open files, processes and memory (ulimit -a), or stop other programs';
     case 'noSync':

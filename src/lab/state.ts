@@ -174,7 +174,7 @@ function readMemberState(
     isLearner: member.isLearner,
     isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
     isDamaged: member.damage !== undefined,
-    ...(member.failure && { failure: member.failure }),
+    ...(member.crashLoopCause && { failure: member.crashLoopCause }),
     disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },
     sizeBytes: readSizeBytes(member, Scalar.dbSizeBytes),
     sizeInUseBytes: readSizeBytes(member, Scalar.dbSizeInUseBytes),

@@ -1,11 +1,11 @@
 /** The two steps of a format migration, for a member that is not running (host/data/migration.ts). */
 import { FORMAT_VERSION } from '../base/format.js';
 import * as migration from '../member/migration.js';
-import { classifyOpenFailure } from '../member/store/damage.js';
+import { classifyOpenError } from '../member/store/damage.js';
 import type { Disk } from '../member/store/disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../member/store/lmdb-disk.js';
 import { ownedDisk } from '../member/store/owned-disk.js';
-import { type Failure, isFileProblem } from '../transport/failure.js';
+import { type Failure, isFileFailure } from '../transport/failure.js';
 import type { StoredMember, TaskOutcome } from '../transport/tasks.js';
 import { describeProblem } from './problems.js';
 
@@ -20,8 +20,8 @@ export function prepareMigration(member: StoredMember): TaskOutcome<Failure | un
     });
     return { value: undefined };
   } catch (error) {
-    const failure = classifyOpenFailure(error);
-    return isFileProblem(failure) ? { value: failure } : { failure: describeProblem(error) };
+    const failure = classifyOpenError(error);
+    return isFileFailure(failure) ? { value: failure } : { failure: describeProblem(error) };
   }
 }
 

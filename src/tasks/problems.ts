@@ -1,5 +1,5 @@
 /** Describes the expected failures of a task, which are not bugs: invalid files and disk errors. */
-import { classifyFailure } from '../member/store/damage.js';
+import { classifyMemberError } from '../member/store/damage.js';
 import { StorageError } from '../member/store/storage-error.js';
 import { BboltError } from '../snapshot/bbolt/format.js';
 import { SnapshotError } from '../snapshot/buckets.js';
@@ -10,7 +10,7 @@ import type { Failure } from '../transport/failure.js';
  * that is not a file or disk error.
  */
 export function describeProblem(error: unknown, file = ''): Failure {
-  const failure = classifyFailure(error);
+  const failure = classifyMemberError(error);
   if (error instanceof SnapshotError || error instanceof BboltError) {
     return error.message.includes(file) ? failure : withSubject(file, failure);
   }

@@ -11,8 +11,8 @@ import { encodeMemberRecord, encodePromotion } from '../member/membership/member
 import { forkMember, type OpenMember } from '../member/open.js';
 import { encodeConfChange } from '../member/raft/conf-change-codec.js';
 import { ConfChangeType, type Entry, EntryType } from '../member/raft/types.js';
-import { classifyFailure, classifyOpenFailure } from '../member/store/damage.js';
-import { isFileProblem } from '../transport/failure.js';
+import { classifyMemberError, classifyOpenError } from '../member/store/damage.js';
+import { isFileFailure } from '../transport/failure.js';
 import type {
   InspectedMember,
   IntactMember,
@@ -30,8 +30,8 @@ export async function inspectMember(member: StoredMember): Promise<TaskOutcome<I
   try {
     return { value: await withMember(member, describeMember) };
   } catch (error) {
-    const failure = classifyOpenFailure(error);
-    if (!isFileProblem(failure)) return { failure };
+    const failure = classifyOpenError(error);
+    if (!isFileFailure(failure)) return { failure };
     return { value: { damage: failure, log: await withLog(member, describeLog).catch(() => undefined) } };
   }
 }
@@ -43,7 +43,7 @@ export function rebuildMembers({ source, targets, changes, term }: RebuildTask):
     forkMember(open, targets, undefined, term);
   }).then(
     () => ({ value: undefined }),
-    error => ({ failure: classifyFailure(error) }),
+    error => ({ failure: classifyMemberError(error) }),
   );
 }
 

@@ -10,10 +10,10 @@ import { BACKGROUND_RECORDS_PER_TURN } from '../member/server/background.js';
 import { CommittedEntries } from '../member/server/committed.js';
 import { Leadership } from '../member/server/leadership.js';
 import { createServices } from '../member/server/services.js';
-import { classifyFailure } from '../member/store/damage.js';
+import { classifyMemberError } from '../member/store/damage.js';
 import { isCorruption, isOutOfSpace } from '../member/store/storage-error.js';
 import { WEIGHT_PER_TURN } from '../member/turn-limits.js';
-import { type Failure, isResourceProblem } from '../transport/failure.js';
+import { type Failure, isResourceFailure } from '../transport/failure.js';
 import type { StoredMember, TaskOutcome } from '../transport/tasks.js';
 import { withMember } from './stored-member.js';
 
@@ -70,7 +70,7 @@ export async function verifyMember(copy: StoredMember): Promise<TaskOutcome<Fail
     });
     return { value: undefined };
   } catch (error) {
-    const failure = classifyFailure(error);
-    return isOutOfSpace(error) || isResourceProblem(failure) ? { failure } : { value: failure };
+    const failure = classifyMemberError(error);
+    return isOutOfSpace(error) || isResourceFailure(failure) ? { failure } : { value: failure };
   }
 }

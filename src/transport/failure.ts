@@ -26,6 +26,8 @@ export interface Failure {
   readonly message: string;
   /** The file or directory, if the system has named one. */
   readonly path?: string | undefined;
+  /** The advice with which the message already ends, if any. */
+  readonly remedy?: string | undefined;
   /** The stack trace in the thread that has failed. */
   readonly stack?: string | undefined;
 }
@@ -34,14 +36,18 @@ export interface Failure {
 export class FailureError extends Error implements Failure {
   readonly kind: FailureKind;
   readonly path: string | undefined;
+  readonly remedy: string | undefined;
 
-  constructor({ kind, message, path, stack }: Failure) {
+  constructor({ kind, message, path, remedy, stack }: Failure) {
     super(message);
     this.kind = kind;
     this.path = path;
+    this.remedy = remedy;
     if (stack !== undefined) this.stack = stack;
   }
 }
+
+export const NO_SPACE_REMEDY = 'free some space there, or keep the data elsewhere';
 
 /** Node's two texts for an error that libuv does not know. */
 const UNKNOWN_ERROR = /UNKNOWN: unknown error|(Unknown system error -\d+): \1/;
@@ -57,14 +63,18 @@ export function listCauses(thrown: unknown): NodeJS.ErrnoException[] {
   return [...causes];
 }
 
-/** Describes an error by its own message, and by the first kind and the first path among its causes. */
-export function classifyError(thrown: unknown, findKind = findSystemKind): Failure {
+/**
+ * Describes an error by its own message, and by the first kind, path and remedy among its causes. It knows the errors of
+ * the system and of other threads. `classifyMemberError` in member/store/damage.ts also knows those of a member's storage.
+ */
+export function classifySystemError(thrown: unknown, findKind = findSystemKind): Failure {
   const causes = listCauses(thrown);
   const code = findErrorCode(causes.at(-1));
   return {
     kind: causes.map(findKind).find(kind => kind !== undefined) ?? 'other',
     message: (causes[0]?.message ?? String(thrown)).replace(UNKNOWN_ERROR, text => code ?? text),
     path: causes.find(({ path }) => typeof path === 'string')?.path,
+    remedy: causes.map(error => Object(error).remedy).find(remedy => typeof remedy === 'string'),
     stack: causes[0]?.stack,
   };
 }
@@ -86,17 +96,17 @@ export function describeInaccessible({ code, syscall, path, message }: NodeJS.Er
 }
 
 /** Returns whether the state of a member's files keeps it from starting, however often it is restarted. */
-export function isFileProblem({ kind }: Failure): boolean {
+export function isFileFailure({ kind }: Failure): boolean {
   return kind === 'damaged' || kind === 'inaccessible';
 }
 
 /** Returns whether the machine has caused a failure by the lack of a resource, which says nothing about the member. */
-export function isResourceProblem({ kind }: Failure): boolean {
+export function isResourceFailure({ kind }: Failure): boolean {
   return kind === 'noSpace' || kind === 'shortage';
 }
 
 /** Returns a failure in a copy of a member's files as one in the original. */
-export function relocateFailure({ kind, message, path }: Failure, copy: string, original: string): Failure {
+export function relocateFailure({ kind, message, path, remedy }: Failure, copy: string, original: string): Failure {
   const relocate = (text: string): string => text.split(copy).join(original);
-  return { kind, message: relocate(message), path: path && relocate(path) };
+  return { kind, message: relocate(message), path: path && relocate(path), remedy };
 }

@@ -5,8 +5,10 @@
  * `--initial-cluster` gives their names and the peer URLs from which their IDs are derived; `--name` and
  * `--initial-advertise-peer-urls` are only checked against it.
  */
+
 import { resolve } from 'node:path';
 import { invalidOption } from '../../base/start-error.js';
+import { COPY_FILE, DESCRIPTION_FILE } from '../../host/data/description-file.js';
 import { shellQuote } from '../../host/data/files.js';
 import { type RestoreOptions, restoreSnapshot } from '../../host/data/restore.js';
 import { MEMBERS_MAX, memberName, peerUrl } from '../../host/resolve-options.js';
@@ -102,7 +104,7 @@ function parseInitialCluster(text: string): Members {
     if (!/^[A-Za-z0-9][A-Za-z0-9._-]*$/.test(name) || !/^https?:\/\/[^/\s]+:\d+$/.test(url)) {
       throw invalidOption(`--initial-cluster: "${part}" is not NAME=URL; use m1=http://127.0.0.1:2380,m2=…`);
     }
-    if (['lock', 'cluster.json', 'cluster.json.copy', 'tls'].includes(name)) {
+    if (['lock', DESCRIPTION_FILE, COPY_FILE, 'tls'].includes(name)) {
       throw invalidOption(`--initial-cluster: the name ${name} is reserved`);
     }
     urlsByName.set(name, [...(urlsByName.get(name) ?? []), url]);

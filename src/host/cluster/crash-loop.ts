@@ -1,5 +1,5 @@
 /** Detects that a member keeps dying for the same reason, so that another restart would not help. */
-import { type Failure, isResourceProblem } from '../../transport/failure.js';
+import { type Failure, isResourceFailure } from '../../transport/failure.js';
 
 const DEATHS_MAX = 5;
 
@@ -20,7 +20,7 @@ export class CrashLoopDetector {
   recordDeath(failure: Failure, nowMs: number): boolean {
     if (nowMs - (this.#readyMs ?? nowMs) > RECOVERED_MS) this.reset();
     this.#readyMs = undefined;
-    if (isResourceProblem(failure)) return false;
+    if (isResourceFailure(failure)) return false;
     const { message } = failure;
     // Terms, indexes and sizes differ between two runs.
     const reason = message.replaceAll(/\d+/g, '0');

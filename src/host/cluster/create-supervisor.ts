@@ -79,7 +79,7 @@ export function createSupervisor(context: MemberContext, stored: MemberIdentity,
     interceptor: context.interceptor,
     thirdPartyLeases: context.thirdPartyLeases,
     describeDamage: () => context.damage.errorFor(member).message,
-    describeFailureRemedy: () => context.damage.failureRemedy(member),
+    describeCrashLoopRemedy: () => context.damage.crashLoopRemedy(member),
     replaceMember: (name: string) => {
       context.damage.checkReplaceable(name);
       const target = findMember(membership.members, name);

@@ -50,10 +50,10 @@ export class DamageReport {
 
   /** Returns the error for a damaged member: one line with its name, the file and the remedy. */
   errorFor(member: MemberSupervisor): StartError {
-    if (member.failure !== undefined) {
-      return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; ${member.failure.remedy}`);
+    if (member.crashLoopCause !== undefined) {
+      return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; ${member.crashLoopCause.remedy}`);
     }
-    if (member.problem?.kind === 'inaccessible') {
+    if (member.failure?.kind === 'inaccessible') {
       return new StartError('KVORUM_MEMBER_DAMAGED', `${describeCause(member)}; it stays down; ${ACCESS_REMEDY}`);
     }
     if (hasRemoteMembers(this.#membership.description)) {
@@ -69,7 +69,7 @@ export class DamageReport {
   }
 
   /** Returns the remedy for a member that keeps dying. The others may be about to die of the same entry. */
-  failureRemedy(member: MemberSupervisor): string {
+  crashLoopRemedy(member: MemberSupervisor): string {
     const save = saveRemedy([this.#dataDir]);
     if (this.isQuorumLost || hasRemoteMembers(this.#membership.description)) return save;
     return `if the other members stay up, run: ${this.#replaceCommand(member)}; otherwise, ${save}`;
@@ -87,11 +87,11 @@ export class DamageReport {
   noQuorumError(): StartError {
     const { members } = this.#membership;
     const damaged = members.filter(({ damage }) => damage !== undefined);
-    const reported = members.flatMap(({ name, problem }) => (problem === undefined ? [] : { name, damage: problem }));
+    const reported = members.flatMap(({ name, failure }) => (failure === undefined ? [] : { name, damage: failure }));
     const accessError = findAccessError('the cluster has no quorum', reported);
     if (accessError !== undefined) return accessError;
     const causes = damaged.map(describeCause).join('; ');
-    if (damaged.some(({ failure }) => failure !== undefined)) {
+    if (damaged.some(({ crashLoopCause }) => crashLoopCause !== undefined)) {
       const message = `the cluster has no quorum: ${causes}; ${saveRemedy([this.#dataDir])}`;
       return new StartError('KVORUM_DATA_DIR_CORRUPT', message);
     }
@@ -113,9 +113,9 @@ export class DamageReport {
   }
 }
 
-function describeCause({ name, problem, failure }: MemberSupervisor): string {
-  assert(problem !== undefined, 'only a member that stays down has a cause');
-  return failure === undefined
-    ? describeDamage({ name, damage: problem })
-    : `member ${name} keeps dying and stays down: ${problem.message}`;
+function describeCause({ name, failure, crashLoopCause }: MemberSupervisor): string {
+  assert(failure !== undefined, 'only a member that stays down has a cause');
+  return crashLoopCause === undefined
+    ? describeDamage({ name, damage: failure })
+    : `member ${name} keeps dying and stays down: ${failure.message}`;
 }

@@ -133,14 +133,14 @@ export class Recorder {
 }
 
 function describeMember(member: MemberSupervisor): RecordedMember {
-  const { name, id, listenUrls, endpoint, metricsUrl, isListening, failure } = member;
+  const { name, id, listenUrls, endpoint, metricsUrl, isListening, crashLoopCause } = member;
   return {
     name,
     id,
     clientUrls: listenUrls.map(toLocalUrl),
     metricsUrl: toLocalUrl(metricsUrl ?? endpoint),
     isListening,
-    failure,
+    failure: crashLoopCause,
   };
 }
 

@@ -22,12 +22,12 @@ import { ThrottledLog } from '../../runtime/throttled-log.js';
 import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
-import { classifyError, type Failure, isFileProblem } from '../../transport/failure.js';
+import { classifySystemError, type Failure, isFileFailure } from '../../transport/failure.js';
 import type { ReplaceMember } from '../api/replace-member.js';
 import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import { formatDropWarning } from '../config/connection-limits.js';
-import type { MemberFailure } from '../data/running-record.js';
+import type { CrashLoopCause } from '../data/running-record.js';
 import type { Endpoint, EndpointAddresses } from '../endpoint/endpoint.js';
 import type { ServingCluster } from '../endpoint/member-service.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
@@ -116,7 +116,7 @@ export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'mem
   /** Returns one line that describes the member's damage and the remedy. */
   readonly describeDamage: () => string;
   /** Returns the remedy if the member keeps dying. */
-  readonly describeFailureRemedy: () => string;
+  readonly describeCrashLoopRemedy: () => string;
   /** Serves a client's request to replace a member. */
   readonly replaceMember: ReplaceMember;
   readonly hosting: ServingCluster['hosting'];
@@ -135,12 +135,12 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   removed = false;
   /** From the last configuration that lists the member, which the member itself may not have applied. */
   isLearner = false;
+  /** The public name for the message of {@link failure}. */
   damage: string | undefined;
   readonly #describeDamage: () => string;
-  readonly #describeFailureRemedy: () => string;
+  readonly #describeCrashLoopRemedy: () => string;
   readonly #crashLoop = new CrashLoopDetector();
-  /** The failure whose message is `damage`. */
-  #problem: Failure | undefined;
+  #failure: Failure | undefined;
   readonly #endpoint: Endpoint;
   readonly #logger: Logger;
   /** Whether the last request was for the member to be up. */
@@ -161,7 +161,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     logger: Logger,
     {
       describeDamage,
-      describeFailureRemedy,
+      describeCrashLoopRemedy,
       replaceMember,
       hosting,
       interceptor,
@@ -175,14 +175,14 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     this.id = identity.id.toString(16);
     this.#endpoint = endpoint;
     this.#describeDamage = describeDamage;
-    this.#describeFailureRemedy = describeFailureRemedy;
+    this.#describeCrashLoopRemedy = describeCrashLoopRemedy;
     this.#logger = logger.child({ member: identity.name, 'local-member-id': identity.id.toString(16) });
     this.handle = createHandle({
       ...callbacks,
       died: error => {
         if (this.#isDirectoryLost) return;
-        const failure = classifyError(error);
-        void (isFileProblem(failure) ? this.#stayDown(failure) : this.#restart(error));
+        const failure = classifySystemError(error);
+        void (isFileFailure(failure) ? this.#stayDown(failure) : this.#restart(error));
       },
       log: payload => logMemberRecord(this.#logger, payload),
     });
@@ -250,14 +250,14 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   }
 
   /** The failure that keeps the member down. */
-  get problem(): Failure | undefined {
-    return this.#problem;
+  get failure(): Failure | undefined {
+    return this.#failure;
   }
 
   /** Undefined unless the member stays down because it has died repeatedly. */
-  get failure(): MemberFailure | undefined {
-    if (this.#problem === undefined || isFileProblem(this.#problem)) return undefined;
-    return { cause: this.#problem.message, remedy: this.#describeFailureRemedy() };
+  get crashLoopCause(): CrashLoopCause | undefined {
+    if (this.#failure === undefined || isFileFailure(this.#failure)) return undefined;
+    return { cause: this.#failure.message, remedy: this.#describeCrashLoopRemedy() };
   }
 
   /** The error with which the member has last died, unless the system was out of a resource. */
@@ -337,7 +337,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
       if (wasRunning && this.#shouldRun) await this.#start().catch(() => undefined);
       throw error;
     });
-    this.#setProblem(undefined);
+    this.#setFailure(undefined);
     if (this.#shouldRun) await this.#start();
     return result;
   }
@@ -354,7 +354,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   /** Kills the member permanently, because its cluster has lost the data directory. */
   abandon(loss: Error): void {
     this.#isDirectoryLost = true;
-    this.#setProblem({ kind: 'damaged', message: loss.message });
+    this.#setFailure({ kind: 'damaged', message: loss.message });
     void this.kill();
   }
 
@@ -435,13 +435,13 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
         this.#crashLoop.recordReady(realClock.nowMs());
         if (this.handle.cells.get(Cell.authEnabled) === 1) warmUpPasswordThread();
       });
-      this.#setProblem(undefined);
+      this.#setFailure(undefined);
       this.#upSinceMs = realClock.nowMs();
       return report;
     } catch (error) {
-      const failure = classifyError(error);
-      if (!isFileProblem(failure)) throw error;
-      this.#reportProblem(failure);
+      const failure = classifySystemError(error);
+      if (!isFileFailure(failure)) throw error;
+      this.#reportFailure(failure);
       await this.#endpoint.suspend(0);
       return undefined;
     }
@@ -449,20 +449,20 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
 
   /** Keeps the member down after an error that a restart would run into again. */
   async #stayDown(failure: Failure): Promise<void> {
-    this.#reportProblem(failure);
+    this.#reportFailure(failure);
     await this.#transitions.run(() => this.#endpoint.suspend(0));
     // The record of the cluster must get the cause, also if the endpoint was already closed.
     this.#endpoint.onListeningChange();
   }
 
-  #setProblem(failure: Failure | undefined): void {
-    this.#problem = failure;
+  #setFailure(failure: Failure | undefined): void {
+    this.#failure = failure;
     this.damage = failure?.message;
   }
 
-  #reportProblem(failure: Failure): void {
+  #reportFailure(failure: Failure): void {
     const isNew = this.damage !== failure.message;
-    this.#setProblem(failure);
+    this.#setFailure(failure);
     if (isNew && this.#logsDamage) this.#logDamage();
   }
 
@@ -491,7 +491,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   async #restart(error: Error): Promise<void> {
     if (realClock.nowMs() - this.#upSinceMs > BACKOFF_RESET_MS) this.#deaths = 0;
     for (;;) {
-      const failure = classifyError(error);
+      const failure = classifySystemError(error);
       // If the thread runs, only its port could not be bound.
       const isLooping = !this.running && this.#crashLoop.recordDeath(failure, realClock.nowMs());
       if (isLooping) return await this.#stayDown(failure);

@@ -142,7 +142,7 @@ export class DataDirectory {
       throw accessError(`cannot create data directory ${path}`, error);
     }
     // In a directory with a cluster, a lock file with other content is merely damaged.
-    if (!ephemeral && !existsSync(join(path, 'cluster.json')) && DirectoryLock.isForeign(path)) {
+    if (!ephemeral && !existsSync(join(path, DESCRIPTION_FILE)) && DirectoryLock.isForeign(path)) {
       throw foreignFileError(join(path, 'lock'), 'its lock');
     }
     let lock: DirectoryLock | LockHolder;
@@ -309,7 +309,7 @@ export class DataDirectory {
   publish(path: string): void {
     // Nothing was synced while the directory was ephemeral.
     if (this.#allowsSync) {
-      syncFile(join(this.#path, 'cluster.json'));
+      syncFile(join(this.#path, DESCRIPTION_FILE));
       syncDirectory(this.#path);
     }
     this.#lock.keepDirectory();

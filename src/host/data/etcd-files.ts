@@ -7,12 +7,14 @@
  * The output of `etcdctl snapshot restore` can be imported (restore.ts). A directory that an etcd has run on cannot: its
  * log may hold writes that the database lacks, and the user may have named it by mistake.
  */
+
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { isMissingPath, pathExists } from '../../runtime/file-errors.js';
 import { peekDescription } from './description.js';
+import { DESCRIPTION_FILE } from './description-file.js';
 import { type EtcdIdentity, parseRestoredWal } from './etcd-wal.js';
 import { describeFileError, shellQuote } from './files.js';
 import { isLockedElsewhere } from './lock.js';
@@ -94,7 +96,7 @@ export function checkEtcdFiles(dataDir: string, members?: number): string | unde
 
 /** Whether the directory has a kvorum cluster. A missing `cluster.json` is restored from its copy. */
 function hasCluster(dataDir: string): boolean {
-  return existsSync(join(dataDir, 'cluster.json')) || peekDescription(dataDir) !== undefined;
+  return existsSync(join(dataDir, DESCRIPTION_FILE)) || peekDescription(dataDir) !== undefined;
 }
 
 function readEtcdRestore(dataDir: string, walDir = join(dataDir, 'member', 'wal')): EtcdIdentity | undefined {
@@ -124,7 +126,7 @@ function hasDatabase(dataDir: string): boolean {
   try {
     return statSync(path).isFile();
   } catch (error) {
-    if (isMissingPath(error) || existsSync(join(dataDir, 'cluster.json'))) return false;
+    if (isMissingPath(error) || existsSync(join(dataDir, DESCRIPTION_FILE))) return false;
     throw unreadableError(path, error);
   }
 }

@@ -14,7 +14,7 @@ import { dirname, join } from 'node:path';
 import { FORMAT_VERSION, UNFINISHED_FOLDER } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
-import { classifyError, type Failure } from '../../transport/failure.js';
+import { classifySystemError, type Failure } from '../../transport/failure.js';
 import type { StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import { readMemberStamp } from './description.js';
@@ -91,7 +91,7 @@ async function prepareAll(members: readonly StoredMember[], subject: string): Pr
     if (result.status === 'fulfilled')
       return result.value === undefined ? [] : { ...members[at]!, damage: result.value };
     const cause = result.reason as Error;
-    const code = classifyError(cause).kind === 'noSpace' ? 'KVORUM_NO_SPACE' : 'KVORUM_START_FAILED';
+    const code = classifySystemError(cause).kind === 'noSpace' ? 'KVORUM_NO_SPACE' : 'KVORUM_START_FAILED';
     throw new StartError(code, `cannot migrate ${subject}: ${cause.message}; ${NOT_MIGRATED}`, { cause });
   });
 }

@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { isMissingPath } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
-import { classifyError, describeInaccessible, type Failure } from '../../transport/failure.js';
+import { classifySystemError, describeInaccessible, type Failure } from '../../transport/failure.js';
 import type { SalvageTask, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import {
@@ -63,7 +63,7 @@ export async function copyMembers(dataDirs: readonly string[], scratch: string):
 
 /** Throws StartError if `cause` is a lack of space for a copy, which must not count as damage of the member. */
 export function rejectIfFull(cause: unknown, { directory }: MemberFolder): void {
-  if (classifyError(cause).kind !== 'noSpace') return;
+  if (classifySystemError(cause).kind !== 'noSpace') return;
   const remedy = `set ${platform.temporaryDirectoryVariable} to a directory with more free space`;
   throw new StartError('KVORUM_NO_SPACE', `no space left for a temporary copy of ${directory}; ${remedy}`);
 }

@@ -13,7 +13,7 @@
  */
 import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
-import { classifyError, relocateFailure } from '../../transport/failure.js';
+import { classifySystemError, relocateFailure } from '../../transport/failure.js';
 import type { ExportedMember, InspectedMember, LogEnd, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import { DataDirectory } from './directory.js';
@@ -89,7 +89,7 @@ async function findSources(copy: MemberCopy): Promise<Source[]> {
 async function inspect(copy: MemberCopy, member: StoredMember): Promise<Source[]> {
   const found = await runTask('inspectMember', member).catch((error): InspectedMember => {
     rejectIfFull(error, copy.original);
-    return { damage: classifyError(error) };
+    return { damage: classifySystemError(error) };
   });
   const source = { copy, member, isSalvaged: member !== copy.member };
   if (!('damage' in found)) return [{ ...source, log: found, appliedIndex: found.appliedIndex }];

@@ -4,6 +4,7 @@
  * A task thread builds the stores in a staging directory (staging.ts), while this thread checks the file's digest. If the
  * process is killed, the data directory has either no cluster or a complete one, and the restore can be repeated.
  */
+
 import { existsSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { MessageChannel } from 'node:worker_threads';
@@ -17,6 +18,7 @@ import { compareDigest } from '../output/snapshot-digest.js';
 import { prepareStoreThreads } from '../process.js';
 import { runTask } from '../tasks.js';
 import { type ClusterDescription, memberFolderName } from './description.js';
+import { DESCRIPTION_FILE } from './description-file.js';
 import { etcdDatabasePath, fingerprintEtcdDatabase } from './etcd-files.js';
 import { describeFileError } from './files.js';
 import { setAwaitsInitialKeys } from './initial-keys-marker.js';
@@ -100,7 +102,7 @@ export function importEtcdRestore(
 }
 
 function checkImportTarget(dataDir: string, cluster: NewCluster): void {
-  if (existsSync(join(dataDir, 'cluster.json'))) {
+  if (existsSync(join(dataDir, DESCRIPTION_FILE))) {
     throw new StartError('KVORUM_DATA_DIR_IN_USE', `another process has just imported ${dataDir}; start again`);
   }
   // A store under any name shows an earlier import, whose later writes a new one would hide.

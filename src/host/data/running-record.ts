@@ -24,7 +24,7 @@ export const LAB_ADDRESS_FILE = 'kvorum-lab.json';
 export const MEMBER_PORTS_FILE = '.kvorum-ports';
 
 /** The error with which a member has died repeatedly, and a clause with the commands to run. */
-export interface MemberFailure {
+export interface CrashLoopCause {
   readonly cause: string;
   readonly remedy: string;
 }
@@ -39,7 +39,7 @@ export interface RecordedMember {
   readonly metricsUrl: string;
   /** False while the member is down. Another program may then have its port, so send nothing there. */
   readonly isListening: boolean;
-  readonly failure?: MemberFailure | undefined;
+  readonly failure?: CrashLoopCause | undefined;
 }
 
 /** Absolute paths of the PEM files that a client needs. */

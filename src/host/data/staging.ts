@@ -17,7 +17,7 @@ import { platform } from '../../runtime/platform.js';
 import { renamePath } from '../../runtime/rename.js';
 import { BACKUP_LIST_FILE } from './backup-list.js';
 import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
-import { COPY_FILE } from './description-file.js';
+import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
 import { LOST_AND_FOUND, makeDirectories } from './files.js';
 import { GIT_IGNORE_FILE, ignoreDataDirectory, removeGitIgnore } from './git-ignore.js';
@@ -69,7 +69,7 @@ export function stageInside(dataDir: string, durable: boolean, check: () => void
       directory.checkOwned();
       writeDescription(path, description, durable);
       if (durable) syncDirectory(dataDir);
-      for (const names of [storeFolders(description), ['cluster.json', COPY_FILE]]) {
+      for (const names of [storeFolders(description), [DESCRIPTION_FILE, COPY_FILE]]) {
         for (const name of names) renamePath(join(path, name), join(dataDir, name));
         if (durable) for (const changed of [dataDir, path]) syncDirectory(changed);
       }
@@ -96,7 +96,7 @@ export function discardRestoredCluster(dataDir: string, durable: boolean): void 
   try {
     rmSync(join(dataDir, COPY_FILE), { force: true });
     // From here on it is an unfinished restore.
-    renamePath(join(dataDir, 'cluster.json'), join(staging.path, 'cluster.json'));
+    renamePath(join(dataDir, DESCRIPTION_FILE), join(staging.path, DESCRIPTION_FILE));
     // The directory was empty, so the failed start has created these certificates.
     rmSync(join(dataDir, 'tls'), { recursive: true, force: true });
     rmSync(join(dataDir, INITIAL_KEYS_MARKER), { force: true });
@@ -161,7 +161,7 @@ function checkEmpty(dataDir: string, isLocked = false): void {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
-  if (!isLocked && names?.some(isStagingName) && !names.includes('cluster.json')) return;
+  if (!isLocked && names?.some(isStagingName) && !names.includes(DESCRIPTION_FILE)) return;
   const holdsNoData = (name: string): boolean =>
     [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER, BACKUP_LIST_FILE].includes(name) ||
     DirectoryLock.isLock(name) ||

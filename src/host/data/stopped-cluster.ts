@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { formatList } from '../../base/prose.js';
 import { StartError } from '../../base/start-error.js';
 import { pathExists } from '../../runtime/file-errors.js';
-import { classifyError, relocateFailure } from '../../transport/failure.js';
+import { classifySystemError, relocateFailure } from '../../transport/failure.js';
 import type { DamagedMember, IntactMember, LogEnd, MembershipChange, StoredMember } from '../../transport/tasks.js';
 import { idToHex } from '../../wire/ids.js';
 import { runTask } from '../tasks.js';
@@ -199,7 +199,7 @@ export class StoppedCluster {
   async #inspectDiscarded(members: readonly LocatedMember[]): Promise<Inspection[]> {
     const found: Inspection[] = [];
     for (const member of members) {
-      found.push(...(await this.#inspect([member]).catch(error => [{ damage: classifyError(error), member }])));
+      found.push(...(await this.#inspect([member]).catch(error => [{ damage: classifySystemError(error), member }])));
     }
     return found;
   }

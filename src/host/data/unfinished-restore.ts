@@ -1,4 +1,5 @@
 /** Finds and removes the files of a restore that was interrupted inside a data directory (staging.ts). */
+
 import { randomBytes } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { pathExists } from '../../runtime/file-errors.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
 import { type ClusterDescription, memberFolderName, peekDescription } from './description.js';
+import { DESCRIPTION_FILE } from './description-file.js';
 
 /** Returns a name for a staging directory. No member's folder begins with a dot. */
 export function newStagingName(): string {
@@ -38,7 +40,7 @@ export function removeUnfinishedRestores(dataDir: string, durable: boolean): voi
 export function checkNoUnfinishedRestore(dataDir: string, durable = true): void {
   const [path] = stagingDirectories(dataDir);
   if (path === undefined) return;
-  if (pathExists(join(dataDir, 'cluster.json'))) return removeUnfinishedRestores(dataDir, durable);
+  if (pathExists(join(dataDir, DESCRIPTION_FILE))) return removeUnfinishedRestores(dataDir, durable);
   rollBack(dataDir, path, durable);
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',
@@ -55,12 +57,12 @@ function stagingDirectories(dataDir: string): string[] {
 /** Moves the stores of an incomplete publication back. It can be interrupted and repeated. */
 function rollBack(dataDir: string, staging: string, durable: boolean): void {
   const description = peekDescription(staging);
-  if (description === undefined || pathExists(join(dataDir, 'cluster.json'))) return;
+  if (description === undefined || pathExists(join(dataDir, DESCRIPTION_FILE))) return;
   for (const folder of storeFolders(description)) {
     const [published, staged] = [join(dataDir, folder), join(staging, folder)];
     if (!pathExists(staged) && pathExists(published)) renamePath(published, staged);
   }
   if (durable) syncDirectory(dataDir);
-  rmSync(join(staging, 'cluster.json'), { force: true });
+  rmSync(join(staging, DESCRIPTION_FILE), { force: true });
   if (durable) syncDirectory(staging);
 }

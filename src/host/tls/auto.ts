@@ -18,6 +18,7 @@ import { explainFileError, isMissingPath, readWholeFile } from '../../runtime/fi
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
+import { DESCRIPTION_FILE } from '../data/description-file.js';
 import { describeFileError } from '../data/files.js';
 import { findOwnGitIgnore, GIT_IGNORE_FILE, writeGitIgnore } from '../data/git-ignore.js';
 import { ACCESS_REMEDY } from '../data/remedies.js';
@@ -85,7 +86,7 @@ export async function autoTls(
     const issued = await runTask('issueCertificates', { authority, hosts, untilMs, authorityUntilMs });
     const parts = { ca: issued.authority, server: issued.server, client: issued.client };
     beforeWrite?.();
-    await save(folder, parts, replaced, existsSync(join(directory, 'cluster.json')));
+    await save(folder, parts, replaced, existsSync(join(directory, DESCRIPTION_FILE)));
   }
   // The data directory's own file may be the user's, and is not written if the start fails.
   const warning = writeGitIgnore(folder, () => IGNORED_NAMES);

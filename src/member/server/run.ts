@@ -22,7 +22,7 @@ import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import type { Failure } from '../../transport/failure.js';
 import { StoreGate } from '../../transport/store-gate.js';
-import { classifyFailure, classifyOpenFailure } from '../store/damage.js';
+import { classifyMemberError, classifyOpenError } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
 import { ownedDisk } from '../store/owned-disk.js';
@@ -73,7 +73,7 @@ export class MemberRun implements MemberControl {
       void this.#runLoop(member, this.#loop, files).then(this.#end);
       return member.report();
     } catch (error) {
-      this.#end({ isClosed: false, failure: classifyOpenFailure(error) });
+      this.#end({ isClosed: false, failure: classifyOpenError(error) });
       throw error;
     } finally {
       storeGate.leave();
@@ -157,7 +157,7 @@ export class MemberRun implements MemberControl {
       return { isClosed: !this.#crashes };
     } catch (error) {
       member.flushAfterFailure();
-      return { isClosed: false, failure: classifyFailure(error) };
+      return { isClosed: false, failure: classifyMemberError(error) };
     }
   }
 }

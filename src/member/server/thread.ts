@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.js';
 import { conserveAddressSpace } from '../../transport/address-space.js';
 import type { RunEnd, ThreadControl } from '../../transport/control.js';
 import type { Failure } from '../../transport/failure.js';
-import { classifyFailure } from '../store/damage.js';
+import { classifyMemberError } from '../store/damage.js';
 import { MemberRun } from './run.js';
 
 /**
@@ -38,7 +38,7 @@ export function runMemberThread(): void {
       if (!isShared) return endThread(failure);
       return await run.abandon().then(
         () => ({ failure, exits: false }),
-        error => endThread(classifyFailure(error)),
+        error => endThread(classifyMemberError(error)),
       );
     },
     isPoolable() {

@@ -1,7 +1,7 @@
 /** Determines the kind of a member's failure. Damaged files are separate, because a restart cannot fix them. */
 import { findErrorCode } from '../../runtime/file-errors.js';
 import {
-  classifyError,
+  classifySystemError,
   describeInaccessible,
   type Failure,
   type FailureKind,
@@ -21,17 +21,17 @@ const KINDS: Readonly<Partial<Record<StorageErrorKind, FailureKind>>> = {
 /** Errors of the operating system for a path that has the wrong type. */
 const WRONG_TYPE_CODES: ReadonlySet<unknown> = new Set(['EISDIR', 'ENOTDIR', 'EEXIST', 'ELOOP']);
 
-/** Describes an error of a member or of its storage. */
-export function classifyFailure(thrown: unknown): Failure {
-  return classifyError(thrown, error => {
+/** Like `classifySystemError`, but also knows the errors of a member's storage and of LMDB. */
+export function classifyMemberError(thrown: unknown): Failure {
+  return classifySystemError(thrown, error => {
     if (!(error instanceof StorageError)) return findSystemKind(error);
     return KINDS[error.kind] ?? findLmdbKind(error.cause);
   });
 }
 
-/** Like `classifyFailure`, for an error from opening a member's files. A restart cannot fix a denied access either. */
-export function classifyOpenFailure(thrown: unknown): Failure {
-  const failure = classifyFailure(thrown);
+/** Like `classifyMemberError`, for an error from opening a member's files. A restart cannot fix a denied access either. */
+export function classifyOpenError(thrown: unknown): Failure {
+  const failure = classifyMemberError(thrown);
   for (const error of listCauses(thrown)) {
     const { code, syscall, path } = error;
     if (WRONG_TYPE_CODES.has(code)) return { ...failure, kind: 'damaged' };

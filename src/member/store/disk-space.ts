@@ -16,6 +16,7 @@
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { attempt, isNoSpaceError } from '../../runtime/file-errors.js';
+import { NO_SPACE_REMEDY } from '../../transport/failure.js';
 import { StorageError, StorageErrorKind } from './storage-error.js';
 
 const MEBIBYTE = 2 ** 20;
@@ -27,7 +28,6 @@ const WRITE_AMPLIFICATION = 16;
 const MARGIN_BYTES = 1 * MEBIBYTE;
 /** The increment by which a file is extended. */
 const STEP_BYTES = 128 * 1024;
-const NO_SPACE_REMEDY = 'free some space there, or keep the data elsewhere';
 
 /** The free bytes for this process on the disk of a directory. Infinity if the system does not report them. */
 function freeBytes(directory: string): number {

@@ -8,6 +8,7 @@
  * exit reason; `kind` is for the code.
  */
 import { AssertionError } from '../../base/assert.js';
+import { NO_SPACE_REMEDY } from '../../transport/failure.js';
 
 export const StorageErrorKind = {
   /** The directory belongs to another cluster. */
@@ -34,10 +35,13 @@ export type StorageErrorKind = (typeof StorageErrorKind)[keyof typeof StorageErr
 export class StorageError extends Error {
   override readonly name = 'StorageError';
   readonly kind: StorageErrorKind;
+  /** The advice with which the message ends, if any. */
+  readonly remedy: string | undefined;
 
   constructor(kind: StorageErrorKind, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });
     this.kind = kind;
+    this.remedy = kind === StorageErrorKind.NoSpace ? NO_SPACE_REMEDY : undefined;
   }
 }
 

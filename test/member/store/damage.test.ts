@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { constants } from 'node:os';
 import { test } from 'node:test';
-import { classifyOpenFailure } from '../../../src/member/store/damage.js';
+import { classifyOpenError } from '../../../src/member/store/damage.js';
 import { asStorageError, damagedFile, StorageError } from '../../../src/member/store/storage-error.js';
-import { classifyError, FailureError } from '../../../src/transport/failure.js';
+import { classifySystemError, FailureError } from '../../../src/transport/failure.js';
 import { imitatePlatform } from '../../support/platform.js';
 
 /** A message that would suggest any kind. */
@@ -28,8 +28,8 @@ for (const [name, error, kind, path] of [
 ] as const) {
   test(`${name} reaches the host as a failure of the kind ${kind}, whatever its message`, t => {
     imitatePlatform(t, { reportsErrno: true });
-    const received = new FailureError(structuredClone(classifyOpenFailure(error)));
-    const failure = classifyError(new Error('the member cannot start', { cause: received }));
+    const received = new FailureError(structuredClone(classifyOpenError(error)));
+    const failure = classifySystemError(new Error('the member cannot start', { cause: received }));
     assert.deepEqual([failure.kind, failure.path], [kind, path]);
   });
 }
