@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { connect } from 'kvorum';
 import type { BenchReport } from '../src/cli/bench/report/report.js';
-import { runBench } from './cli/bench-support.js';
+import { runBench } from './cli/bench/support.js';
 import { startTestCluster, useTestCluster } from './support/cluster.js';
 import { KVORUM, readOutput } from './support/command.js';
 import { temporaryDirectory } from './support/directory.js';

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { MatrixReport } from '../../src/cli/bench/report/report.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd } from '../support/etcd.js';
-import { runBench } from './bench-support.js';
+import type { MatrixReport } from '../../../src/cli/bench/report/report.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { runBench } from './support.js';
 
 test('bench matrix compares every value size with a real etcd, warm and cold', async context => {
   const etcd = await requireEtcd(context);

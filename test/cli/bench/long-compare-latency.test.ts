@@ -1,8 +1,8 @@
 /** The groups of `kvorum bench compare` for tail latency, idle and new clusters and the mixed load, beside a real etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requireEtcd } from '../support/etcd.js';
-import { compareGroups } from './bench-support.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { compareGroups } from './support.js';
 
 test('bench compare measures the groups tail, idle, cold and mixed', async t => {
   const etcd = await requireEtcd(t);

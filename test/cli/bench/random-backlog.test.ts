@@ -1,13 +1,13 @@
 /** Whether `kvorum bench` counts a rate as sustained, on simulated servers that respond in batches. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Prng } from '../../src/base/prng.js';
-import { isBacklogSteady } from '../../src/cli/bench/backlog.js';
-import { isSustained } from '../../src/cli/bench/method.js';
-import { Recorder } from '../../src/load/recorder.js';
-import { Schedule } from '../../src/load/schedule.js';
-import { requireEvents } from '../support/required-events.js';
-import { seeds } from '../support/seeds.js';
+import { Prng } from '../../../src/base/prng.js';
+import { isBacklogSteady } from '../../../src/cli/bench/backlog.js';
+import { isSustained } from '../../../src/cli/bench/method.js';
+import { Recorder } from '../../../src/load/recorder.js';
+import { Schedule } from '../../../src/load/schedule.js';
+import { requireEvents } from '../../support/required-events.js';
+import { seeds } from '../../support/seeds.js';
 
 interface Server {
   readonly rate: number;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
-import { parseArguments } from '../../src/cli/args/parse.js';
-import { benchOptions } from '../../src/cli/bench/flags.js';
-import { createProgram } from '../../src/cli/bench/programs.js';
-import { type CostSample, createWarmCondition, isCostLevel } from '../../src/cli/bench/warm-up.js';
+import { parseArguments } from '../../../src/cli/args/parse.js';
+import { benchOptions } from '../../../src/cli/bench/flags.js';
+import { createProgram } from '../../../src/cli/bench/programs.js';
+import { type CostSample, createWarmCondition, isCostLevel } from '../../../src/cli/bench/warm-up.js';
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 

@@ -1,12 +1,12 @@
 /** Which pairs `kvorum bench` measures, and in which order. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { parseArguments } from '../../src/cli/args/parse.js';
-import { benchOptions, createPlan } from '../../src/cli/bench/flags.js';
-import { LiveView } from '../../src/cli/bench/live.js';
-import { type Program, runProgram, type Task } from '../../src/cli/bench/runner.js';
-import type { Target } from '../../src/cli/bench/target.js';
-import { startTestCluster } from '../support/cluster.js';
+import { parseArguments } from '../../../src/cli/args/parse.js';
+import { benchOptions, createPlan } from '../../../src/cli/bench/flags.js';
+import { LiveView } from '../../../src/cli/bench/live.js';
+import { type Program, runProgram, type Task } from '../../../src/cli/bench/runner.js';
+import type { Target } from '../../../src/cli/bench/target.js';
+import { startTestCluster } from '../../support/cluster.js';
 
 /** Runs a program whose sides `a` and `b` are the same cluster. */
 async function runOnTwoSides(t: TestContext, program: Program) {

@@ -1,9 +1,9 @@
 /** The group of `kvorum bench compare` with a real API server, beside a real etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requireEtcd } from '../support/etcd.js';
-import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../support/kubernetes.js';
-import { bench, countFigures, SMALL } from './bench-support.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { KUBERNETES_ENVIRONMENT, NEEDS_KUBERNETES } from '../../support/kubernetes.js';
+import { bench, countFigures, SMALL } from './support.js';
 
 test('bench compare measures a real API server over TLS', NEEDS_KUBERNETES, async t => {
   const etcd = await requireEtcd(t);

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { LiveView } from '../../src/cli/bench/live.js';
-import type { Resources } from '../../src/cli/bench/resources.js';
-import { Recorder } from '../../src/load/recorder.js';
-import { Schedule } from '../../src/load/schedule.js';
-import { packageRoot } from '../support/package-root.js';
-import { OUTCOME, render } from './bench-outputs.js';
-import { imitateTerminal } from './terminal.js';
+import { LiveView } from '../../../src/cli/bench/live.js';
+import type { Resources } from '../../../src/cli/bench/resources.js';
+import { Recorder } from '../../../src/load/recorder.js';
+import { Schedule } from '../../../src/load/schedule.js';
+import { packageRoot } from '../../support/package-root.js';
+import { imitateTerminal } from '../terminal.js';
+import { OUTCOME, render } from './outputs.js';
 
 test("the HTML report has the console's tokens and font, and replaces every color of its charts with one of them", () => {
   const tokens = readFileSync(join(packageRoot, 'src', 'console', 'tokens.css'), 'utf8');

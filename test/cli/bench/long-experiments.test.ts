@@ -3,17 +3,17 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { findLimit } from '../../src/cli/bench/causes.js';
-import { benchCommand } from '../../src/cli/bench/command.js';
-import type { Outcome } from '../../src/cli/bench/measure.js';
-import type { BenchReport } from '../../src/cli/bench/report/report.js';
-import { startTestCluster } from '../support/cluster.js';
-import { KVORUM, runCommand, runKvorum } from '../support/command.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd } from '../support/etcd.js';
-import { runSubcommand } from '../support/subcommand.js';
-import { NO_ELECTIONS, SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
-import { withIdleCpus } from './bench-idle-cpus.js';
+import { findLimit } from '../../../src/cli/bench/causes.js';
+import { benchCommand } from '../../../src/cli/bench/command.js';
+import type { Outcome } from '../../../src/cli/bench/measure.js';
+import type { BenchReport } from '../../../src/cli/bench/report/report.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { KVORUM, runCommand, runKvorum } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { runSubcommand } from '../../support/subcommand.js';
+import { NO_ELECTIONS, SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
+import { withIdleCpus } from './idle-cpus.js';
 
 const TINY = ['--warmup', '0', '--total', '5', '--clients', '1'];
 

@@ -1,8 +1,8 @@
 /** The groups of `kvorum bench compare` for memory, processes and value sizes, beside a real etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requireEtcd } from '../support/etcd.js';
-import { compareGroups } from './bench-support.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { compareGroups } from './support.js';
 
 test('bench compare measures the groups memory, processes and sizes', async t => {
   const etcd = await requireEtcd(t);

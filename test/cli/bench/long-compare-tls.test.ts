@@ -1,8 +1,8 @@
 /** The group of `kvorum bench compare` with and without TLS, beside a real etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requireEtcd } from '../support/etcd.js';
-import { compareGroups } from './bench-support.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { compareGroups } from './support.js';
 
 test('bench compare tls uses TLS in every second row, and kubernetes is skipped without an API server', async t => {
   const etcd = await requireEtcd(t);

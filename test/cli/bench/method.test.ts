@@ -1,26 +1,26 @@
 /** The method of `kvorum bench`, on given times and results: schedule, gaps, steadiness, verdict and space. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseArguments } from '../../src/cli/args/parse.js';
-import { describeBusyMachine } from '../../src/cli/bench/busy.js';
-import { benchCommand } from '../../src/cli/bench/command.js';
-import { createGroups } from '../../src/cli/bench/compare/groups.js';
-import { benchOptions, COMPARE_GROUPS, createPlan } from '../../src/cli/bench/flags.js';
-import type { Outcome } from '../../src/cli/bench/measure.js';
-import { findShortfalls, isGeneratorLimited } from '../../src/cli/bench/method.js';
-import { listMemberEvents, type MemberState } from '../../src/cli/bench/monitor.js';
-import { median } from '../../src/cli/bench/numbers.js';
-import { createProgram } from '../../src/cli/bench/programs.js';
-import { labelSides } from '../../src/cli/bench/report/report.js';
-import { labelEndpoints } from '../../src/cli/bench/side-names.js';
-import { SpaceBudget } from '../../src/cli/bench/space.js';
-import type { ClusterInfo } from '../../src/cli/bench/target.js';
-import { assessFsync, parseMetrics } from '../../src/cli/connect/server-metrics.js';
-import { Recorder } from '../../src/load/recorder.js';
-import { keyOf, requestTemplate } from '../../src/load/request-templates.js';
-import { Schedule } from '../../src/load/schedule.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { runSubcommand } from '../support/subcommand.js';
+import { parseArguments } from '../../../src/cli/args/parse.js';
+import { describeBusyMachine } from '../../../src/cli/bench/busy.js';
+import { benchCommand } from '../../../src/cli/bench/command.js';
+import { createGroups } from '../../../src/cli/bench/compare/groups.js';
+import { benchOptions, COMPARE_GROUPS, createPlan } from '../../../src/cli/bench/flags.js';
+import type { Outcome } from '../../../src/cli/bench/measure.js';
+import { findShortfalls, isGeneratorLimited } from '../../../src/cli/bench/method.js';
+import { listMemberEvents, type MemberState } from '../../../src/cli/bench/monitor.js';
+import { median } from '../../../src/cli/bench/numbers.js';
+import { createProgram } from '../../../src/cli/bench/programs.js';
+import { labelSides } from '../../../src/cli/bench/report/report.js';
+import { labelEndpoints } from '../../../src/cli/bench/side-names.js';
+import { SpaceBudget } from '../../../src/cli/bench/space.js';
+import type { ClusterInfo } from '../../../src/cli/bench/target.js';
+import { assessFsync, parseMetrics } from '../../../src/cli/connect/server-metrics.js';
+import { Recorder } from '../../../src/load/recorder.js';
+import { keyOf, requestTemplate } from '../../../src/load/request-templates.js';
+import { Schedule } from '../../../src/load/schedule.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { runSubcommand } from '../../support/subcommand.js';
 
 const latencyMs = { mean: 2, p50: 2, p90: 5, p99: 100, p999: 200, max: 300 };
 

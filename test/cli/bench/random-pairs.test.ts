@@ -1,14 +1,14 @@
 /** When a row of `kvorum bench compare` names a side. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Prng } from '../../src/base/prng.js';
-import { countDropped } from '../../src/cli/bench/confidence.js';
-import { compareSides, type Figure, type Unit } from '../../src/cli/bench/figures.js';
-import { createComparisonTable } from '../../src/cli/bench/report/tables.js';
-import { formatMarkdownTable } from '../../src/cli/bench/report/text.js';
-import { checkRatios } from '../support/ratios.js';
-import { requireEvents } from '../support/required-events.js';
-import { seeds } from '../support/seeds.js';
+import { Prng } from '../../../src/base/prng.js';
+import { countDropped } from '../../../src/cli/bench/confidence.js';
+import { compareSides, type Figure, type Unit } from '../../../src/cli/bench/figures.js';
+import { createComparisonTable } from '../../../src/cli/bench/report/tables.js';
+import { formatMarkdownTable } from '../../../src/cli/bench/report/text.js';
+import { checkRatios } from '../../support/ratios.js';
+import { requireEvents } from '../../support/required-events.js';
+import { seeds } from '../../support/seeds.js';
 
 function toFigure(ratios: readonly number[], unit: Unit = '/s'): Figure {
   return { row: 'row', unit, pairs: ratios.map(ratio => [ratio * 1_000, 1_000]) };

@@ -1,8 +1,8 @@
 /** The timeline of the HTML report, as a browser lays it out. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { openBrowser } from '../support/browser.js';
-import { render } from './bench-outputs.js';
+import { openBrowser } from '../../support/browser.js';
+import { render } from './outputs.js';
 
 test('every phase of the timeline has a tooltip, and no two labels overlap', async t => {
   const browser = await openBrowser(t);

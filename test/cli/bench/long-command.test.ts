@@ -4,14 +4,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { startCluster } from 'kvorum';
-import { benchCommand } from '../../src/cli/bench/command.js';
-import type { BenchReport } from '../../src/cli/bench/report/report.js';
-import { freePorts } from '../../src/host/endpoint/ports.js';
-import { startTestCluster } from '../support/cluster.js';
-import { runKvorum } from '../support/command.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { runSubcommand } from '../support/subcommand.js';
-import { runBench } from './bench-support.js';
+import { benchCommand } from '../../../src/cli/bench/command.js';
+import type { BenchReport } from '../../../src/cli/bench/report/report.js';
+import { freePorts } from '../../../src/host/endpoint/ports.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { runKvorum } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { runSubcommand } from '../../support/subcommand.js';
+import { runBench } from './support.js';
 
 test("bench runs every operation against a running cluster, and its counts match the cluster's state", async t => {
   const cluster = await startTestCluster(t);

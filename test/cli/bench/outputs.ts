@@ -1,18 +1,18 @@
 /** Creates the outputs of `kvorum bench` for given results, without a cluster. */
 import assert from 'node:assert/strict';
-import { parseArguments } from '../../src/cli/args/parse.js';
-import { matchBaseline } from '../../src/cli/bench/baseline/compare.js';
-import type { ComparedReport } from '../../src/cli/bench/baseline/read.js';
-import { toThroughput } from '../../src/cli/bench/figures.js';
-import { benchOptions } from '../../src/cli/bench/flags.js';
-import type { Outcome } from '../../src/cli/bench/measure.js';
-import { createProgram } from '../../src/cli/bench/programs.js';
-import { formatSvg } from '../../src/cli/bench/report/charts.js';
-import { formatHtml } from '../../src/cli/bench/report/html.js';
-import { type BenchReport, createReport, exitCodeOf } from '../../src/cli/bench/report/report.js';
-import { summarize } from '../../src/cli/bench/report/summary.js';
-import { formatSummary } from '../../src/cli/bench/report/text.js';
-import { createPaint } from '../../src/cli/terminal/style.js';
+import { parseArguments } from '../../../src/cli/args/parse.js';
+import { matchBaseline } from '../../../src/cli/bench/baseline/compare.js';
+import type { ComparedReport } from '../../../src/cli/bench/baseline/read.js';
+import { toThroughput } from '../../../src/cli/bench/figures.js';
+import { benchOptions } from '../../../src/cli/bench/flags.js';
+import type { Outcome } from '../../../src/cli/bench/measure.js';
+import { createProgram } from '../../../src/cli/bench/programs.js';
+import { formatSvg } from '../../../src/cli/bench/report/charts.js';
+import { formatHtml } from '../../../src/cli/bench/report/html.js';
+import { type BenchReport, createReport, exitCodeOf } from '../../../src/cli/bench/report/report.js';
+import { summarize } from '../../../src/cli/bench/report/summary.js';
+import { formatSummary } from '../../../src/cli/bench/report/text.js';
+import { createPaint } from '../../../src/cli/terminal/style.js';
 
 export const OUTCOME: Outcome = {
   target: '<a>',

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { DirectoryLock } from '../../src/host/data/lock.js';
-import { startKvorum } from '../support/command.js';
-import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
-import { requireEtcd } from '../support/etcd.js';
-import { needsLinux } from '../support/platform.js';
-import { eventually } from '../support/wait.js';
+import { DirectoryLock } from '../../../src/host/data/lock.js';
+import { startKvorum } from '../../support/command.js';
+import { listTemporaryFiles, temporaryDirectory } from '../../support/directory.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { needsLinux } from '../../support/platform.js';
+import { eventually } from '../../support/wait.js';
 
 const READS_PROC = needsLinux('reads /proc');
 

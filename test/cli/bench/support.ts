@@ -5,11 +5,11 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import type { MatrixReport } from '../../src/cli/bench/report/report.js';
-import { KVORUM, readOutput, runKvorum } from '../support/command.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { checkRatios } from '../support/ratios.js';
-import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
+import type { MatrixReport } from '../../../src/cli/bench/report/report.js';
+import { KVORUM, readOutput, runKvorum } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { checkRatios } from '../../support/ratios.js';
+import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
 
 /** Flags that scale every group down. */
 export const SMALL = [

@@ -1,12 +1,12 @@
 /** The causes that `kvorum bench` names for a missed goal, and the limit of a maximum, on given measurements. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findCauses, findLimit } from '../../src/cli/bench/causes.js';
-import type { Outcome } from '../../src/cli/bench/measure.js';
-import { toResources, type Usage } from '../../src/cli/bench/resources.js';
-import { toStages } from '../../src/cli/bench/stages.js';
-import { parseMetrics } from '../../src/cli/connect/server-metrics.js';
-import { OUTCOME } from './bench-outputs.js';
+import { findCauses, findLimit } from '../../../src/cli/bench/causes.js';
+import type { Outcome } from '../../../src/cli/bench/measure.js';
+import { toResources, type Usage } from '../../../src/cli/bench/resources.js';
+import { toStages } from '../../../src/cli/bench/stages.js';
+import { parseMetrics } from '../../../src/cli/connect/server-metrics.js';
+import { OUTCOME } from './outputs.js';
 
 const HEALTHY = {
   ownLoad: 0.7,

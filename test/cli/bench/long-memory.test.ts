@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import type { Report } from '../../src/cli/bench/report/report.js';
-import { platform } from '../../src/runtime/platform.js';
-import { startTestCluster } from '../support/cluster.js';
-import { runKvorum } from '../support/command.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { needsLinux } from '../support/platform.js';
+import type { Report } from '../../../src/cli/bench/report/report.js';
+import { platform } from '../../../src/runtime/platform.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { runKvorum } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { needsLinux } from '../../support/platform.js';
 
 const TMPFS = { parent: '/dev/shm' };
 const SHORT_GOAL = ['--rate=100', '--seconds=1', '--warmup=0', '--clients=2'];

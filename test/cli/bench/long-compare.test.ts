@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { startTestCluster } from '../support/cluster.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { requireEtcd } from '../support/etcd.js';
-import { bench, countFigures, SMALL } from './bench-support.js';
+import { startTestCluster } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { requireEtcd } from '../../support/etcd.js';
+import { bench, countFigures, SMALL } from './support.js';
 
 test('bench compare keeps the other results if a scenario fails, and exits with code 1', async t => {
   const etcd = await requireEtcd(t);

@@ -1,5 +1,5 @@
 /**
- * `kvorum bench --baseline` on given results. bench-reports-0.5.0.json.gz has two reports that 0.5.0 wrote:
+ * `kvorum bench --baseline` on given results. reports-0.5.0.json.gz has two reports that 0.5.0 wrote:
  *
  *     check: bench --running --rate 50 --seconds 0.3 --warmup 0 --clients 4
  *     put:   bench put --running --rate 200 --total 40
@@ -9,16 +9,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { StartError } from '../../src/base/start-error.js';
-import { type ComparedReport, readEarlierReport } from '../../src/cli/bench/baseline/read.js';
-import type { Outcome } from '../../src/cli/bench/measure.js';
-import type { BenchReport } from '../../src/cli/bench/report/report.js';
-import { temporaryDirectory } from '../support/directory.js';
-import { packageRoot } from '../support/package-root.js';
-import { OUTCOME, render } from './bench-outputs.js';
+import { StartError } from '../../../src/base/start-error.js';
+import { type ComparedReport, readEarlierReport } from '../../../src/cli/bench/baseline/read.js';
+import type { Outcome } from '../../../src/cli/bench/measure.js';
+import type { BenchReport } from '../../../src/cli/bench/report/report.js';
+import { temporaryDirectory } from '../../support/directory.js';
+import { packageRoot } from '../../support/package-root.js';
+import { OUTCOME, render } from './outputs.js';
 
 const RELEASED: Record<'check' | 'put', BenchReport> = JSON.parse(
-  gunzipSync(readFileSync(join(packageRoot, 'test/cli/bench-reports-0.5.0.json.gz'))).toString(),
+  gunzipSync(readFileSync(join(packageRoot, 'test/cli/bench/reports-0.5.0.json.gz'))).toString(),
 );
 const INVALID = { code: 'KVORUM_INVALID_OPTION' };
 
