@@ -158,7 +158,7 @@ export class LmdbEnvironment implements Environment {
       const problem = file === undefined ? checkSpace(directory, NEW_ENVIRONMENT_BYTES) : undefined;
       if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
       // LMDB's own error for a denied access would have neither the code nor the path.
-      closeSync(openSync(path, file === undefined ? 'w' : 'r+', 0o600));
+      if (file !== undefined) closeSync(openSync(path, 'r+'));
       return new LmdbEnvironment(
         { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
         mappedBytes,

@@ -66,6 +66,8 @@ function createInMemory(directory: string): string | undefined {
     const temporary = isInMemory(parent) ? attempt(() => mkdtempSync(join(parent, 'kvorum-lmdb-'))) : undefined;
     if (temporary === undefined) continue;
     const isComplete = attempt(() => {
+      // Some systems create no file through a link.
+      closeSync(openSync(dataFileIn(directory), 'a', 0o600));
       symlinkSync(resolve(dataFileIn(directory)), dataFileIn(temporary));
       return createPreallocatedFile(lockFileIn(temporary), FILE_BYTES);
     });
