@@ -11,7 +11,7 @@
  * | controller-runtime                        | Go, by the Go operator   | Go's build cache               |
  * | Python clients, pytest, Ruff and mypy     | pip, by peers/*.txt      | node_modules/.cache/python     |
  * | nginx                                     | apt, only unpacked       | node_modules/.cache/nginx      |
- * | Node.js 26, the newest supported release  | micromamba (conda-forge) | node_modules/.cache/node26     |
+ * | Node.js 26, the current LTS               | micromamba (conda-forge) | node_modules/.cache/node26     |
  * | Docker Compose, without an engine         | micromamba (conda-forge) | node_modules/.cache/compose    |
  * | actionlint                                | micromamba (conda-forge) | node_modules/.cache/actionlint |
  * | Kubernetes: its control plane and kubectl | micromamba (conda-forge) | node_modules/.cache/kubernetes |
