@@ -159,6 +159,8 @@ export interface MemberBoot {
   readonly cells: SharedArrayBuffer;
   /** The cluster's ClockOffset. Absent if the clock cannot be advanced. */
   readonly clockOffset?: SharedArrayBuffer;
+  /** The cluster's RejectedWrites. Absent if the member has no real disk. */
+  readonly rejectedWrites?: SharedArrayBuffer;
   /** DiskFaultCells. */
   readonly diskFaults: SharedArrayBuffer;
   /** This start's MetricCells. */

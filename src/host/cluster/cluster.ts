@@ -24,6 +24,7 @@ import type { MemberIdentity } from '../../transport/control.js';
 import { createDoorbell } from '../../transport/doorbell.js';
 import type { Faults as PermilleFaults } from '../../transport/faults.js';
 import { DISTURB_SYNTAX, LINK_FAULT_SYNTAX, type LinkFaults } from '../../transport/link-faults.js';
+import { RejectedWrites } from '../../transport/rejected-writes.js';
 import { Method } from '../../wire/methods.js';
 import { encode } from '../../wire/schema.js';
 import { checkNoArgument, checkOptionsArgument, invalidArgument, nullableRules } from '../arguments.js';
@@ -108,6 +109,7 @@ export class Cluster implements TestCluster {
   readonly #ringReader: RingReader;
   readonly #mesh = new Mesh();
   readonly #clockOffset = new ClockOffset();
+  readonly #rejectedWrites = new RejectedWrites();
   readonly #logEvent = (event: string): void => this.logger.info(event);
   readonly #controls: ClusterControls<MemberSupervisor>;
   readonly #checkpoints: Checkpoints;
@@ -275,6 +277,7 @@ export class Cluster implements TestCluster {
       mesh: this.#mesh,
       hostDoorbell: this.#hostDoorbell,
       clockOffset: this.#clockOffset,
+      rejectedWrites: this.#rejectedWrites,
       logger: this.logger,
       membership: this.#membership,
       damage: this.#damage,

@@ -4,6 +4,7 @@ import { EtcdError } from '../../client/client.js';
 import type { ClockOffset } from '../../transport/clock-offset.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import type { DoorbellBuffer } from '../../transport/doorbell.js';
+import type { RejectedWrites } from '../../transport/rejected-writes.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { findMember } from '../arguments.js';
 import type { DataDirectory } from '../data/directory.js';
@@ -29,6 +30,7 @@ interface MemberContext {
   readonly mesh: Mesh;
   readonly hostDoorbell: DoorbellBuffer;
   readonly clockOffset: ClockOffset;
+  readonly rejectedWrites: RejectedWrites;
   readonly logger: Logger;
   readonly membership: MembershipManager;
   readonly damage: DamageReport;
@@ -63,6 +65,7 @@ export function createSupervisor(context: MemberContext, stored: MemberIdentity,
     doorbell: mesh.doorbell(position),
     hostDoorbell,
     clockOffset: clockOffset.buffer,
+    rejectedWrites: context.rejectedWrites.buffer,
     peers: () => mesh.peersOf(position),
     ...bootstrap.bootConfig,
   };

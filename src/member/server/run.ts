@@ -21,6 +21,7 @@ import type {
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import type { Failure } from '../../transport/failure.js';
+import { RejectedWrites } from '../../transport/rejected-writes.js';
 import { StoreGate } from '../../transport/store-gate.js';
 import { classifyMemberError, classifyOpenError } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
@@ -62,7 +63,7 @@ export class MemberRun implements MemberControl {
     try {
       const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
       const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
-      const guard = new SpaceGuard(owned ?? disk, boot.directory);
+      const guard = new SpaceGuard(owned ?? disk, boot.directory, new RejectedWrites(boot.rejectedWrites));
       const member = new Member(boot, faultyDisk(guard.disk, new DiskFaultCells(boot.diskFaults)));
       this.#member = member;
       void this.ended.then(() => guard.freeSpare());

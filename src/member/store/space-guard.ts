@@ -2,17 +2,19 @@
  * Keeps a member running when the system rejects a write although disk-space.ts has found space for it. The free space
  * says nothing about a user's quota, and a copy-on-write file system needs new blocks even to overwrite the WAL.
  *
- * After such a rejection the disk counts as full (full-disk.ts), until a probe file can be written.
+ * After such a rejection the disk counts as full (full-disk.ts), until a probe file can be written. That applies to
+ * all members of the cluster on the same device, and so does a probe that fails.
  *
  * Two writes cannot wait for that: a record of the WAL, and a commit whose space was reserved. On a copy-on-write file
- * system, a member of a permanent cluster therefore keeps a spare file, and repeats those writes. It frees the file at
- * the first rejection of any write. Another member may use that space for a commit, but the space of the last one to be
- * rejected remains for the writes in flight. If they do not fit in it, their member fails and is restarted.
+ * system, a member of a permanent cluster therefore keeps a spare file, and repeats those writes. It frees the file when
+ * the disk counts as full, so that only the writes in flight use the space. If they do not fit in it, their member fails
+ * and is restarted.
  */
-import { fstatSync } from 'node:fs';
+import { fstatSync, statSync } from 'node:fs';
 import { isNoSpaceError } from '../../runtime/file-errors.js';
 import { copiesOnWrite } from '../../runtime/file-systems.js';
 import { sleepSync } from '../../runtime/sleep-sync.js';
+import type { RejectedWrites } from '../../transport/rejected-writes.js';
 import type { Disk, Environment, Writer } from './disk.js';
 import { formatRejectedWrite, RejectedWriteError, usableBytes } from './disk-space.js';
 import type { Files } from './files.js';
@@ -32,15 +34,20 @@ export class SpaceGuard {
   readonly disk: Disk;
   readonly #files: Files;
   readonly #directory: string;
+  readonly #rejections: RejectedWrites;
+  /** Undefined before the start. */
+  #device: bigint | undefined;
+  /** The time of the last rejection that this member knows of. */
+  #rejectedWallMs = 0;
   #needsSpare = false;
   /** The handle of the spare file. */
   #spare: number | undefined;
   /** The size of the next probe; 0 unless the disk counts as full. */
   #probeBytes = 0;
-  #probedMs = 0;
 
-  constructor(disk: Disk, directory: string) {
+  constructor(disk: Disk, directory: string, rejections: RejectedWrites) {
     const { files } = disk;
+    this.#rejections = rejections;
     this.#files = files;
     this.#directory = directory;
     const guarded: Disk = {
@@ -61,8 +68,9 @@ export class SpaceGuard {
 
   /** Creates the spare file where one is needed. The member's directory must exist. */
   start(isPermanent: boolean): void {
+    this.#device = statSync(this.#directory, { bigint: true }).dev;
     this.#needsSpare = isPermanent && copiesOnWrite(this.#directory);
-    if (!this.#ensureSpare()) this.#markFull(0);
+    if (!this.#ensureSpare()) this.#reportRejection(0);
   }
 
   /** Frees the spare file. */
@@ -108,7 +116,7 @@ export class SpaceGuard {
         return write();
       } catch (error) {
         if (!isNoSpaceError(error) && !(error instanceof RejectedWriteError)) throw error;
-        this.#markFull(commitBytes);
+        this.#reportRejection(commitBytes);
         const delayMs = RETRY_DELAYS_MS[retries];
         if (!this.#needsSpare || delayMs === undefined || !isUrgent()) throw error;
         sleepSync(delayMs);
@@ -116,21 +124,30 @@ export class SpaceGuard {
     }
   }
 
-  #markFull(commitBytes: number): void {
+  #reportRejection(commitBytes: number): void {
+    const wallMs = Date.now();
+    if (this.#device !== undefined) this.#rejections.record(this.#device, wallMs);
+    this.#markFull(wallMs, commitBytes);
+  }
+
+  #markFull(wallMs: number, commitBytes: number): void {
     this.freeSpare();
+    this.#rejectedWallMs = wallMs;
     // Pages are not full, so a commit writes up to twice its bytes.
     this.#probeBytes = Math.max(this.#probeBytes, PROBE_BYTES + 2 * commitBytes);
-    this.#probedMs = performance.now();
   }
 
   #isFull(): boolean {
+    const sharedMs = this.#device === undefined ? 0 : this.#rejections.readWallMs(this.#device);
+    if (sharedMs !== 0 && sharedMs !== this.#rejectedWallMs) this.#markFull(sharedMs, 0);
     if (this.#probeBytes === 0) return false;
-    if (performance.now() - this.#probedMs < PROBE_INTERVAL_MS) return true;
+    // A change of the clock only causes an earlier probe.
+    if (Math.abs(Date.now() - this.#rejectedWallMs) < PROBE_INTERVAL_MS) return true;
     // With little free space, disk-space.ts decides about the rest. btrfs reports more than a file can get.
     const bytes = Math.min(this.#probeBytes, usableBytes(this.#directory) / 2);
     const mayFit = bytes > (this.#needsSpare ? SPARE_BYTES : 0);
     if (mayFit && canWrite(this.#files, this.#directory, bytes) && this.#ensureSpare()) this.#probeBytes = 0;
-    this.#probedMs = performance.now();
+    else this.#reportRejection(0);
     return this.#probeBytes > 0;
   }
 
