@@ -75,6 +75,8 @@ export class Principal {
   readonly user: string;
   token: Token | undefined;
   #client: GrpcClient | undefined;
+  /** The connection's member has applied every change that was acknowledged before this tick. */
+  #caughtUpAt = 0;
 
   constructor(workload: Workload, user: string) {
     this.workload = workload;
@@ -131,6 +133,7 @@ export class Principal {
   close(): void {
     this.#client?.close();
     this.#client = undefined;
+    this.#caughtUpAt = 0;
   }
 
   /** Checks an outcome against the oracle. Returns whether the call was served, or undefined if that is unknown. */
@@ -147,8 +150,10 @@ export class Principal {
       violations.push(`${message} was served${isInvalidated ? ' with an invalidated token' : ''}`);
     // A restarted member may not know a token. But a user with the permission must never get "permission denied".
     const isTokenValid = token === undefined || oracle.isValid(this.user, token.issued, span);
-    // A call that is in flight during an auth change may be rejected with an old auth revision.
-    const racedWithChange = outcome.text === OLD_REVISION && states.length > 1;
+    // As in etcd, a call gets the auth revision of its member, which may not have applied an acknowledged change yet.
+    const racedWithChange =
+      outcome.text === OLD_REVISION && oracle.possibleStates({ ...span, start: this.#caughtUpAt }).length > 1;
+    if (served) this.#caughtUpAt = span.start;
     if (!served && isTokenValid && !racedWithChange && outcome.status !== 16 && states.every(isAllowed)) {
       violations.push(`${message} was rejected: ${outcome.text}`);
     }
