@@ -11,6 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Cluster, EtcdError, StartError, startCluster } from 'kvorum';
 import { decodeStamp, encodeStamp, FORMAT_VERSION, STAMP_FILE, type Stamp } from '../../src/base/format.js';
 import { isNoSpaceError } from '../../src/runtime/file-errors.js';
+import { listTemporaryFiles } from '../support/directory.js';
 import { NO_ELECTIONS } from '../support/timeouts.js';
 import { eventually, withDeadline } from '../support/wait.js';
 
@@ -127,7 +128,11 @@ const scenarios: Record<string, () => Promise<void>> = {
       }
       fs.rmSync(data, { recursive: true, force: true });
       filler.release();
-      assert.deepEqual(fs.readdirSync(disk), ['filler'], `${kibibytes} KiB left: a start must leave no files behind`);
+      assert.deepEqual(
+        listTemporaryFiles(disk),
+        ['filler'],
+        `${kibibytes} KiB left: a start must leave no files behind`,
+      );
     }
     const cluster = await startCluster({ ...NO_ELECTIONS, dataDir: data });
     await cluster.client().put('a', 'b');

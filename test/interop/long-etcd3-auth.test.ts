@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Etcd3, Range } from 'etcd3';
-import { type Credentials, certificates } from '../support/certificates.js';
+import { type Credentials, certificates, withServerName } from '../support/certificates.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
 import { RARE_ELECTIONS_FLAGS, startSubject, startSubjects } from '../support/subject.js';
@@ -36,7 +36,7 @@ test("npm's etcd3 behaves the same with etcd and kvorum when a client certificat
   const [reference, ...others] = await Promise.all(
     subjects.map(async ({ endpoints }) => {
       const script = new Script(
-        endpoints.map(endpoint => `https://${endpoint}`),
+        endpoints.map(endpoint => withServerName(`https://${endpoint}`)),
         ca,
       );
       await runCertificateScenario(script, of.client, of.other);

@@ -13,7 +13,13 @@ import { type TestContext, test } from 'node:test';
 import { Etcd3 } from 'etcd3';
 import { connect } from 'kvorum';
 import { issueRevocationList } from '../../src/tasks/certificates.js';
-import { type CertificateName, type Certificates, certificates, toDer } from '../support/certificates.js';
+import {
+  type CertificateName,
+  type Certificates,
+  certificates,
+  toDer,
+  withServerName,
+} from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runCommand } from '../support/command.js';
 import type { Family } from '../support/differential.js';
@@ -188,7 +194,7 @@ test("npm's etcd3 and kvorum's client connect with a client certificate", async 
     privateKey: Buffer.from(key),
     certChain: Buffer.from(cert),
   };
-  const client = new Etcd3({ hosts: cluster.endpoints, credentials });
+  const client = new Etcd3({ hosts: cluster.endpoints.map(withServerName), credentials });
   const { header } = await client.put('greeting').value('hello');
   assert.equal(await client.get('greeting').string(), 'hello');
   // etcd3 picks a random member for the watch. Without a start revision, a member that lags would send the first put.

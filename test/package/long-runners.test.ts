@@ -97,7 +97,7 @@ test('node:test: useCluster provides a clean cluster in ES modules and CommonJS'
     'b.test.cjs': `const { test } = require('node:test'); const { useCluster } = require('kvorum/testing');${tests}`,
     'failing.mjs': `import { test } from 'node:test'; ${failingUseCluster('test')}`,
   });
-  const good = await project?.run('--test');
+  const good = await project?.run('--test', '--test-reporter=tap');
   assert.equal(good?.code, 0, good?.output);
   assert.match(good?.output ?? '', /# pass 4/);
   assert.doesNotMatch(good?.output ?? '', REPORT_TITLE);

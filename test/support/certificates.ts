@@ -83,3 +83,8 @@ async function make(): Promise<Certificates> {
 export function toDer(pem: string): Buffer {
   return Buffer.from(pem.replace(/-----.*-----/g, ''), 'base64');
 }
+
+/** grpc-js sends an IP address as the TLS server name, which Node.js 26 rejects. The certificate also has `localhost`. */
+export function withServerName(endpoint: string): string {
+  return endpoint.replace('127.0.0.1', 'localhost');
+}

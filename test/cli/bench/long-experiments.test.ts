@@ -162,7 +162,7 @@ test('--tolerance fails a run on a slower disk, and a baseline without a matchin
   assert.deepEqual([failed.code, JSON.parse(failed.out).baseline.tolerancePercent], [1, 50]);
   assert.match(failed.error, /Slower than the baseline/);
   // A run that fails leaves its baseline, in any spelling of the path.
-  cluster.member('m1').disk({ delayMs: 2 * saved.cells[0].pairs[0][0].latencyMs.p99 + 50 });
+  cluster.member('m1').disk({ delayMs: 2 * Math.ceil(saved.cells[0].pairs[0][0].latencyMs.p99) + 50 });
   const before = readFileSync(path, 'utf8');
   assert.equal((await put('--baseline', path, '--tolerance', '0', '--json', `${directory}/./report.json`)).code, 1);
   assert.equal(readFileSync(path, 'utf8'), before);

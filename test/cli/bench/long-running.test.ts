@@ -171,7 +171,9 @@ async function assertStaysBelowQuota(client: EtcdClient, endpoints: string): Pro
     const flags = ['--endpoints', endpoints, '--total', '1000000', '--val-size', String(valueBytes), '--compact'];
     const { code, out, error } = await runSubcommand(benchCommand, 'put', ...flags, '--json', '-');
     const [outcome] = (JSON.parse(out) as BenchReport).outcomes;
-    assert.deepEqual([code, error, outcome?.isCutShort, outcome?.errors], [1, '', true, []], `${valueBytes} bytes`);
+    assert.deepEqual([code, outcome?.isCutShort, outcome?.errors], [1, true, []], `${valueBytes} bytes`);
+    assert.match(error, /^Stopped early/m);
+    assert.doesNotMatch(error, /^kvorum: /m, 'the cleanup has no warning');
     const { errors, dbSizeBytes } = await client.status();
     assert.deepEqual([errors, dbSizeBytes < QUOTA_BYTES / 4], [[], true]);
   }
