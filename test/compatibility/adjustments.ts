@@ -59,6 +59,23 @@ const MOCKED_CHECKPOINTS: Adjustment = {
   to: 'void Checkpoints; queueMicrotask(() => cluster.heal());',
 };
 
+const LOCK_FILES: readonly Adjustment[] = [
+  {
+    file: 'test/cli/long-permissions.test.ts',
+    kind: 'internal detail',
+    reason: "on Linux, LMDB's lock file is no longer in the data directory",
+    from: "[/lock.mdb$/, 0o000, 'start'],",
+    to: '',
+  },
+  {
+    file: 'test/cli/long-snapshot-salvage.test.ts',
+    kind: 'internal detail',
+    reason: "on Linux, LMDB's lock file is no longer in the data directory",
+    from: "{ name: 'lock.mdb', files: /lock.mdb$/, starts: true },",
+    to: '',
+  },
+];
+
 /** The adjustments by the version of the release. */
 const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   '0.2.0': [
@@ -94,6 +111,7 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   '0.4.0': [INCOMPLETE_SNAPSHOT],
   '0.5.0': [
     MOCKED_CHECKPOINTS,
+    ...LOCK_FILES,
     {
       file: 'test/cli/drill/system-command.test.ts',
       kind: 'internal detail',
@@ -101,9 +119,24 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
       from: "assert.deepEqual(names, await listNames('exec'));",
       to: "assert.deepEqual(names, [...(await listNames('exec')), 'KVORUM_DRILL_PORT'].sort());",
     },
+    {
+      file: 'test/cli/drill/system-command.test.ts',
+      kind: 'prose',
+      reason: "the service reopens its watch every 4 s, so a timeout at that moment adds a reason before the probe's",
+      from: 'assert.match(reasons.join(), /^--probe .* within 5 s/);',
+      to: "assert.match(reasons.at(-1) ?? '', /^--probe .* within 5 s/);",
+    },
   ],
   '0.6.0': [
     MOCKED_CHECKPOINTS,
+    ...LOCK_FILES,
+    {
+      file: 'test/host/cluster/system-backups.test.ts',
+      kind: 'fixed result',
+      reason: 'a new or restored cluster saved a backup at once; it waits for the interval again',
+      from: 'backupRetention: 1, ...source };',
+      to: 'backupRetention: 1, backupIntervalMs: 5_000, ...source };',
+    },
     {
       file: 'test/docs/long-dev-script.test.ts',
       kind: 'prose',
