@@ -7,6 +7,8 @@
  * members do the work. The result is the median over the rounds of this process's CPU microseconds per write. The
  * HTTP/2 stage runs the real listener in a child process under the load generator, and divides its CPU time by the
  * calls served.
+ *
+ * The budget is 30 µs for all threads. With `1000 300`, kvorum 0.6.0 took 13.9 µs on an AMD EPYC.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -16,17 +16,17 @@ import { Workspace } from '../src/host/workspace/workspace.js';
 import { readMemoryBytes, readProcessStat } from '../src/runtime/proc.js';
 import { KVORUM } from '../test/support/command.js';
 import { packageRoot } from '../test/support/package-root.js';
-import { median } from './samples.js';
+import { formatSamples, median, printTable } from './samples.js';
 
 const TICKS_PER_SECOND = 100;
 
 const rounds = Number(process.argv[2] ?? 5);
 const variants = [
-  { server: 'kvorum', parallel: 2 },
-  { server: 'kvorum', parallel: 32 },
-  { server: 'kvorum-suite', parallel: 2 },
-  { server: 'embed', parallel: 2 },
-  { server: 'embed-tuned', parallel: 2 },
+  { server: 'kvorum', parallel: 2, name: 'a clean kvorum cluster for each test' },
+  { server: 'kvorum', parallel: 32, name: 'the same' },
+  { server: 'kvorum-suite', parallel: 2, name: 'one kvorum cluster for all tests' },
+  { server: 'embed', parallel: 2, name: '`embed` for each test, with its defaults' },
+  { server: 'embed-tuned', parallel: 2, name: '`embed` with 10 ms elections and no fsync' },
 ];
 
 const workspace = new Workspace('bench');
@@ -64,13 +64,18 @@ const results = variants.map(variant => ({ variant, runs: [] as Awaited<ReturnTy
 for (let round = 0; round < rounds; round += 1) {
   for (const { variant, runs } of results) runs.push(await measure(variant));
 }
-for (const { variant, runs } of results) {
-  const times = runs.map(({ seconds }) => seconds);
-  console.log(
-    `${variant.server}, -parallel ${variant.parallel}: ${median(times).toFixed(2)} s ` +
-      `(${Math.min(...times).toFixed(2)} to ${Math.max(...times).toFixed(2)}), ` +
-      `CPU time ${median(runs.map(({ cpuSeconds }) => cpuSeconds)).toFixed(1)} s, ` +
-      `peak RSS ${median(runs.map(({ mebibytes }) => mebibytes)).toFixed(0)} MiB`,
-  );
-}
+const formatSeconds = (seconds: number): string => `${seconds.toFixed(1)} s`;
+printTable(
+  ['server', '`-parallel`', 'duration', 'CPU time', 'peak RSS'],
+  results.map(({ variant, runs }) => {
+    const durations = runs.map(({ seconds }) => seconds);
+    return [
+      variant.name,
+      String(variant.parallel),
+      formatSamples(durations, formatSeconds),
+      formatSeconds(median(runs.map(({ cpuSeconds }) => cpuSeconds))),
+      `${median(runs.map(({ mebibytes }) => mebibytes)).toFixed(0)} MiB`,
+    ];
+  }),
+);
 await workspace.close();

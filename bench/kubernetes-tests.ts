@@ -7,18 +7,18 @@
  * Needs the real peers. Every start is a separate process, and the sides alternate. kvorum's time includes its import.
  */
 import { execFileSync } from 'node:child_process';
-import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { startKubernetes } from 'kvorum/kubernetes';
+import { count, milliseconds } from '../src/cli/bench/numbers.js';
 import * as dirty from '../test/kubernetes/control-plane/dirty-test.js';
 import { findEtcd } from '../test/support/etcd.js';
 import { KUBERNETES_BINARIES, KUBERNETES_OPTIONS } from '../test/support/kubernetes.js';
 import { packageRoot } from '../test/support/package-root.js';
 import { PEERS_HINT } from '../test/support/peers.js';
 import { eventually } from '../test/support/wait.js';
-import { median, timed } from './samples.js';
+import { formatSamples, printTable, timed } from './samples.js';
 
 const START_PROGRAM = `
   const startedMs = performance.now();
@@ -32,11 +32,10 @@ const [rounds = 7, tests = 1_000] = positionals.map(Number);
 const options = { ...KUBERNETES_OPTIONS, watchCache: values['watch-cache'] };
 
 if (KUBERNETES_BINARIES === undefined) throw new Error(`kube-apiserver is not installed; ${PEERS_HINT}`);
-if (rounds > 0) await measureStarts(join(KUBERNETES_BINARIES, 'kube-apiserver'));
-if (tests > 0) await measureResets();
-console.log(`load average ${loadavg()[0]?.toFixed(1)}`);
+const starts = rounds > 0 ? await measureStarts(join(KUBERNETES_BINARIES, 'kube-apiserver')) : [];
+printTable(['step', 'duration'], [...starts, ...(tests > 0 ? await measureResets() : [])]);
 
-async function measureStarts(apiServer: string): Promise<void> {
+async function measureStarts(apiServer: string): Promise<string[][]> {
   const etcd = await findEtcd();
   if (etcd === undefined) throw new Error(`etcd is not installed; ${PEERS_HINT}`);
   const kvorum = (extra: object) => [
@@ -47,8 +46,8 @@ async function measureStarts(apiServer: string): Promise<void> {
   ];
   const sides = {
     "envtest's steps on etcd": [fileURLToPath(new URL('envtest-steps.js', import.meta.url)), etcd.server, apiServer],
-    'startKubernetes()': kvorum({}),
-    'startKubernetes(), first time': kvorum({ cacheDir: false }),
+    '`startKubernetes()`': kvorum({}),
+    '`startKubernetes()`, first time': kvorum({ cacheDir: false }),
   };
   const run = (args: string[]): number => Number(execFileSync(process.execPath, args, { cwd: packageRoot }));
   // Fills the bootstrap cache, and the system's cache of the binary.
@@ -57,14 +56,10 @@ async function measureStarts(apiServer: string): Promise<void> {
   for (let round = 0; round < rounds; round += 1) {
     for (const { args, times } of round % 2 === 0 ? results : results.toReversed()) times.push(run(args));
   }
-  const envtest = results[0]?.times ?? [];
-  for (const { name, times } of results) {
-    const ratios = times.map((ms, round) => ms / (envtest[round] as number));
-    console.log(`${name}: ${formatSpread(times, 0)} ms, ratio ${formatSpread(ratios, 2)}`);
-  }
+  return results.map(({ name, times }) => [name, formatSamples(times, ms => `${count(ms)} ms`)]);
 }
 
-async function measureResets(): Promise<void> {
+async function measureResets(): Promise<string[][]> {
   await using k8s = await startKubernetes(options);
   const { api } = k8s;
   await dirty.createFixtures(api);
@@ -79,17 +74,10 @@ async function measureResets(): Promise<void> {
     await eventually(areInformersClean);
     idleTimes.push(await timed(() => k8s.reset()));
   }
-  const p95 = times.toSorted((a, b) => a - b)[Math.floor(tests * 0.95)] as number;
-  console.log(`reset after a dirty test: ${formatSpread(times, 1)} ms, p95 ${p95.toFixed(1)} ms`);
-  console.log(`reset without changes: ${formatSpread(idleTimes, 1)} ms`);
   console.log(`stale reads in ${tests} tests: ${stale.length} ${[...new Set(stale)].join(', ')}`);
   if (stale.length > 0) process.exitCode = 1;
-}
-
-/** Formats the median and the range. */
-function formatSpread(samples: readonly number[], digits: number): string {
-  const [middle, least, most] = [median(samples), Math.min(...samples), Math.max(...samples)].map(n =>
-    n.toFixed(digits),
-  );
-  return `${middle} (${least}–${most})`;
+  return [
+    ['a reset after a test', formatSamples(times, milliseconds)],
+    ['a reset without changes', formatSamples(idleTimes, milliseconds)],
+  ];
 }

@@ -15,7 +15,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { median } from './samples.js';
+import { count } from '../src/cli/bench/numbers.js';
+import { median, printTable } from './samples.js';
 
 interface StartResult {
   readonly wallMs: number;
@@ -91,30 +92,33 @@ async function measure(): Promise<void> {
       await once(first, 'message');
       await kill(first);
       const [loaded, afterLoad] = await start(dataDir);
-      note('kill -9 under full load', afterLoad);
+      note('after `kill -9` under full load', afterLoad);
       await delay(IDLE_MS);
       await kill(loaded);
       const [killed, afterKill] = await start(dataDir);
-      note('kill -9 when idle', afterKill);
+      note('after `kill -9` while idle', afterKill);
       await stop(killed);
       const [stopped, afterStop] = await start(dataDir);
-      note('stop', afterStop);
+      note('after a graceful stop', afterStop);
       await stop(stopped);
       removeIndexSnapshots(dataDir);
       const [bare, withoutSnapshots] = await start(dataDir);
-      note('index snapshots removed', withoutSnapshots);
+      note('without index snapshots', withoutSnapshots);
       await stop(bare);
     }
     const size = files(join(dataDir, 'm1')).reduce((sum, file) => sum + statSync(file).size, 0);
     const snapshots = files(join(dataDir, 'm1')).filter(isIndexSnapshot);
     const snapshotBytes = snapshots.reduce((sum, file) => sum + statSync(file).size, 0);
     console.log(`${values.keys} keys; m1: ${mib(size)} MiB, of which ${mib(snapshotBytes)} MiB index snapshot`);
-    for (const [name, all] of results) {
-      const wallMs = median(all.map(result => result.wallMs));
-      const cpuMs = median(all.map(result => result.cpuMs));
-      const resident = mib(median(all.map(result => result.residentBytes)));
-      console.log(`${name}: ${wallMs.toFixed(0)} ms, ${cpuMs.toFixed(0)} ms of CPU, ${resident} MiB resident`);
-    }
+    printTable(
+      ['restart', 'duration', 'CPU time', 'RSS'],
+      [...results].map(([name, all]) => [
+        name,
+        `${count(median(all.map(result => result.wallMs)))} ms`,
+        `${count(median(all.map(result => result.cpuMs)))} ms`,
+        `${mib(median(all.map(result => result.residentBytes)))} MiB`,
+      ]),
+    );
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -150,5 +154,5 @@ function isIndexSnapshot(file: string): boolean {
 }
 
 function mib(bytes: number): string {
-  return (bytes / MEBIBYTE).toFixed(0);
+  return count(bytes / MEBIBYTE);
 }

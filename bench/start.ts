@@ -8,10 +8,11 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { count } from '../src/cli/bench/numbers.js';
 import { removeDirectory, temporaryDirectory } from '../test/support/directory.js';
 import { packageRoot } from '../test/support/package-root.js';
 import { READY_MESSAGE, startServer } from '../test/support/server.js';
-import { median } from './samples.js';
+import { median, printTable } from './samples.js';
 
 interface Side {
   readonly root: string;
@@ -28,22 +29,22 @@ const PROGRAM = `
     await cluster.client().put('k', 'v');
   };
   const before = process.cpuUsage();
-  const results = { 'import to first put, ms': await timed(start) };
+  const results = { 'from import to the first put, ms': await timed(start) };
   const { user, system } = process.cpuUsage(before);
-  results['CPU time, ms'] = (user + system) / 1e3;
-  results['RSS, MiB'] = process.memoryUsage.rss() / 2 ** 20;
-  results['100 puts, one at a time, ms'] = await timed(async () => {
+  results['CPU time until then, ms'] = (user + system) / 1e3;
+  results['RSS at that point, MiB'] = process.memoryUsage.rss() / 2 ** 20;
+  results['the next 100 puts, one at a time, ms'] = await timed(async () => {
     for (let put = 0; put < 100; put += 1) await cluster.client().put('k', 'v');
   });
   await cluster.close();
-  results['next cluster to first put, ms'] = await timed(start);
+  results['a second cluster, to its first put, ms'] = await timed(start);
   await cluster.close();
   console.log(JSON.stringify(results));`;
 
 const [rounds = '9', other] = process.argv.slice(2);
 const sides: Record<string, Side> = {
-  'thread per member': { root: packageRoot, options: {} },
-  'one thread': { root: packageRoot, options: { threads: 'one' } },
+  'a thread per member': { root: packageRoot, options: {} },
+  "`threads: 'one'`": { root: packageRoot, options: { threads: 'one' } },
   ...(other !== undefined && { [other]: { root: resolve(other), options: {} } }),
 };
 
@@ -51,13 +52,16 @@ const sides: Record<string, Side> = {
 const samples: Record<string, Record<string, number[]>> = {};
 for (let round = 0; round < Number(rounds); round += 1) {
   for (const [name, side] of Object.entries(sides)) {
-    const results = { ...ofLibrary(side), 'kvorum start to ready, durable, ms': await ofCommand(side) };
+    const results = { ...ofLibrary(side), '`kvorum start` with a new directory, ms': await ofCommand(side) };
     for (const [metric, value] of Object.entries(results)) {
       samples[metric] = { ...samples[metric], [name]: [...(samples[metric]?.[name] ?? []), value] };
     }
   }
 }
-console.table(mapValues(samples, bySide => mapValues(bySide, values => Math.round(median(values)))));
+printTable(
+  ['measurement', ...Object.keys(sides)],
+  Object.entries(samples).map(([metric, bySide]) => [metric, ...Object.values(bySide).map(all => count(median(all)))]),
+);
 
 function ofLibrary({ root, options }: Side): Record<string, number> {
   const flags = ['--eval', `(async () => {${PROGRAM}})()`, JSON.stringify(options)];
@@ -81,8 +85,4 @@ async function ofCommand({ root, options }: Side): Promise<number> {
   await server.stop();
   removeDirectory(directory);
   return tookMs;
-}
-
-function mapValues<From, To>(record: Record<string, From>, map: (value: From) => To): Record<string, To> {
-  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value)]));
 }

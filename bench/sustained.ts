@@ -5,16 +5,18 @@
  *
  * By default, nearly every put creates a key, and a compaction runs every minute. After the warm-up of `kvorum bench`,
  * this prints the latencies, the seconds with slow writes, and each member's long turns, fsyncs and compactions.
- * Ten minutes take up to 9 GiB of disk space.
+ * Ten minutes take up to 9 GiB of disk space. The program fails if other processes have disturbed the measurement.
  */
 import { parseArguments } from '../src/cli/args/parse.js';
+import { BUSY_CPU_FRACTION } from '../src/cli/bench/busy.js';
 import { benchOptions } from '../src/cli/bench/flags.js';
 import { measure } from '../src/cli/bench/measure.js';
 import { countErrors } from '../src/cli/bench/method.js';
-import { count, milliseconds } from '../src/cli/bench/numbers.js';
+import { count, milliseconds, percent } from '../src/cli/bench/numbers.js';
 import { createProgram } from '../src/cli/bench/programs.js';
 import { countSamplesAbove, subtractMetrics } from '../src/cli/bench/resources.js';
 import { type Target, withTargets } from '../src/cli/bench/target.js';
+import { printTable } from './samples.js';
 
 const SLOW_MS = 100;
 const LONG_SECONDS = 0.03;
@@ -41,10 +43,14 @@ async function run(target: Target): Promise<void> {
 
   const { perSecond, latencyMs, timeline, resources } = outcome;
   const compacted = after[0]?.get('etcd_debugging_mvcc_compact_revision') ?? 0;
-  console.log(`${count(perSecond)} puts/s, ${countErrors(outcome)} failed, compacted to revision ${count(compacted)}`);
-  console.log(
-    (['p50', 'p99', 'p999', 'max'] as const).map(name => `${name} ${milliseconds(latencyMs[name])}`).join(', '),
+  const { otherLoad = 0, ownLoad = Number.NaN } = resources ?? {};
+  if (otherLoad >= BUSY_CPU_FRACTION) throw new Error(`other processes used ${percent(otherLoad)} of the CPUs`);
+  const latencies = (['p50', 'p99', 'p999', 'max'] as const).map(name => milliseconds(latencyMs[name]));
+  printTable(
+    ['rate', 'failed puts', 'p50', 'p99', 'p99.9', 'maximum', 'CPUs in use'],
+    [[`${count(perSecond)}/s`, count(countErrors(outcome)), ...latencies, percent(ownLoad)]],
   );
+  console.log(`compacted to revision ${count(compacted)}`);
   console.log(resources);
   const slow = timeline.p99Ms.flatMap((p99, at) =>
     p99 > SLOW_MS ? Math.floor((at * timeline.intervalMs) / 1_000) : [],
