@@ -1,85 +1,74 @@
-/** The comparison with etcd in docs/measurements.md and the README: one figure per row, and correct ratios. */
+/** The figures in docs/measurements.md and the README: one run, one figure per row, and correct ratios. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
-import { addRun, PAGES, RESULTS_FILE, type Results, type Run, updatePage } from '../../scripts/docs/benchmarks.js';
-import { COMPARE_GROUPS } from '../../src/cli/bench/flags.js';
+import { listComparisons, PAGES, RESULTS_FILE, updatePage } from '../../scripts/docs/benchmarks.js';
+import type { Results } from '../../scripts/measure/results.js';
+import { listSteps, parseTables } from '../../scripts/measure/steps.js';
+import { packageRoot } from '../support/package-root.js';
 import { checkRatios } from '../support/ratios.js';
 
 const results = JSON.parse(readFileSync(RESULTS_FILE, 'utf8')) as Results;
-const { runs, second } = results;
-const [run] = runs;
-const allGroups = runs.flatMap(({ groups }) => groups);
-const [benchmarks, readme] = PAGES.map(path => readFileSync(path, 'utf8')) as [string, string];
+const comparisons = listComparisons(results);
+const [measurements, readme] = PAGES.map(path => readFileSync(path, 'utf8')) as [string, string];
 
-test('the pages show the stored runs, and each group once; npm run docs:benchmarks updates them', () => {
-  for (const page of [benchmarks, readme]) assert.equal(page, updatePage(page, results));
-  // The group tls includes the rows of calls.
-  assert.deepEqual(allGroups.map(({ name }) => name).sort(), COMPARE_GROUPS.filter(name => name !== 'calls').sort());
+test('the pages show the stored results; npm run docs:benchmarks updates them', () => {
+  for (const page of [measurements, readme]) assert.equal(page, updatePage(page, results));
 });
 
-test('the benchmark page has every stored row, and each ratio is the quotient of the figures beside it', () => {
-  const rows = [...allGroups, second].flatMap(({ figures }) => figures.map(({ row }) => row));
-  assert.deepEqual(checkRatios(benchmarks).toSorted(), rows.toSorted());
+test('the stored results have every step of npm run measure, and no other', () => {
+  const names = listSteps('etcd').map(({ name }) => name);
+  assert.deepEqual(Object.keys(results.steps).sort(), names.sort());
 });
 
-test('each ratio of the README is the quotient of the figures beside it', () => {
-  assert.ok(checkRatios(readme).length >= 5);
+test('Measurements has every stored row once, and each ratio is the quotient of the figures beside it', () => {
+  const rows = comparisons.flatMap(({ figures }) => figures.map(({ row }) => row));
+  assert.deepEqual(checkRatios(measurements).toSorted(), rows.toSorted());
 });
 
-test('each row of the README was measured on two versions of Node.js', () => {
-  assert.notEqual(second.node.split('.')[0], run.node.split('.')[0]);
-  const measured = second.figures.map(({ row }) => row);
-  assert.deepEqual(
-    checkRatios(readme).filter(row => !measured.includes(row)),
-    [],
-  );
+test('the other tables of Measurements are exactly those of the programs', () => {
+  const toTexts = (tables: readonly object[]): string[] => tables.map(table => JSON.stringify(table)).sort();
+  const stored = Object.values(results.steps).flatMap(step => ('tables' in step ? step.tables : []));
+  assert.deepEqual(toTexts(parseTables(measurements).filter(({ head }) => head[0] !== 'scenario')), toTexts(stored));
 });
 
-test('the benchmark page and the README name no etcd release but that of the runs', () => {
-  const named = new Set((benchmarks + readme).match(/etcd \d+\.\d+\.\d+/g));
-  for (const { sides } of runs) assert.deepEqual([...named], [sides[1]]);
+test('the README has the p99 of ten minutes below the short one, and correct ratios', () => {
+  assert.deepEqual(checkRatios(readme), [
+    'puts, one client',
+    'puts, one client, first 1,000 of a cluster',
+    'puts, 1,000 in flight',
+    'p99 at 10,000 puts/s',
+    'p99 at 10,000 puts/s, over ten minutes',
+    'RSS of an idle cluster',
+  ]);
 });
 
-/** Returns a run of one group. Its row `decided` favors etcd in every pair, and `close` in five of six. */
-function createRun(otherLoad = [0]): Run {
-  const toFigure = (row: string, own: number[]) => ({ row, unit: 'ms', pairs: own.map(ms => [ms, 10]) }) as const;
-  const figures = [toFigure('decided', [20, 21, 22, 23, 24, 25]), toFigure('close', [9, 11, 12, 13, 14, 15])];
-  const groups = [{ name: 'cold', sides: run.sides, conditions: 'new', seconds: 1, figures, failures: [] }];
-  return { ...run, machine: { ...run.machine, otherLoad }, groups };
-}
-
-function render(section: string, shown: Run): string {
-  const start = `<!-- npm run docs:benchmarks (${section}) -->\n`;
-  return updatePage(`${start}<!-- end -->`, { runs: [shown], second })
-    .slice(start.length)
-    .trim();
-}
+test('the pages name only the measured release of etcd, and Measurements only that of kvorum', () => {
+  assert.deepEqual([...new Set((measurements + readme).match(/etcd \d+\.\d+\.\d+/g))], [`etcd ${results.setup.etcd}`]);
+  assert.deepEqual(measurements.match(/(?<![\d.])0\.\d+\.\d+/g), [results.setup.kvorum]);
+});
 
 test('only decided rows count as etcd being ahead', () => {
-  assert.deepEqual(checkRatios(render('cold', createRun())), ['decided', 'close']);
-  assert.equal(render('etcd-ahead', createRun()), '- `cold`: decided.\n\n<!-- end -->');
+  const toFigure = (row: string, own: number[]) => ({ row, unit: 'ms', pairs: own.map(ms => [ms, 10]) }) as const;
+  // The first row favors etcd in every pair, and the second in five of six.
+  const figures = [toFigure('decided', [20, 21, 22, 23, 24, 25]), toFigure('close', [9, 11, 12, 13, 14, 15])];
+  const steps = { cold: { ...comparisons[0]!, seconds: 1, figures } };
+  const start = '<!-- npm run docs:benchmarks (etcd-ahead) -->\n';
+  const page = updatePage(`${start}<!-- end -->`, { ...results, steps });
+  assert.equal(page, `${start}\n- \`cold\`: decided.\n\n<!-- end -->`);
 });
 
-test("a new run replaces the stored groups of its names, and must have the README's rows", () => {
-  const listGroups = (all: readonly Run[]) => all.map(({ groups }) => groups.map(({ name }) => name));
-  const complete = { ...run, groups: allGroups };
-  assert.deepEqual(
-    listGroups(addRun([complete], run))
-      .flat()
-      .sort(),
-    listGroups([complete]).flat().sort(),
-  );
-  assert.deepEqual(addRun(runs, complete), [complete]);
-  assert.throws(() => addRun(runs, createRun()), /lacks rows/);
+test('the stored comparison has six pairs in every row, and its etcd served HTTP on separate ports', () => {
+  for (const { name, figures, commands } of comparisons) {
+    for (const { row, pairs } of figures) assert.equal(pairs.length, 6, row);
+    assert.match(commands[1]!, / --listen-client-http-urls /, name);
+  }
 });
 
-test('the stored runs have six pairs in every row, and their etcd served HTTP on separate ports', () => {
-  for (const { row, pairs } of allGroups.flatMap(({ figures }) => figures)) assert.equal(pairs.length, 6, row);
-  for (const { commands } of runs) assert.match(commands[1]!, / --listen-client-http-urls /);
-});
-
-test('the conditions and the headlines begin with a warning if the machine was busy', () => {
-  const busy = createRun([0.5]);
-  for (const section of ['conditions', 'headlines']) assert.match(render(section, busy), /^\*\*The machine was busy/);
+test('bench/README.md names every program, and no other', () => {
+  const folder = join(packageRoot, 'bench');
+  const named = readFileSync(join(folder, 'README.md'), 'utf8').match(/(?<=`)[\w-]+\.(ts|go)(?=`)/g) ?? [];
+  const programs = readdirSync(folder).filter(name => /\.(ts|go)$/.test(name));
+  assert.deepEqual([...named].sort(), programs.sort());
 });

@@ -7,6 +7,7 @@
  * cannot take the buckets of a histogram that was counted elsewhere, and the application has its own copy of them.
  *
  * `kvorum_scrape_duration_seconds` is the time to read the series of all members, without the registry's formatting.
+ * That formatting takes most of a scrape, which is about 60 ms for the 6,000 series of three members (bench/registry.ts).
  */
 import { invalidOption } from '../../base/start-error.js';
 import { realClock } from '../../runtime/real-clock.js';
