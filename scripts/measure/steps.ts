@@ -6,6 +6,7 @@ import { listCaveats } from '../../src/cli/bench/report/caveats.js';
 import type { MatrixReport } from '../../src/cli/bench/report/report.js';
 import { listProblems } from '../../src/cli/bench/report/summary.js';
 import { readOutput } from '../../test/support/command.js';
+import { parseTables } from '../../test/support/markdown-tables.js';
 import { packageRoot } from '../../test/support/package-root.js';
 import type { Comparison, ProgramOutput } from './results.js';
 
@@ -46,15 +47,6 @@ async function runProgram(name: string, args: readonly string[]): Promise<Progra
   const tables = parseTables(output);
   if (tables.length === 0) throw new Error(`${program} has printed no table:\n${output}`);
   return { tables };
-}
-
-/** Returns the Markdown tables in a text. */
-export function parseTables(text: string): ProgramOutput['tables'] {
-  const splitRow = (line: string): string[] => line.split(/ *\| */).slice(1, -1);
-  return (text.match(/(?:^\|.*\|\n)+/gm) ?? []).map(table => {
-    const [head = [], , ...rows] = table.trim().split('\n').map(splitRow);
-    return { head, rows };
-  });
 }
 
 async function compare(name: string, etcd: string): Promise<Comparison> {

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { listComparisons, PAGES, RESULTS_FILE, updatePage } from '../../scripts/docs/benchmarks.js';
 import type { Results } from '../../scripts/measure/results.js';
-import { listSteps, parseTables } from '../../scripts/measure/steps.js';
+import { listSteps } from '../../scripts/measure/steps.js';
+import { parseTables } from '../support/markdown-tables.js';
 import { packageRoot } from '../support/package-root.js';
 import { checkRatios } from '../support/ratios.js';
 

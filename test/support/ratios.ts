@@ -1,13 +1,13 @@
 /** Checks the tables of `kvorum bench compare` as a reader would. */
 import assert from 'node:assert/strict';
+import { parseTables } from './markdown-tables.js';
 
 /**
  * Asserts for each Markdown table with a column `ratio` that the ratio is the quotient of the two figures before it, and
  * that the column `ahead` names the better side, unless the row is undecided. Returns the names of the rows.
  */
 export function checkRatios(markdown: string): string[] {
-  return (markdown.match(/(?:^\|.*\|\n)+/gm) ?? []).flatMap(table => {
-    const [head = [], , ...rows] = table.trim().split('\n').map(splitRow);
+  return parseTables(markdown).flatMap(({ head, rows }) => {
     if (head[3] !== 'ratio') return [];
     return rows.map(cells => {
       const [name = '', first = '', second = '', ratio = ''] = cells;
@@ -34,13 +34,6 @@ export function checkRatios(markdown: string): string[] {
 /** Returns true if both ends of a range are on the same side of 1 as the ratio. */
 function isOnSideOf(range: string, ratio: number): boolean {
   return range.split('–').every(end => (Number(end) - 1) * (ratio - 1) > 0);
-}
-
-function splitRow(line: string): string[] {
-  return line
-    .split('|')
-    .slice(1, -1)
-    .map(cell => cell.trim());
 }
 
 function parseFigure(text: string): { value: number; unit: string } {
