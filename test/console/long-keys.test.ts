@@ -1,8 +1,9 @@
 /** The Keys view: pagination, history, conflicting edits and HTML escaping. Kubernetes objects in every view. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { Page } from 'playwright-core';
+import type { Page, Response } from 'playwright-core';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import type { KeyPage } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { samplePod } from '../kubernetes/values/samples.js';
 import { startTestLab } from '../lab/lab-fixture.js';
@@ -107,10 +108,10 @@ test('the Keys view loads a large folder in pages of 100 keys', async t => {
   const puts = Array.from({ length: 3_000 }, (_, at) => ({ put: `many/${String(at).padStart(4, '0')}`, value: 'x' }));
   for (let from = 0; from < puts.length; from += 100) await client.txn({ success: puts.slice(from, from + 100) });
   const { page, complaints } = await openPage(browser, lab.url);
-  const items: number[] = [];
-  page.on('response', async response => {
-    if (!response.url().includes('/lab/keys')) return;
-    items.push(((await response.json()) as { items: unknown[] }).items.length);
+  // The view also reloads by itself, so a listener that read the bodies could outlive the page.
+  const responses: Response[] = [];
+  page.on('response', response => {
+    if (response.url().includes('/lab/keys')) responses.push(response);
   });
   await page.getByRole('link', { name: 'Keys' }).click();
   await page.getByRole('link', { name: 'many/ 3,000 keys' }).click();
@@ -121,7 +122,9 @@ test('the Keys view loads a large folder in pages of 100 keys', async t => {
   await page.getByRole('searchbox', { name: 'Prefix' }).fill('many/299');
   await page.getByText('10 keys').waitFor();
   assert.equal(await page.getByRole('link', { name: /^299\d$/ }).count(), 10);
-  assert.ok(items.length >= 4 && Math.max(...items) <= 100, `pages of ${items}`);
+  const pages: KeyPage[] = await Promise.all(responses.map(response => response.json()));
+  const sizes = pages.map(({ items }) => items.length);
+  assert.ok(sizes.length >= 4 && Math.max(...sizes) <= 100, `pages of ${sizes}`);
   assert.deepEqual(complaints, []);
 });
 
