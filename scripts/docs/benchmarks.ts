@@ -127,4 +127,11 @@ function describeSetup({ setup, date }: Results): string {
   return `Measured on ${date} with kvorum ${kvorum} on Node.js ${node}: ${machine}.`;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) writePages();
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const [argument] = process.argv.slice(2);
+  if (argument === undefined) writePages();
+  else {
+    console.error(`unexpected argument "${argument}": pass none; to store new figures, run npm run measure`);
+    process.exitCode = 2;
+  }
+}

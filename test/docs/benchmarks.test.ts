@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { listComparisons, PAGES, RESULTS_FILE, updatePage } from '../../scripts/docs/benchmarks.js';
 import type { Results } from '../../scripts/measure/results.js';
 import { listSteps } from '../../scripts/measure/steps.js';
+import { runCommand } from '../support/command.js';
 import { parseTables } from '../support/markdown-tables.js';
 import { packageRoot } from '../support/package-root.js';
 import { checkRatios } from '../support/ratios.js';
@@ -16,6 +17,13 @@ const [measurements, readme] = PAGES.map(path => readFileSync(path, 'utf8')) as 
 
 test('the pages show the stored results; npm run docs:benchmarks updates them', () => {
   for (const page of [measurements, readme]) assert.equal(page, updatePage(page, results));
+});
+
+test('npm run docs:benchmarks rejects a report as its argument', async () => {
+  const script = join(packageRoot, 'dist', 'scripts', 'docs', 'benchmarks.js');
+  const { code, stderr } = await runCommand(process.execPath, [script, 'report.json']);
+  assert.equal(code, 2);
+  assert.match(stderr, /"report\.json"/);
 });
 
 test('the stored results have every step of npm run measure, and no other', () => {
