@@ -6,7 +6,15 @@ import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
-import { type Cluster, connect, type EtcdClient, GrpcCode, type IncidentName } from 'kvorum';
+import {
+  ClosedError,
+  type Cluster,
+  type ClusterMember,
+  connect,
+  type EtcdClient,
+  GrpcCode,
+  type IncidentName,
+} from 'kvorum';
 import { INCIDENT_NAMES } from '../../../src/base/incidents.js';
 import { Checkpoints } from '../../../src/host/cluster/checkpoints.js';
 import { startTestLab } from '../../lab/lab-fixture.js';
@@ -19,6 +27,7 @@ import { eventually, eventuallyResolves, withDeadline } from '../../support/wait
 
 const ALL = { prefix: '' };
 const BRIEF = { durationMs: 0 };
+const LONG = { durationMs: 3_600_000 };
 const IMPOSSIBLE = { code: 'KVORUM_INCIDENT_IMPOSSIBLE' };
 
 const readAll = async (client: EtcdClient) => (await client.getAll(ALL)).kvs.map(({ key, value }) => `${key}=${value}`);
@@ -34,6 +43,15 @@ async function watchOnce(t: TestContext, { endpoints }: Pick<Cluster, 'endpoints
   const results: string[] = [];
   lines.on('line', line => line.startsWith('{"result"') && results.push(line));
   return { results, isClosed: () => input.closed };
+}
+
+/** Makes `action` the last step of `member.kill()`. */
+function afterKill(t: TestContext, member: ClusterMember, action: () => unknown): void {
+  const kill = member.kill.bind(member);
+  t.mock.method(member, 'kill', async () => {
+    await kill();
+    await action();
+  });
 }
 
 test('all incidents in turn leave no key, and send no event', async t => {
@@ -204,16 +222,30 @@ test('restore-backup discards nothing if the cluster is healed while the inciden
   assert.equal((await cluster.client().get('k'))?.value, 'kept');
 });
 
-test('healAll ends an outage and fails the queued incidents, and so does close', async t => {
+test('healAll ends an outage and fails the queued incidents', async t => {
   const cluster = await startTestCluster(t, FAST_ELECTIONS);
-  const long = { durationMs: 3_600_000 };
-  const outage = cluster.incident('lose-quorum', long);
+  const outage = cluster.incident('lose-quorum', LONG);
   const queued = assert.rejects(cluster.incident('isolate-member'), IMPOSSIBLE);
   await eventually(() => cluster.leader() === undefined);
   await withDeadline(Promise.all([cluster.healAll(), outage, queued]), 'the heal');
-  const closed = assert.rejects(cluster.incident('restart', long), { code: 'KVORUM_CLUSTER_CLOSED' });
-  await eventually(() => cluster.members.every(({ running }) => !running));
-  await withDeadline(Promise.all([cluster.close(), closed]), 'the close');
+});
+
+test('close ends an outage, and fails its incident and the queued ones with ClosedError', async t => {
+  const cluster = await startTestCluster(t);
+  // `running` is already false during a kill, so it does not show that the outage has begun.
+  const killed = new Set<ClusterMember>();
+  for (const member of cluster.members) afterKill(t, member, () => killed.add(member));
+  const outage = assert.rejects(cluster.incident('restart', LONG), ClosedError);
+  const queued = assert.rejects(cluster.incident('isolate-member'), ClosedError);
+  await eventually(() => killed.size === cluster.members.length);
+  await withDeadline(Promise.all([cluster.close(), outage, queued]), 'the close');
+});
+
+test('restart fails with KVORUM_CLUSTER_CLOSED if the cluster is closed while the members are killed', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  afterKill(t, cluster.member('m1'), () => cluster.close());
+  const outage = assert.rejects(cluster.incident('restart', LONG), { code: 'KVORUM_CLUSTER_CLOSED' });
+  await withDeadline(outage, 'the end of the incident');
 });
 
 test('incident() rejects invalid arguments, and partitions of a single member', async t => {
