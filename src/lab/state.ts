@@ -143,7 +143,7 @@ function readMemberState(
 ): MemberState {
   const { handle, running, paused } = member;
   const { cells, metrics, diskFaults } = handle;
-  const { responsive, diskFull } = new MemberView(handle);
+  const { loopState, diskFull } = new MemberView(handle);
   const nameAt = (cell: number): string | null => {
     const position = cells.get(cell);
     return supervisors.find(other => other.handle.position === position)?.name ?? null;
@@ -172,7 +172,7 @@ function readMemberState(
     discarded: discarded.slice(-DISCARDED_MAX),
     discardedCount: recent.reduce((sum, run) => sum + run.lastIndex - run.firstIndex + 1, 0),
     isLearner: member.isLearner,
-    isBlocked: running && !paused && !responsive && metrics.get(Scalar.tickedMs) > 0,
+    isBlocked: loopState === 'blocked',
     isDamaged: member.damage !== undefined,
     ...(member.crashLoopCause && { failure: member.crashLoopCause }),
     disk: { delayMs: diskFaults.delayMs, failNextSync: diskFaults.failsNextSync, full: diskFull },

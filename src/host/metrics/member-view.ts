@@ -53,9 +53,16 @@ export class MemberView implements MetricMember {
   }
 
   get responsive(): boolean {
+    return this.loopState === 'ticking';
+  }
+
+  /** `inactive`: the member is down or paused, or has not ticked yet. `blocked`: its tick is overdue. */
+  get loopState(): 'inactive' | 'ticking' | 'blocked' {
     const limitMs = Math.max(UNRESPONSIVE_MIN_MS, 2 * this.#handle.bootConfig.settings.electionTimeoutMs);
+    // Read once, because the member's first tick may occur between two reads.
     const tickedMs = this.metrics.get(Scalar.tickedMs);
-    return this.running && !this.paused && tickedMs > 0 && sharedClockMs() - tickedMs < limitMs;
+    if (!this.running || this.paused || tickedMs === 0) return 'inactive';
+    return sharedClockMs() - tickedMs < limitMs ? 'ticking' : 'blocked';
   }
 
   get diskFull(): boolean {
