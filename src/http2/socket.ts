@@ -15,6 +15,7 @@
  * until its 'close'.
  */
 
+import { once } from 'node:events';
 import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { plainBytes } from '../base/bytes.js';
@@ -115,19 +116,15 @@ export class Http2Listener {
    * Listens. Resolves with the bound address (port 0 means a free port), and rejects with the system's error. Without a
    * port, `host` is the path of a unix socket.
    */
-  listen(host: string, port?: number): Promise<AddressInfo> {
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen({ ...toListenOptions(host, port), backlog: 4_096 }, () => {
-        this.#server.off('error', reject);
-        this.#tickTimer = realClock.setInterval(() => this.#tick(), TICK_MS);
-        this.#tickTimer.unref();
-        // node:http's server never listens itself, but only this event starts its timeouts and its list of connections.
-        this.#options.httpServer?.emit('listening');
-        const bound = this.#server.address();
-        resolve(typeof bound === 'object' && bound !== null ? bound : NO_ADDRESS);
-      });
-    });
+  async listen(host: string, port?: number): Promise<AddressInfo> {
+    // Not a callback of `listen`, which would stay registered after an error and also run for the next attempt.
+    await once(this.#server.listen({ ...toListenOptions(host, port), backlog: 4_096 }), 'listening');
+    this.#tickTimer = realClock.setInterval(() => this.#tick(), TICK_MS);
+    this.#tickTimer.unref();
+    // node:http's server never listens itself, but only this event starts its timeouts and its list of connections.
+    this.#options.httpServer?.emit('listening');
+    const bound = this.#server.address();
+    return typeof bound === 'object' && bound !== null ? bound : NO_ADDRESS;
   }
 
   /**

@@ -12,6 +12,7 @@ import { setImmediate as nextRound } from 'node:timers/promises';
 import { ErrorCode } from '../../src/http2/error-codes.js';
 import { CLIENT_PREFACE } from '../../src/http2/frames.js';
 import { HTTP2_LIMITS_DEFAULT } from '../../src/http2/limits.js';
+import { Http2Listener } from '../../src/http2/socket.js';
 import { followGlobalTimers } from '../support/mock-clock.js';
 import { eventually, withDeadline } from '../support/wait.js';
 import { Fixture } from './listener-fixture.js';
@@ -107,6 +108,18 @@ describe('a closed listener', () => {
     // A connection's final writes happen in the next event loop iteration.
     for (let round = 0; round < 3; round += 1) await new Promise(resolve => setImmediate(resolve));
     assert.equal(countTimers(), timersBefore);
+  });
+
+  it('leaks no timer if its first port was in use', async t => {
+    const { address } = await Fixture.start(t);
+    followGlobalTimers(t);
+    const started = t.mock.method(globalThis, 'setInterval').mock;
+    const cleared = t.mock.method(globalThis, 'clearInterval').mock;
+    const listener = new Http2Listener({ limits: HTTP2_LIMITS_DEFAULT, accept: () => assert.fail('got a request') });
+    await assert.rejects(listener.listen(address.address, address.port), { code: 'EADDRINUSE' });
+    await listener.listen(address.address, 0);
+    await listener.close(0);
+    assert.deepEqual([started.callCount(), cleared.callCount()], [1, 1]);
   });
 });
 
