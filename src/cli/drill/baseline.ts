@@ -3,7 +3,7 @@ import type { Activity, Lease, Named } from './activity.js';
 import { type Expectation, type Observation, START_MS_MAX, STEADY_MS } from './expectations/expectation.js';
 import { awaitsRenewal, exists, expectLeases, isDueWithin, type LeaseBaseline } from './expectations/leases.js';
 import { expectLogin } from './expectations/login.js';
-import { expectAnyRequest, expectRegularRequests, listRequests } from './expectations/requests.js';
+import { expectAnyRequest, expectRegularRequests, hasMixedRequests, listRequests } from './expectations/requests.js';
 import { expectWatches, listEndedRanges } from './expectations/watches.js';
 import { type Finding, report } from './findings.js';
 import type { ActivityKind, Plan } from './plans.js';
@@ -39,6 +39,8 @@ export function findBaseline(
   const mayBeStarting = elapsedMs < START_MS_MAX;
   // A program that uses a new watch or key for each job never pauses, so this wait has a limit.
   if (mayBeStarting && nowMs - Math.max(startMs, activity.changedMs) < STEADY_MS) return undefined;
+  // The steps of a slow start look like a loop over unrelated keys, until they end.
+  if (mayBeStarting && hasMixedRequests(observation)) return undefined;
   // The program needs one interval to notice a loss, and one more to renew the new lease.
   const waitMs = Math.max(timeoutMs / 2, START_MS_MAX);
   const undecided = listRequests('undecided', observation);

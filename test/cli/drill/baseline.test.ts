@@ -31,6 +31,22 @@ test('a program is not steady while it writes its initial data, which then is no
   assert.deepEqual(listKinds(script.wait(2_100)), ['watch']);
 });
 
+test('the steps of a slow start are no recurring requests', () => {
+  const script = new Script().watch().read('a').wait(1_600).read('b').wait(450).grant(1n).wait(450).put('c', 1n);
+  const { expectations } = script.renew(1n).waitUntilSteady();
+  assert.deepEqual(
+    expectations.map(({ kind }) => kind),
+    ['key', 'watch'],
+  );
+});
+
+test('a loop over unrelated keys is part of the baseline, even if one of its requests is late', () => {
+  const script = new Script().watch();
+  const readNewKey = () => script.read('k'.repeat(script.activity.requestCount));
+  assert.equal(script.every(500, readNewKey, 6).wait(900).baseline(), undefined);
+  assert.deepEqual(listKinds(script.every(500, readNewKey, 10)), ['watch', 'requests']);
+});
+
 test('a program without work may still be starting, unless a probe has succeeded', () => {
   const [unprobed, probed] = [new Script(), new Script().ask(true)].map(script => script.read().wait(5_000));
   assert.deepEqual([listKinds(unprobed!), listKinds(probed!)], [undefined, []]);

@@ -26,6 +26,16 @@ export function expectRegularRequests(observation: Observation): Expectation[] {
   return expected.map(each => expectSeries(each, findLongestIntervalMs(each, observation)));
 }
 
+/** Returns whether requests recur, although none of one kind are regular. */
+export function hasMixedRequests(observation: Observation): boolean {
+  const { allRequests } = observation.activity;
+  return (
+    allRequests.successes.listIntervalsMs(observation.startMs).length >= INTERVALS_MIN &&
+    findRhythm(allRequests, observation) !== 'none' &&
+    listRequests('regular', observation).length === 0
+  );
+}
+
 /** Expects any request of a program that has sent one after its start. The drill cannot tell when the next is due. */
 export function expectAnyRequest({ activity: { allRequests }, startMs }: Observation): Expectation[] {
   return allRequests.successes.lastMs - startMs >= STEADY_MS ? [expectSeries(allRequests, undefined)] : [];
