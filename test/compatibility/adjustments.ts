@@ -59,6 +59,14 @@ const MOCKED_CHECKPOINTS: Adjustment = {
   to: 'void Checkpoints; queueMicrotask(() => cluster.heal());',
 };
 
+const CLOSE_DURING_KILL: Adjustment = {
+  file: 'test/host/lab/system-incidents.test.ts',
+  kind: 'internal detail',
+  reason: 'the test assumes that the kills of an incident outlast its poll; now a kill itself closes the cluster',
+  from: 'await eventually(() => cluster.members.every(({ running }) => !running));',
+  to: "t.mock.method(cluster.member('m1'), 'kill', () => cluster.close()); await withDeadline(closed, 'the incident');",
+};
+
 const LOCK_FILES: readonly Adjustment[] = [
   {
     file: 'test/cli/long-permissions.test.ts',
@@ -108,9 +116,10 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   assert.equal((await client.get('key'))?.value, 'first');`,
     },
   ],
-  '0.4.0': [INCOMPLETE_SNAPSHOT],
+  '0.4.0': [INCOMPLETE_SNAPSHOT, CLOSE_DURING_KILL],
   '0.5.0': [
     MOCKED_CHECKPOINTS,
+    CLOSE_DURING_KILL,
     ...LOCK_FILES,
     {
       file: 'test/cli/drill/system-command.test.ts',
@@ -129,6 +138,7 @@ const ADJUSTMENTS: Readonly<Record<string, readonly Adjustment[]>> = {
   ],
   '0.6.0': [
     MOCKED_CHECKPOINTS,
+    CLOSE_DURING_KILL,
     ...LOCK_FILES,
     {
       file: 'test/host/cluster/system-backups.test.ts',
