@@ -37,10 +37,12 @@ export function findBaseline(
   const { activity, startMs, nowMs, timeoutMs } = observation;
   const elapsedMs = nowMs - startMs;
   const mayBeStarting = elapsedMs < START_MS_MAX;
+  const steadyMs = Math.max(startMs, activity.changedMs) + STEADY_MS;
   // A program that uses a new watch or key for each job never pauses, so this wait has a limit.
-  if (mayBeStarting && nowMs - Math.max(startMs, activity.changedMs) < STEADY_MS) return undefined;
-  // The steps of a slow start look like a loop over unrelated keys, until they end.
-  if (mayBeStarting && hasMixedRequests(observation)) return undefined;
+  if (mayBeStarting && nowMs < steadyMs) return undefined;
+  // The steps of a slow start look like a loop over unrelated keys, but only a loop sends another request.
+  const hasContinued = activity.allRequests.successes.lastMs >= steadyMs;
+  if (mayBeStarting && !hasContinued && hasMixedRequests(observation)) return undefined;
   // The program needs one interval to notice a loss, and one more to renew the new lease.
   const waitMs = Math.max(timeoutMs / 2, START_MS_MAX);
   const undecided = listRequests('undecided', observation);

@@ -40,11 +40,11 @@ test('the steps of a slow start are no recurring requests', () => {
   );
 });
 
-test('a loop over unrelated keys is part of the baseline, even if one of its requests is late', () => {
+test('a loop over unrelated keys is part of the baseline from its next request on, even if that is late', () => {
   const script = new Script().watch();
   const readNewKey = () => script.read('k'.repeat(script.activity.requestCount));
-  assert.equal(script.every(500, readNewKey, 6).wait(900).baseline(), undefined);
-  assert.deepEqual(listKinds(script.every(500, readNewKey, 10)), ['watch', 'requests']);
+  assert.equal(script.every(450, readNewKey, 4).wait(900).baseline(), undefined);
+  assert.deepEqual(listKinds(readNewKey()), ['watch', 'requests']);
 });
 
 test('a program without work may still be starting, unless a probe has succeeded', () => {

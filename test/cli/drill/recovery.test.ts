@@ -155,8 +155,8 @@ testProgram('a lease without a lasting key', session, [
 
 const runJobs = (script: Script, first: number, count?: number): Script =>
   script.every(500, turn => script.grant(BigInt(first + turn)).revoke(BigInt(first + turn)), count);
-testProgram('a lease for each job', s => runJobs(s, 1, 16), [
-  ['continues', 'lose-leases', s => runJobs(s, 20), 'recovered, substitution'],
+testProgram('a lease for each job', s => runJobs(s, 1, 6), [
+  ['continues', 'lose-leases', s => runJobs(s, 10), 'recovered, substitution'],
   ['stops while other requests continue', 'lose-leases', s => s.every(500, () => s.read()), 'failed'],
 ]);
 
