@@ -22,7 +22,7 @@ function toPattern(line: string): RegExp {
 }
 
 test('the shell session of the Kubernetes guide runs as written', NEEDS_KUBERNETES, async () => {
-  const sandbox = Sandbox.open();
+  const sandbox = await Sandbox.open();
   const directory = sandbox.checkout();
   const commands = blocks.filter(({ settings }) => settings.get('not-run') === 'session');
   assert.ok(commands.length > 0);

@@ -35,11 +35,10 @@ export interface Page {
   readonly anchors: ReadonlySet<string>;
 }
 
-const guides = readdirSync(join(packageRoot, 'docs')).filter(name => name.endsWith('.md'));
-
-const ROOT_PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md'];
-
-export const pages: readonly Page[] = [...ROOT_PAGES, ...guides.sort().map(name => `docs/${name}`)].map(readPage);
+export const pages: readonly Page[] = [
+  ...readPages(packageRoot),
+  ...['CONTRIBUTING.md', 'SECURITY.md'].map(path => readPage(path)),
+];
 
 /** The generated API reference. Its code blocks are signatures and excerpts, so no test runs them. */
 export const apiPages: readonly Page[] = readdirSync(join(packageRoot, 'docs/api')).map(name =>
@@ -57,8 +56,14 @@ export function isValidLink(page: Page, link: string): boolean {
   );
 }
 
-function readPage(path: string): Page {
-  const text = readFileSync(join(packageRoot, path), 'utf8');
+/** Returns the README and the guides in `root`. */
+export function readPages(root: string): Page[] {
+  const guides = readdirSync(join(root, 'docs')).filter(name => name.endsWith('.md'));
+  return ['README.md', ...guides.sort().map(name => `docs/${name}`)].map(path => readPage(path, root));
+}
+
+function readPage(path: string, root = packageRoot): Page {
+  const text = readFileSync(join(root, path), 'utf8');
   const blocks: Block[] = [];
   const prose = text.replace(/^```(\w*)([^\n]*)\n(.*?)^```$/gms, (whole, language, info, code, at: number) => {
     const line = text.slice(0, at).split('\n').length + 1;

@@ -1,7 +1,11 @@
-import { chmodSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { readOutput, startCommand } from '../support/command.js';
+/** A project with the packed package, in which the code blocks of a manual are compiled and run. */
+import assert from 'node:assert/strict';
+import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, join } from 'node:path';
+import { runCommand, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { installPackage } from '../support/installed-package.js';
 import { packageRoot } from '../support/package-root.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../support/timeouts.js';
 import type { Block } from './pages.js';
@@ -44,6 +48,10 @@ interface Outcome {
 }
 
 export class Sandbox {
+  /** A copy of the manual's examples, which import the packed package. */
+  readonly examples: string;
+  /** The path of the packed `kvorum`. */
+  readonly command: string;
   readonly #path: string;
   readonly #project: string;
   readonly #bin: string;
@@ -53,17 +61,23 @@ export class Sandbox {
     this.#path = path;
     this.#project = join(path, 'project');
     this.#bin = join(path, 'bin');
+    this.examples = join(this.#project, 'examples');
+    this.command = join(this.#bin, 'kvorum');
   }
 
-  /** Creates a sandbox, which is removed when this process exits. */
-  static open(): Sandbox {
+  /** Creates a sandbox for the manual in `root`. It is removed when this process exits. */
+  static async open(root = packageRoot): Promise<Sandbox> {
     const sandbox = new Sandbox(temporaryDirectory());
-    mkdirSync(join(sandbox.#project, 'node_modules'), { recursive: true });
-    symlinkSync(packageRoot, join(sandbox.#project, 'node_modules', 'kvorum'));
-    for (const name of ['@types', 'pino', 'prom-client']) sandbox.link(name, join(packageRoot, 'node_modules', name));
-    writeFileSync(join(sandbox.#project, 'package.json'), '{ "type": "module" }\n');
+    await installPackage(sandbox.#project, 'module', ['@types', 'etcd3', 'pino', 'prom-client']);
+    const filter = (path: string): boolean => basename(path) !== 'node_modules';
+    cpSync(join(root, 'examples'), sandbox.examples, { recursive: true, filter });
     sandbox.#makePrograms();
     return sandbox;
+  }
+
+  /** Returns the module that the blocks import. */
+  loadPackage(): typeof import('kvorum') {
+    return createRequire(join(this.#project, 'package.json'))('kvorum');
   }
 
   /** Creates a directory that looks like a fresh checkout to shell commands. */
@@ -72,7 +86,7 @@ export class Sandbox {
     const directory = join(this.#path, `checkout${this.#checkouts}`);
     mkdirSync(directory);
     for (const name of readdirSync(packageRoot).filter(entry => !/^\.git|\.data$/.test(entry))) {
-      symlinkSync(join(packageRoot, name), join(directory, name));
+      symlinkSync(name === 'examples' ? this.examples : join(packageRoot, name), join(directory, name));
     }
     return directory;
   }
@@ -81,7 +95,7 @@ export class Sandbox {
     const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8')) as { bin: object };
     const own = Object.entries(bin).map(([name, file]) => [
       name,
-      `exec '${process.execPath}' '${join(packageRoot, file)}' "$@"`,
+      `exec '${process.execPath}' '${join(this.#project, 'node_modules', 'kvorum', file)}' "$@"`,
     ]);
     const programs = {
       ...Object.fromEntries(own),
@@ -97,10 +111,13 @@ export class Sandbox {
   }
 
   /**
-   * Writes each program to a file and compiles them all. Resolves with the paths of the JavaScript files. Rejects with
-   * the compiler's output, in which file names identify the blocks.
+   * Writes each program to a file and compiles them all. Resolves with the path of each block's JavaScript file, and
+   * with its type errors.
    */
-  async compile(blocks: readonly Block[], ports: Ports): Promise<Map<Block, string>> {
+  async compile(
+    blocks: readonly Block[],
+    ports: Ports,
+  ): Promise<{ files: Map<Block, string>; errors: Map<Block, string[]> }> {
     const files = new Map<Block, string>();
     const scope = 'globalThis as unknown as { cluster: Cluster }';
     writeFileSync(
@@ -111,7 +128,7 @@ export class Sandbox {
     // vitest is not installed at compile time.
     writeFileSync(join(this.#project, 'others.d.ts'), "declare module 'vitest';\n");
     for (const block of blocks) {
-      const name = block.location.replace(/\W+/g, '-');
+      const name = toFileName(block);
       const text = withPorts(addImports(block.text), ports);
       const runner = RUNNERS[block.settings.get('with') ?? ''];
       if (runner !== undefined) {
@@ -135,8 +152,18 @@ export class Sandbox {
     };
     writeFileSync(join(this.#project, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['*.ts'] }));
     const compiler = join(packageRoot, 'node_modules', '.bin', 'tsc');
-    await readOutput(compiler, ['-p', this.#project]);
-    return files;
+    const { code, stdout, stderr } = await runCommand(compiler, ['--pretty', 'false'], { cwd: this.#project });
+    const lines = stdout.split('\n').filter(line => /^\S/.test(line));
+    const errors = new Map(
+      blocks.map(block => [block, lines.filter(line => line.startsWith(`${toFileName(block)}.`))]),
+    );
+    // No error may go unreported because it belongs to no block.
+    assert.deepEqual(
+      [[...errors.values()].flat().length, code === 0],
+      [lines.length, lines.length === 0],
+      stdout + stderr,
+    );
+    return { files, errors };
   }
 
   /** Makes the package at `path` importable as `name`. */
@@ -158,6 +185,10 @@ export class Sandbox {
     const { code } = await running.waitForExit();
     return { code, output } satisfies Outcome;
   }
+}
+
+function toFileName({ location }: Block): string {
+  return location.replace(/\W+/g, '-');
 }
 
 /** Replaces the documented ports in `text`. */

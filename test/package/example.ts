@@ -33,10 +33,10 @@ export async function npm(
   return result;
 }
 
-/** Copies `examples/NAME` to `directory`, and installs its dependencies. */
-export async function installExample(name: string, directory: string): Promise<void> {
+/** Copies `examples/NAME` of `root` to `directory`, and installs its dependencies. */
+export async function installExample(name: string, directory: string, root = packageRoot): Promise<void> {
   const filter = (path: string): boolean => !GENERATED_FILES.includes(basename(path));
-  await cp(join(packageRoot, 'examples', name), directory, { recursive: true, filter });
+  await cp(join(root, 'examples', name), directory, { recursive: true, filter });
   await rename(await packPackage(directory), join(directory, 'kvorum.tgz'));
   await npm(directory, ['install', '--include=dev', '--prefer-offline', '--no-audit', '--no-fund']);
 }
