@@ -8,7 +8,7 @@ import { KVORUM, readOutput, runCommand, runKvorum } from '../support/command.js
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsPosix } from '../support/platform.js';
-import { unpackFormat1 } from './data/format-1.js';
+import { unpackSample } from './data/samples.js';
 import { FAILING_FILES_PRELOAD } from './failing-files.js';
 
 const SWEEP = fileURLToPath(new URL('./start-sweep.js', import.meta.url));
@@ -56,7 +56,7 @@ test(
 test('with unsafeNoFsync, a start, a restore, a migration and member changes need no fsync', async t => {
   const cwd = temporaryDirectory(t);
   mkdirSync(join(cwd, 'existing'));
-  unpackFormat1(join(cwd, 'old'));
+  unpackSample('format-1', join(cwd, 'old'));
   const program = `
     const { startCluster } = require(${JSON.stringify(packageRoot)});
     const common = { unsafeNoFsync: true, members: 1, threads: 'one', logLevel: 'silent' };

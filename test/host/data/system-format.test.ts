@@ -16,13 +16,13 @@ import { temporaryDirectory } from '../../support/directory.js';
 import { MemberProcesses } from '../../support/member-processes.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { ONE_THREAD } from '../threads.js';
-import { unpackFormat1 } from './format-1.js';
+import { unpackSample } from './samples.js';
 
 let directory = '';
 
 beforeEach(t => {
   directory = temporaryDirectory(t as TestContext);
-  unpackFormat1(directory);
+  unpackSample('format-1', directory);
 });
 
 /** Returns the modification time and content of every file. */
