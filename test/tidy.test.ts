@@ -260,8 +260,14 @@ test('only the main module of the commands handles signals and the exit of the p
     files
       .filter(({ path, lines }) => /^(src|workers)\//.test(path) && pattern.test(lines.join('\n')))
       .map(({ path }) => path);
-  // `exec` forwards signals to its command, and `pool` must survive those of its tests.
-  const allowed = ['src/cli/exec/command.ts', 'src/cli/interruption.ts', 'src/cli/pool/command.ts'];
+  // `exec` forwards signals to its command, and `pool` must survive those of its tests. The password prompt
+  // gets Ctrl-C and the end of a suspension from readline, as events with the names of the signals.
+  const allowed = [
+    'src/cli/connect/credentials.ts',
+    'src/cli/exec/command.ts',
+    'src/cli/interruption.ts',
+    'src/cli/pool/command.ts',
+  ];
   assert.deepEqual(find(handles).sort(), allowed, "call the command's trapSignals");
   assert.deepEqual(find(/new Interruption\(|package-manager\.js/), ['src/cli/main.ts']);
 });

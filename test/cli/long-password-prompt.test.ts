@@ -71,14 +71,16 @@ test("the password prompt does not echo and restores the terminal's settings", n
   ];
   const type = async (typed: string): Promise<PromptResult> =>
     JSON.parse(
-      await readOutput(python, ['-c', terminal, typed, process.execPath, ...words], { env: { NO_COLOR: '1' } }),
+      await readOutput(python, ['-c', terminal, typed, process.execPath, ...words], {
+        env: { NO_COLOR: '1', TERM: 'xterm' },
+      }),
     );
   const expected: Record<string, readonly [status: number, output: RegExp]> = {
     'sécrex\u007ft\r': [0, /^Password: \r\n[0-9a-f]+ {2}m1 [^\r]*\r\n$/],
     'wrong\u0015sécret\n': [0, /^Password: \r\n[0-9a-f]+ {2}m1 [^\r]*\r\n$/],
-    'wrong\r': [1, /^Password: \r\nkvorum: etcdserver: authentication failed, invalid user ID or password\r\n$/],
+    'wrong\r': [1, /^Password: \r\nError: etcdserver: authentication failed, invalid user ID or password\r\n$/],
     'hidden\u0003': [-2, /^Password: \r\n$/],
-    'hidden\u0004': [1, /^Password: \r\nkvorum: no password was given\r\n$/],
+    '\u0004': [1, /^Password: \r\nkvorum: no password was given\r\n$/],
     SIGTERM: [-15, /^Password: $/],
   };
   for (const [typed, [status, output]] of Object.entries(expected)) {

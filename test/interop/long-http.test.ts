@@ -140,6 +140,28 @@ async function compareResponses(subjects: readonly Server[]): Promise<void> {
   );
 }
 
+async function compareBodyEncodings(subjects: readonly Server[]): Promise<void> {
+  const json = '{"key":"Zm9v"}';
+  const utf16 = Buffer.from(`\ufeff${json}`, 'utf16le');
+  const bodies = [Buffer.from(json), Buffer.from(`\ufeff${json}`), utf16, utf16.subarray(2)];
+  for (const { family, endpoint } of subjects) {
+    const responses = await Promise.all(
+      bodies.map(body => fetch(`http://${endpoint}/v3/kv/range`, { method: 'POST', body })),
+    );
+    const results = await Promise.all(responses.map(async each => [each.status, Object(await each.json()).code]));
+    assert.deepEqual(
+      results,
+      [
+        [200, undefined],
+        [400, 3],
+        [400, 3],
+        [400, 3],
+      ],
+      family,
+    );
+  }
+}
+
 async function compareVariableNames(subjects: readonly Server[]): Promise<void> {
   const [theirs, ours] = await Promise.all(
     subjects.map(async ({ endpoint }) => {
@@ -165,5 +187,8 @@ test('plain HTTP', async t => {
     checkIdleConnections(t, subjects),
   );
   await t.test('unusual paths and methods get the same responses as from etcd', () => compareResponses(subjects));
+  await t.test('the gateway accepts only UTF-8 without a byte order mark, as etcd does', () =>
+    compareBodyEncodings(subjects),
+  );
   await t.test("/debug/vars uses etcd's variable names", () => compareVariableNames(subjects));
 });

@@ -29,13 +29,13 @@ export async function runSubcommand(
   return { code, bytes, out: bytes.toString(), error };
 }
 
-/** Runs `run` with `input` as this process's standard input. */
+/** Runs `run` with `input` as this process's standard input. An array has its chunks. */
 export async function withStandardInput<Result>(
-  input: string | Uint8Array,
+  input: string | Uint8Array | Uint8Array[],
   run: () => Promise<Result>,
 ): Promise<Result> {
   const original = Object.getOwnPropertyDescriptor(process, 'stdin') as PropertyDescriptor;
-  const value = Readable.from([Buffer.from(input)], { objectMode: false });
+  const value = Readable.from([input].flat().map(chunk => Buffer.from(chunk)));
   Object.defineProperty(process, 'stdin', { value, configurable: true });
   try {
     return await run();

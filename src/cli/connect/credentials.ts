@@ -3,8 +3,8 @@
  * ETCDCTL_PASSWORD, or from a prompt. The prompt does not echo on a terminal; otherwise it reads the first line of
  * stdin.
  */
-import { StringDecoder } from 'node:string_decoder';
 import { invalidOption, type StartError } from '../../base/start-error.js';
+import { decodeText } from '../../base/text-encoding.js';
 import type { FlagTable } from '../args/flag.js';
 import { readInputLine } from '../terminal/input.js';
 
@@ -20,9 +20,6 @@ export interface Credentials {
   readonly username: string;
   readonly password: string;
 }
-
-/** Ctrl-C, Ctrl-D, Ctrl-U and backspace, as a terminal sends them. */
-const Key = { interrupt: '\u0003', end: '\u0004', clear: '\u0015', erase: '\u007f' } as const;
 
 /** Prompts for a password. Undefined if prompting is not possible. */
 type Prompt = ((question: string) => Promise<string>) | undefined;
@@ -56,44 +53,32 @@ export function createPrompt(): Prompt {
   return process.stdin.isTTY ? promptHidden : readFirstLine;
 }
 
-/** Reads the first line of stdin. Rejects with StartError if it is empty. */
+/** Reads the first line of stdin. Rejects with StartError if it is empty or is not text. */
 async function readFirstLine(): Promise<string> {
-  const line = (await readInputLine()).toString().replace(/\r?\n$/, '');
+  const line = decodeText(await readInputLine(), 'the password on standard input').replace(/\r?\n$/, '');
   if (line === '') throw missingPasswordError();
   return line;
 }
 
 /**
- * Prompts on stderr and reads one line without echo. Ctrl-D rejects with StartError. Ctrl-C restores the terminal and
- * raises SIGINT.
+ * Prompts on stderr and reads one line without echo. Ctrl-D on an empty line rejects with StartError. Ctrl-C restores
+ * the terminal and raises SIGINT.
  */
 function promptHidden(question: string): Promise<string> {
-  const { stdin, stderr } = process;
-  stderr.write(question);
-  stdin.setRawMode(true);
-  // The stream's own encoding stays unset, because a value may follow.
-  const decoder = new StringDecoder();
-  let typed = '';
+  // Without an output, readline edits the line but does not echo it.
+  const editor = process.getBuiltinModule('node:readline').createInterface({ input: process.stdin, terminal: true });
+  process.stderr.write(question);
   return new Promise((resolve, reject) => {
     const finish = (settle: () => void): void => {
-      stdin.off('data', onData);
-      stdin.setRawMode(false);
-      stdin.pause();
-      stderr.write('\n');
+      editor.removeAllListeners('line').off('close', onEnd).close();
+      process.stderr.write('\n');
       settle();
     };
-    const onData = (bytes: Buffer): void => {
-      for (const character of decoder.write(bytes)) {
-        if (character === '\r' || character === '\n') return finish(() => resolve(typed));
-        if (character === Key.interrupt) return finish(() => process.kill(process.pid, 'SIGINT'));
-        if (character === Key.end) return finish(() => reject(missingPasswordError()));
-        if (character === Key.clear) typed = '';
-        else if (character === Key.erase || character === '\b') typed = [...typed].slice(0, -1).join('');
-        else typed += character;
-      }
-    };
-    stdin.on('data', onData);
-    stdin.resume();
+    const onEnd = (): void => finish(() => reject(missingPasswordError()));
+    editor.on('line', line => finish(() => resolve(line)));
+    editor.on('SIGINT', () => finish(() => process.kill(process.pid, 'SIGINT')));
+    editor.on('SIGCONT', () => editor.resume());
+    editor.on('close', onEnd);
   });
 }
 

@@ -1,6 +1,7 @@
 /** The flags `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify`, with etcdctl's variables. */
 import { readFileSync } from 'node:fs';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import { decodePem } from '../../base/text-encoding.js';
 import type { ConnectOptions, TlsOptions } from '../../client/connect.js';
 import type { RecordedTls } from '../../host/data/running-record.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
@@ -66,12 +67,17 @@ export function withRecordedTls<Options extends ConnectOptions>(options: Options
 
 function readPem(name: string, path: string): string {
   if (path === '') throw invalidOption(`empty string is passed to --${name} option`);
+  let bytes: Buffer;
   try {
-    return readFileSync(path, 'utf8');
+    bytes = readFileSync(path);
   } catch (error) {
     throw new StartError(
       'KVORUM_FILE_ACCESS',
       `--${name}: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`,
     );
   }
+  const pem = decodePem(bytes, `--${name}: ${path}`);
+  const content = name === 'key' ? 'private key' : 'certificate';
+  if (pem.includes(`${content.toUpperCase()}-----`)) return pem;
+  throw new StartError('KVORUM_INVALID_CERTIFICATE', `--${name}: ${path} contains no ${content} in PEM format`);
 }

@@ -2,9 +2,11 @@
  * `kvorum dashboards`: monitors a cluster with Prometheus and Grafana. `--up` runs both; `--out DIR` writes their
  * configuration for the user to run or to merge into an existing setup.
  */
+
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { shellQuote } from '../../host/data/files.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
@@ -169,7 +171,8 @@ function readFilesToRun(directory: string | undefined): Texts {
   try {
     const names = [...listFiles(directory, 'grafana/dashboards'), ...listFiles(directory, 'prometheus/rules')];
     for (const name of names.filter(each => /\.(json|yml)$/.test(each))) {
-      texts.set(name, readFileSync(join(directory, name), 'utf8'));
+      const path = join(directory, name);
+      texts.set(name, decodeText(readFileSync(path), path));
     }
   } catch (error) {
     throw new StartError('KVORUM_FILE_ACCESS', `cannot read ${directory}: ${(error as Error).message}`);

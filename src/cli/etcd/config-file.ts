@@ -50,9 +50,9 @@ interface ConfigFile {
 
 /** Reads and parses the file. Throws StartError, with a line number if there is one. */
 export function readConfigFile(path: string): ConfigFile {
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = decodeText(readFileSync(path));
+    bytes = readFileSync(path);
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new StartError(
@@ -60,7 +60,7 @@ export function readConfigFile(path: string): ConfigFile {
       `open ${path}: ${isMissing ? 'no such file or directory' : (error as Error).message}`,
     );
   }
-  return parseConfig(text, path);
+  return parseConfig(decodeText(bytes, path), path);
 }
 
 /** Parses the file's text. `name` is the file name for messages. Throws StartError. */

@@ -1,6 +1,8 @@
 /** Finds what works at the source of a migration, or goes unnoticed there, and will fail at the target. */
+
 import { readFile } from 'node:fs/promises';
 import { posixQuote } from '../../base/escape.js';
+import { decodePem } from '../../base/text-encoding.js';
 import { findRunningCluster } from '../connect/running-cluster.js';
 import { connectInternally, type Server } from '../connect/server.js';
 
@@ -33,7 +35,9 @@ async function checkRevocationLists({ endpoints }: Server, dataDir: string | und
   if (!endpoints.some(endpoint => urls.some(url => url.endsWith(endpoint)))) return [];
   const warnings: string[] = [];
   for (const path of new Set(crlFiles)) {
-    const text = await readFile(path, 'latin1').catch(() => '');
+    const text = await readFile(path)
+      .then(bytes => decodePem(bytes, path))
+      .catch(() => '');
     if (!text.includes('-----BEGIN')) continue;
     warnings.push(
       `the revocation list ${path} is in PEM, with which etcd 3.7 rejects valid certificates too; ` +

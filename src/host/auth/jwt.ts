@@ -8,10 +8,12 @@
  *
  * Only loaded if the cluster uses such tokens.
  */
+
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { jwtVerify, SignJWT } from 'jose';
 import type { StartError } from '../../base/start-error.js';
+import { decodePem } from '../../base/text-encoding.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { invalidTokenOption, type JwtOptions, SIGN_METHODS, type SignMethod } from './token-options.js';
 
@@ -116,11 +118,11 @@ function readKey(path: string): Buffer {
   return bytes;
 }
 
-function parseKey(pem: Buffer, path: string, parse: (pem: Buffer) => KeyObject, method: SignMethod): KeyObject {
+function parseKey(bytes: Buffer, path: string, parse: (pem: string) => KeyObject, method: SignMethod): KeyObject {
   const required = SIGN_METHODS[method];
   let key: KeyObject;
   try {
-    key = parse(pem);
+    key = parse(decodePem(bytes, path));
   } catch {
     throw wrongKeyError(method, path);
   }

@@ -23,7 +23,6 @@ import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { type MethodInfo, MethodKind } from '../../wire/methods.js';
 import type { Call, CallListener, CancelReason, Metadata, Peer, Service } from '../grpc/call.js';
-import { BodyText } from './body-text.js';
 import { BODY_TIMEOUT_MS, type BodyListener, type Exchange, type HeaderPair, UNSENT_BYTES_MAX } from './exchange.js';
 import { httpStatusOf } from './http-status.js';
 import { messageFromJson, messageToJson, messageToJsonChunks } from './json.js';
@@ -91,7 +90,6 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
   readonly #context: GatewayContext;
   readonly #exchange: Exchange;
   readonly #info: MethodInfo;
-  readonly #text = new BodyText();
   readonly #splitter: JsonSplitter;
   #state: CallState = CallState.Running;
   /** The service has been called. */
@@ -186,14 +184,13 @@ export class GatewayCall implements Call, BodyListener, ObjectSink {
 
   onData(bytes: Uint8Array): void {
     if (this.#state !== CallState.Running || this.#received) return;
-    this.#splitter.read(this.#text.read(bytes), this);
+    this.#splitter.read(bytes, this);
     if (this.#splitter.midObject && this.#state === CallState.Running) this.#awaitBody();
   }
 
   onEnd(): void {
     this.#bodyEnded = true;
     this.#stopWaiting();
-    if (this.#state === CallState.Running && !this.#received) this.#splitter.read(this.#text.end(), this);
     if (this.#state !== CallState.Running) return;
     if (this.#splitter.midObject) this.#fail(GrpcCode.InvalidArgument, 'unexpected EOF', 'protocol');
     else if (this.#info.kind === MethodKind.Bidirectional) this.#listener?.halfClose();

@@ -20,6 +20,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
+import { decodeText } from '../../base/text-encoding.js';
+import { attempt } from '../../runtime/file-errors.js';
 
 /** Returns true if the regular file at `path` is unchanged output of an earlier run. */
 export type Recognizer = (path: string) => boolean | Promise<boolean>;
@@ -47,7 +49,12 @@ const DIRECTORY_MODE = 0o755;
 
 /** Returns a recognizer that applies `isOwn` to the text of a file. */
 export function recognizeText(isOwn: (text: string) => boolean): Recognizer {
-  return path => statSync(path).size <= TEXT_BYTES_MAX && isOwn(readFileSync(path, 'utf8'));
+  return path => {
+    if (statSync(path).size > TEXT_BYTES_MAX) return false;
+    const bytes = readFileSync(path);
+    const text = attempt(() => decodeText(bytes, path));
+    return text !== undefined && isOwn(text);
+  };
 }
 
 /** Rejects with `KVORUM_FILE_EXISTS` if writing to `path` would destroy a file that `isOwn` does not recognize. */

@@ -19,6 +19,7 @@ import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
+import { decodePem } from '../../base/text-encoding.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClientRules } from './peer-certificate.js';
@@ -118,12 +119,12 @@ function fileSignature(paths: readonly string[]): string {
 
 function load(files: TlsFiles, protocol: ProtocolSettings, logger: Logger): TlsContext {
   const { certFile, keyFile, trustedCaFile, allowedHostnames, allowedCommonNames = [] } = files;
-  const cert = read(fileName(files, 'certFile'), certFile);
-  const key = read(fileName(files, 'keyFile'), keyFile);
+  const cert = readPem(fileName(files, 'certFile'), certFile);
+  const key = readPem(fileName(files, 'keyFile'), keyFile);
   const certificate = parseCertificate(fileName(files, 'certFile'), certFile, cert);
   checkPair(certificate, parseKey(fileName(files, 'keyFile'), keyFile, key), files);
   checkValidity(certificate, files, logger);
-  const ca = trustedCaFile === undefined ? undefined : read(fileName(files, 'trustedCaFile'), trustedCaFile);
+  const ca = trustedCaFile === undefined ? undefined : readPem(fileName(files, 'trustedCaFile'), trustedCaFile);
   if (ca !== undefined) parseCertificate(fileName(files, 'trustedCaFile'), trustedCaFile as string, ca);
   const options = { cert, key, ...(ca === undefined ? {} : { ca }), ...protocol, honorCipherOrder: true };
   try {
@@ -134,13 +135,13 @@ function load(files: TlsFiles, protocol: ProtocolSettings, logger: Logger): TlsC
       `cannot use ${certFile} and ${keyFile} for TLS: ${(error as Error).message}`,
     );
   }
-  const authorities = ca && fingerprintsOf(ca);
+  const authorities = ca === undefined ? undefined : fingerprintsOf(ca);
   return { options, rules: { revoked: readRevoked(files), authorities, allowedHostnames, allowedCommonNames } };
 }
 
 /** The fingerprint of every certificate in a PEM file. Other content is ignored. */
-function fingerprintsOf(pem: Buffer): ReadonlySet<string> {
-  const blocks = pem.toString('latin1').match(/-----BEGIN [\s\S]*?-----END [^\n]*/g) ?? [];
+function fingerprintsOf(pem: string): ReadonlySet<string> {
+  const blocks = pem.match(/-----BEGIN [\s\S]*?-----END [^\n]*/g) ?? [];
   return new Set(
     blocks.flatMap(block => {
       try {
@@ -156,6 +157,10 @@ function fileName({ names }: TlsFiles, option: FileOption): string {
   return names?.[option] ?? nameOf(option);
 }
 
+function readPem(flag: string, path: string): string {
+  return decodePem(read(flag, path), `${flag}: ${path}`);
+}
+
 function read(flag: string, path: string): Buffer {
   try {
     return readFileSync(path);
@@ -165,7 +170,7 @@ function read(flag: string, path: string): Buffer {
   }
 }
 
-function parseCertificate(flag: string, path: string, pem: Buffer): X509Certificate {
+function parseCertificate(flag: string, path: string, pem: string): X509Certificate {
   try {
     if (pem.includes('-----BEGIN')) return new X509Certificate(pem);
   } catch {
@@ -174,12 +179,12 @@ function parseCertificate(flag: string, path: string, pem: Buffer): X509Certific
   throw new StartError('KVORUM_INVALID_CERTIFICATE', `${flag}: ${path} contains no certificate in PEM format`);
 }
 
-function parseKey(flag: string, path: string, pem: Buffer): KeyObject {
+function parseKey(flag: string, path: string, pem: string): KeyObject {
   try {
     return createPrivateKey(pem);
   } catch {
     // The error's code depends on the version of OpenSSL. The word is in the label of PKCS #8, or else in a header.
-    const problem = /^(-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(pem.toString('latin1'))
+    const problem = /^(-----BEGIN |Proc-Type: 4,)ENCRYPTED/m.test(pem)
       ? 'is encrypted with a passphrase; decrypt it'
       : 'contains no private key in PEM format';
     throw new StartError('KVORUM_INVALID_CERTIFICATE', `${flag}: ${path} ${problem}`);

@@ -7,6 +7,7 @@
  *
  * As in etcd, neither the signature nor the dates of the list are checked, because the file is the operator's own.
  */
+import { decodePem } from '../../base/text-encoding.js';
 import { normalizeSerial } from './peer-certificate.js';
 
 const Tag = { Integer: 0x02, Sequence: 0x30, UtcTime: 0x17, GeneralizedTime: 0x18 } as const;
@@ -38,7 +39,7 @@ export function revokedSerials(file: Buffer): Set<string> {
 }
 
 function derOf(file: Buffer): Buffer {
-  const pem = /-----BEGIN X509 CRL-----([\s\S]*?)-----END X509 CRL-----/.exec(file.toString('latin1'));
+  const pem = /-----BEGIN X509 CRL-----([\s\S]*?)-----END X509 CRL-----/.exec(decodePem(file, 'the file'));
   return pem === null ? file : Buffer.from(pem[1] as string, 'base64');
 }
 

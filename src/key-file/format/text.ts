@@ -1,5 +1,6 @@
 /** Decodes the bytes of a key file to text, and base64 within that text to bytes. */
-import { decodeText, detectEncoding } from '../../base/text-encoding.js';
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { invalidKeyFile } from './entries.js';
 import { describeInvisible } from './invisible.js';
 
@@ -15,12 +16,15 @@ const SLICE_LENGTH = 1024 * 1024;
 
 /** Decodes UTF-8 or UTF-16, without byte order marks and with `\n` for every line end. */
 export function decodeKeyFile(bytes: Uint8Array, name: string): string {
+  // YAML allows UTF-16 without a byte order mark (section 5.2), if its first character is in ASCII.
+  const unmarked = bytes[0] === 0 ? 'utf-16be' : bytes[1] === 0 ? 'utf-16le' : 'utf-8';
   let text: string;
   try {
-    text = normalizeLines(decodeText(bytes, { fatal: true })).join('');
+    text = normalizeLines(decodeText(bytes, name, unmarked)).join('');
   } catch {
-    text = normalizeLines(decodeText(bytes)).join('');
-    const problem = `invalid ${detectEncoding(bytes).toUpperCase()}; save the file as UTF-8`;
+    // The replacement character shows the line of the first invalid byte.
+    text = normalizeLines(legacyHookDecode(bytes, unmarked)).join('');
+    const problem = `invalid ${(getBOMEncoding(bytes) ?? unmarked).toUpperCase()}; save the file as UTF-8`;
     throw invalidKeyFile(name, createLineFinder(text)(text.indexOf('\ufffd')), problem);
   }
   const control = text.search(CONTROL);

@@ -1,10 +1,12 @@
 /** The files that the options of a cluster name. Once one has changed, a reset no longer gives what a start would. */
+
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, realpathSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { ClusterOptions } from 'kvorum';
 import type { KubernetesOptions } from 'kvorum/kubernetes';
 import { isManifestFile, KUSTOMIZATION_FILES } from '../../base/manifest-files.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { findBaseDirectory, resolvePath } from '../../runtime/base-directory.js';
 
 /** A larger file is compared by its size and modification time, because every reset would have to read it. */
@@ -66,7 +68,7 @@ function addManifests(path: string, found: Map<string, string>): void {
 function listChildren(path: string): string[] {
   if (KUSTOMIZATION_FILES.includes(basename(path))) {
     // Many fields can name a file, so every word that does counts.
-    const words = readFileSync(path, 'utf8').split(/[\s"',=[\]{}]+/);
+    const words = decodeText(readFileSync(path), path).split(/[\s"',=[\]{}]+/);
     const paths = words.map(word => resolve(dirname(path), word));
     return paths.filter(each => statsOf(each)?.isFile() || findKustomization(each) !== undefined);
   }

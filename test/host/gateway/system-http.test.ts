@@ -127,19 +127,20 @@ for (const { name, send } of TRANSPORTS) {
       assert.deepEqual(fixture.events.filter(what => what === 'open').length, 1);
     });
 
-    it('read UTF-16 and byte-order marks, which PowerShell and editors write', async () => {
+    it('reject UTF-16 and byte order marks, as etcd does', async () => {
       await begin();
       const json = '{"value":"YWJj"}';
       const utf16 = Buffer.from(`\ufeff${json}`, 'utf16le');
       const bodies = {
-        'UTF-8 with a byte-order mark': Buffer.from(`\ufeff${json}`),
+        'UTF-8 with a byte order mark': Buffer.from(`\ufeff${json}`),
         'UTF-16': utf16,
         'UTF-16, high byte first': Buffer.from(utf16).swap16(),
         'UTF-16 without a mark': utf16.subarray(2),
         'UTF-16 without its zeros, as curl -d sends it': utf16.filter(byte => byte !== 0),
       };
       for (const [what, body] of Object.entries(bodies)) {
-        assert.equal((await send('/v3/kv/put', body)).body, '{"header":{"revision":"3"}}', what);
+        const response = await send('/v3/kv/put', body);
+        assert.deepEqual([response.status, JSON.parse(response.body).code], [400, 3], what);
       }
       const { body } = await send('/v3/kv/put', Buffer.from([0xef]));
       assert.match((JSON.parse(body) as { message: string }).message, /^proto: syntax error/);
@@ -351,24 +352,6 @@ describe('gateway calls', () => {
     assert.ok(before >= 0 && before < requests / 2, `${before} of the other's came first`);
     greedy.destroy();
     polite.destroy();
-  });
-
-  it('detect the byte-order mark of a body that arrives byte by byte', async () => {
-    await begin();
-    const made = open('/v3/lease/keepalive', { headers: { 'Transfer-Encoding': 'chunked' } });
-    const reply = responseOf(made);
-    for (const byte of Buffer.from('\ufeff{"ID":"ä1"}{"ID":2}', 'utf16le')) {
-      await new Promise(resolve => made.write(Buffer.of(byte), resolve));
-    }
-    made.end();
-    assert.equal((await reply).status, 400);
-    const good = open('/v3/lease/keepalive', { headers: { 'Transfer-Encoding': 'chunked' } });
-    const replies = responseOf(good);
-    for (const byte of Buffer.from('\ufeff{"ID":1}{"ID":2}', 'utf16le')) {
-      await new Promise(resolve => good.write(Buffer.of(byte), resolve));
-    }
-    good.end();
-    assert.equal((await replies).body, '{"result":{"ID":"1","TTL":"7"}}\n{"result":{"ID":"2","TTL":"7"}}\n');
   });
 
   it("are served one at a time per connection, as by Go's server", async () => {
