@@ -2,8 +2,9 @@
 import { basename, isAbsolute, join } from 'node:path';
 import { COMMAND_TIMEOUT_MS, runBench, waitForIdleMachine } from '../../bench/run-bench.js';
 import { COMPARE_GROUPS } from '../../src/cli/bench/flags.js';
+import { countErrors } from '../../src/cli/bench/method.js';
 import { listCaveats } from '../../src/cli/bench/report/caveats.js';
-import type { MatrixReport } from '../../src/cli/bench/report/report.js';
+import { listOutcomes, type MatrixReport } from '../../src/cli/bench/report/report.js';
 import { listProblems } from '../../src/cli/bench/report/summary.js';
 import { readOutput } from '../../test/support/command.js';
 import { parseTables } from '../../test/support/markdown-tables.js';
@@ -57,7 +58,7 @@ async function compare(name: string, etcd: string): Promise<Comparison> {
   return {
     conditions: group.conditions,
     figures: group.figures,
-    failed: report.failed,
+    failed: listOutcomes({ ...report, warmUps: [] }).reduce((sum, outcome) => sum + countErrors(outcome), 0),
     fsyncMs: report.clusters.map(({ fsync }) => fsync?.meanMs ?? null),
     caveats: [...listCaveats(report), ...report.notes],
     commands: report.clusters.map(({ commands }) => generalizeCommand(commands[0] ?? [])),

@@ -182,7 +182,8 @@ export const benchHelp: HelpText = {
 
 export type Values = FlagValues<typeof benchOptions>;
 
-export interface BenchPlan {
+/** The settings of a whole run. */
+export interface RunPlan {
   readonly operation: BenchOperation;
   readonly target: string;
   readonly vs: string | undefined;
@@ -196,8 +197,6 @@ export interface BenchPlan {
   readonly total: number | undefined;
   readonly ratePerSecond: number | undefined;
   readonly keyBytes: number;
-  /** In the plan of a whole run, the first of `valueSizes`. */
-  readonly valueBytes: number;
   readonly keySpace: number;
   readonly keys: 'sequential' | 'random';
   readonly isSerializable: boolean;
@@ -215,6 +214,12 @@ export interface BenchPlan {
   readonly svg: string | undefined;
   /** Every number of --val-size. */
   readonly valueSizes: readonly number[];
+}
+
+/** The settings of a measurement. */
+export interface BenchPlan extends RunPlan {
+  /** The one of `valueSizes` that is measured. {@link createPlan} selects the first. */
+  readonly valueBytes: number;
 }
 
 export const MAX_CLIENTS = 100_000;

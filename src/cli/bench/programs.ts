@@ -9,6 +9,7 @@ import {
   createPlan,
   MAX_CLIENTS,
   OPERATION_PAIRS,
+  type RunPlan,
   rejectFlags,
   rejectSizeList,
   startsAllSides,
@@ -62,7 +63,7 @@ function createOperation(values: Values, given: BenchPlan): BenchProgram {
   const recordsResources = (operation === 'put' || operation === 'txn-put') && !isCold;
   const cells = plans.flatMap(plan =>
     plan.clients.map((clients): Cell => {
-      const row = `${operation}, ${plural(clients, 'client')}${describeSize(plan)}`;
+      const row = `${operation}, ${plural(clients, 'client')}${describeSize(plan, plan.valueBytes)}`;
       return { row, clients, minClients, plan, recordsResources };
     }),
   );
@@ -86,14 +87,14 @@ function createGoalProgram(values: Values): BenchProgram {
     return { ...plan, warmup: 0, clients: values.clients === undefined ? [...defaults] : plan.clients };
   });
   const offered = plans.map((plan): Cell => {
-    const row = `${count(goal.rate)}/s offered${describeSize(plan)}`;
+    const row = `${count(goal.rate)}/s offered${describeSize(plan, plan.valueBytes)}`;
     const most = Math.max(...plan.clients);
     if (values.clients !== undefined) return { row, clients: most, plan };
     return { row, clients: countOpenLoopClients(plan, goal.maxP99Ms / 1_000, most), minClients: most, plan };
   });
   const maximums = plans.flatMap(plan =>
     plan.clients.map(clients => ({
-      row: `${count(clients)} in flight${describeSize(plan)}`,
+      row: `${count(clients)} in flight${describeSize(plan, plan.valueBytes)}`,
       clients,
       plan: toClosedLoop(plan, plan.seconds * MAXIMUM_TIME_FRACTION),
     })),
@@ -142,7 +143,7 @@ function splitBySize(plan: BenchPlan): BenchPlan[] {
 }
 
 /** Returns the end of a name with a value size, or nothing if the run has only one. */
-export function describeSize(plan: BenchPlan, valueBytes = plan.valueBytes, separator = ', '): string {
+export function describeSize(plan: RunPlan, valueBytes: number, separator = ', '): string {
   return plan.valueSizes.length > 1 ? `${separator}${count(valueBytes)} B` : '';
 }
 

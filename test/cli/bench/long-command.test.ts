@@ -31,12 +31,12 @@ test("bench runs every operation against a running cluster, and its counts match
   assert.equal((await client.getAll({ prefix: 'bench/' })).count, 50);
 
   const large = await bench('put', '--total', '3', '--clients', '2', '--val-size', '1048576', '--sequential-keys');
-  assert.deepEqual(large.outcomes[0]?.failed, {});
+  assert.deepEqual(large.outcomes[0]?.errors, []);
   assert.equal((await client.get('bench/0000000000'))?.valueBytes.length, 1_048_576);
 
   const first = await revision();
   const txns = await bench('txn-put', '--total', '20', '--clients', '1', '--txn-ops', '4');
-  assert.deepEqual(txns.outcomes[0]?.failed, {});
+  assert.deepEqual(txns.outcomes[0]?.errors, []);
   assert.ok((await revision()) - first >= 20);
 
   const mixed = await revision();
@@ -46,9 +46,9 @@ test("bench runs every operation against a running cluster, and its counts match
 
   for (const consistency of ['l', 's']) {
     const ranges = await bench('range', '--total', '100', '--clients', '10', '--consistency', consistency);
-    assert.deepEqual(ranges.outcomes[0]?.failed, {});
+    assert.deepEqual(ranges.outcomes[0]?.errors, []);
   }
-  assert.deepEqual((await bench('range', 'bench/', 'bench0', '--total', '10')).outcomes[0]?.failed, {});
+  assert.deepEqual((await bench('range', 'bench/', 'bench0', '--total', '10')).outcomes[0]?.errors, []);
 
   const watched = await bench('watch', '--streams', '2', '--watch-per-stream', '5', '--seconds', '0.3');
   assert.equal((watched.outcomes[0]?.requests ?? 0) > 0, true);
@@ -139,7 +139,7 @@ test('bench opens more connections if the server limits concurrent streams', asy
     const put = ['put', '--total', String(4 * calls), '--clients', String(calls), ...target];
     const stdout = await runBench(...put);
     const [outcome] = (JSON.parse(stdout) as BenchReport).outcomes;
-    assert.deepEqual([outcome?.connections, outcome?.failed], [connections, {}]);
+    assert.deepEqual([outcome?.connections, outcome?.errors], [connections, []]);
     await assert.rejects(
       runBench(...put, '--conns', `${connections - 1}`),
       new RegExp(`allows ${allowed} calls on a connection: ${calls} need ${connections} connections`),

@@ -8,5 +8,8 @@ test('bench compare measures the groups memory, processes and sizes', async t =>
   const etcd = await requireEtcd(t);
   if (etcd === undefined) return;
   const { report } = await compareGroups(t, etcd.server, { memory: 2, processes: 2, sizes: 5 });
-  assert.deepEqual(report.groups?.find(({ name }) => name === 'processes')?.sides, ['processes', report.sides[1]]);
+  assert.deepEqual(report.groups?.find(({ name }) => name === 'processes')?.sides, [
+    'processes',
+    report.clusters[1]?.name,
+  ]);
 });

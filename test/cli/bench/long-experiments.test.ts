@@ -119,9 +119,9 @@ test('--vs loads the cluster of a data directory with its TLS files, and the rep
     endpoints[0]?.replace('http://', ''),
     'secure.data',
   ]);
-  const { targets }: BenchReport = JSON.parse(readFileSync(join(cwd, 'r.json'), 'utf8'));
+  const { clusters }: BenchReport = JSON.parse(readFileSync(join(cwd, 'r.json'), 'utf8'));
   assert.deepEqual(
-    targets.map(({ name }) => name),
+    clusters.map(({ name }) => name),
     [endpoints.join(), 'secure.data'],
   );
   // The initial revision, five puts, and the deletion of their keys.

@@ -15,8 +15,10 @@ test('bench matrix compares every value size with a real etcd, warm and cold', a
   const json = join(directory, 'matrix.json');
   const times = ['--pairs', '1', '--seconds', '0.1', '--warmup', '0', '--total', '20'];
   const stdout = await runBench('matrix', '--vs', etcd.server, ...times, '--json', json);
-  const { sides, cells, failed } = JSON.parse(readFileSync(json, 'utf8')) as MatrixReport;
-  assert.deepEqual([sides, failed], [['kvorum', `etcd ${etcd.version}`], 0]);
+  const { clusters, cells } = JSON.parse(readFileSync(json, 'utf8')) as MatrixReport;
+  const sides = clusters.map(({ name }) => name);
+  const errors = cells.flatMap(({ pairs }) => pairs.flat().flatMap(outcome => outcome.errors));
+  assert.deepEqual([sides, errors], [['kvorum', `etcd ${etcd.version}`], []]);
   assert.deepEqual(
     cells.map(({ row, clients, pairs }) => [row, clients, pairs.length, pairs[0]?.map(({ target }) => target)]),
     [

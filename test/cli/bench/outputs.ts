@@ -30,7 +30,7 @@ export const OUTCOME: Outcome = {
     { upToMs: 5, count: 500 },
   ],
   errors: [],
-  failed: {},
+  valueBytes: 256,
   gaps: [],
   timeline: { intervalMs: 100, succeeded: [1_000, 1_000], failed: [0, 0], p50Ms: [1, 1], p99Ms: [2, 2] },
   generator: { utilization: 0.3, lagMs: 1 },

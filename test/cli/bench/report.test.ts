@@ -103,7 +103,7 @@ test('an operation is formatted as a table with the spread of the ratios, and as
       ? { perSecond: 5_000 * (pair + 1) }
       : cell === 0
         ? { perSecond: 12_345.6 }
-        : { perSecond: 50_000, failed: { 14: 2 } },
+        : { perSecond: 50_000, errors: ['a', 'b'].map(message => ({ status: 14, message, count: 1 })) },
   );
   assert.deepEqual(text.split('\n').slice(0, 8), [
     'put',

@@ -5,7 +5,7 @@ import { decodeText } from '../../../base/text-encoding.js';
 import { describeFileError } from '../../../host/data/files.js';
 import { attempt } from '../../../runtime/file-errors.js';
 import { isObject } from '../../../runtime/value-rules.js';
-import type { BenchPlan } from '../flags.js';
+import type { BenchPlan, RunPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
 import type { Goal } from '../method.js';
 import type { Results } from '../runner.js';
@@ -14,9 +14,8 @@ import type { Results } from '../runner.js';
 export interface ComparedReport extends Pick<Results, 'cells'>, Partial<Omit<Results, 'cells'>> {
   readonly kvorum: string;
   readonly at: string;
-  readonly plan: BenchPlan;
+  readonly plan: RunPlan;
   readonly node?: string;
-  readonly cpus?: number;
   readonly machine?: Machine;
   readonly goal?: Goal;
 }
@@ -26,13 +25,24 @@ const REWRITE = 'repeat the earlier run with --json FILE';
 
 /** Throws StartError if the file cannot be read, or is no such report. */
 export function readEarlierReport(path: string): ComparedReport {
-  const text = readText(path);
+  const text = decodeText(readBytes(path), `--baseline: ${path}`);
   const report = attempt((): unknown => JSON.parse(text));
-  if (isReport(report)) return report;
-  const isComparison = isObject(report) && 'kvorum' in report && 'sides' in report;
+  if (isReport(report)) return withValueSizes(report);
+  const isComparison = isObject(report) && 'kvorum' in report && 'cells' in report && !('plan' in report);
   if (isComparison) throw invalidOption(`--baseline: ${path} is a report of bench compare or bench matrix; ${REMEDY}`);
   const problem = report === undefined ? explainInvalidJson(text) : undefined;
   throw invalidOption(`--baseline: ${path} ${problem ?? `is not a report of kvorum bench; ${REMEDY}`}`);
+}
+
+/** Converts a report of 0.5.0 or earlier, which has its only value size in `plan.valueBytes`. */
+function withValueSizes(report: ComparedReport): ComparedReport {
+  const { valueBytes } = report.plan as Partial<BenchPlan>;
+  if (valueBytes === undefined) return report;
+  const cells = report.cells.map(cell => ({
+    ...cell,
+    pairs: cell.pairs.map(pair => pair.map(outcome => ({ ...outcome, valueBytes: outcome.valueBytes ?? valueBytes }))),
+  }));
+  return { ...report, plan: { ...report.plan, valueSizes: report.plan.valueSizes ?? [valueBytes] }, cells };
 }
 
 /** Returns the cause and the remedy for what a shell's redirection or an interrupted copy leaves of a report. */
@@ -47,10 +57,10 @@ function explainInvalidJson(text: string): string | undefined {
   return text.slice(start + end.index + 1).trim() === '' ? undefined : `has other lines below its report; ${remedy}`;
 }
 
-function readText(path: string): string {
+function readBytes(path: string): Buffer {
   if (path === '') throw invalidOption('--baseline must not be empty');
   try {
-    return decodeText(readFileSync(path));
+    return readFileSync(path);
   } catch (error) {
     throw new StartError(
       'KVORUM_FILE_ACCESS',
@@ -62,7 +72,8 @@ function readText(path: string): string {
 function isReport(report: unknown): report is ComparedReport {
   if (!isObject(report)) return false;
   const { kvorum, at, plan, cells } = report;
-  const hasPlan = isObject(plan) && typeof plan.operation === 'string' && isAmount(plan.valueBytes);
+  const hasPlan =
+    isObject(plan) && typeof plan.operation === 'string' && isListOf(plan.valueSizes ?? [plan.valueBytes], isAmount);
   return typeof kvorum === 'string' && typeof at === 'string' && hasPlan && isListOf(cells, isCell);
 }
 

@@ -3,16 +3,14 @@ import { basename, dirname } from 'node:path';
 import type { Command } from '../../../host/data/watchdog.js';
 import { explainExit, type RunOptions } from '../../../host/workspace/subprocess.js';
 import { inheritedOptions } from '../../../runtime/exec-argv.js';
-import { findProgramIn, listPathFolders } from '../../../runtime/programs.js';
+import { findProgram, findProgramIn } from '../../../runtime/programs.js';
 import { runMeasured } from '../start-cluster.js';
 import type { Target } from '../target.js';
 
 /** Returns the first of `names` that is next to the etcd binary, or else on the PATH. */
 export function findTool(etcdBinary: string, ...names: string[]): string | undefined {
   const own = basename(etcdBinary) === etcdBinary ? [] : [dirname(etcdBinary)];
-  return [...own, ...listPathFolders(process.env)]
-    .flatMap(folder => names.map(name => findProgramIn(name, [folder])))
-    .find(path => path !== undefined);
+  return [...names.map(name => findProgramIn(name, own)), ...names.map(name => findProgram(name))].find(Boolean);
 }
 
 /** Returns the result of {@link findTool}. Throws if there is none. */

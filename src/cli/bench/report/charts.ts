@@ -48,7 +48,7 @@ function listOverviews(report: BenchReport, unit: string): Chart[] {
   const { plan, clusters, outcomes } = report;
   if (plan.clients.length > 1) {
     return plan.valueSizes.map(size => {
-      const own = outcomes.filter(({ valueBytes = plan.valueBytes }) => valueBytes === size);
+      const own = outcomes.filter(({ valueBytes }) => valueBytes === size);
       const title = `number of clients${describeSize(report.plan, size)}`;
       return drawCurves({ ...report, outcomes: own }, unit, {
         title,
@@ -58,7 +58,7 @@ function listOverviews(report: BenchReport, unit: string): Chart[] {
     });
   }
   if (plan.valueSizes.length === 1) return clusters.length > 1 ? [drawRatios(report, false)] : [];
-  return [drawCurves(report, unit, { title: 'value size', label: 'bytes', read: ({ valueBytes = 1 }) => valueBytes })];
+  return [drawCurves(report, unit, { title: 'value size', label: 'bytes', read: ({ valueBytes }) => valueBytes })];
 }
 
 /** Returns the main chart as an SVG document, with a title and the conditions of the run. */
@@ -80,7 +80,7 @@ export function formatSvg(report: Report, summary: Summary): string {
       text(
         70,
         height + 48,
-        `kvorum ${report.kvorum}, Node ${report.node}, ${report.cpus} CPUs${size}${fsync}${values}`,
+        `kvorum ${report.kvorum}, Node ${report.node}, ${report.machine.cpus} CPUs${size}${fsync}${values}`,
       ),
     ],
   });
@@ -88,7 +88,7 @@ export function formatSvg(report: Report, summary: Summary): string {
 
 /** Returns the value sizes in the main chart. A chart by number of clients has only the first. */
 function listChartSizes({ plan, verdicts }: BenchReport): readonly number[] {
-  return verdicts === undefined && plan.clients.length > 1 ? [plan.valueBytes] : plan.valueSizes;
+  return verdicts === undefined && plan.clients.length > 1 ? plan.valueSizes.slice(0, 1) : plan.valueSizes;
 }
 
 /** The setting on the horizontal axis of a chart. */
@@ -98,7 +98,7 @@ interface Axis {
   readonly read: (outcome: Outcome) => number;
 }
 
-function drawCurves({ outcomes, targets }: BenchReport, unit: string, axis: Axis): Chart {
+function drawCurves({ outcomes, clusters }: BenchReport, unit: string, axis: Axis): Chart {
   const ticks = [...new Set(outcomes.map(axis.read))].sort((a, b) => a - b);
   const [first, last] = [Math.log10(ticks[0] ?? 1), Math.log10(ticks.at(-1) ?? 1)];
   const panel = (left: number, title: string, values: readonly ((outcome: Outcome) => number)[], isLog: boolean) => {
@@ -107,9 +107,9 @@ function drawCurves({ outcomes, targets }: BenchReport, unit: string, axis: Axis
       left + box.width * (last === first ? 0.5 : (Math.log10(n) - first) / (last - first));
     const all = values.flatMap(value => outcomes.map(value));
     const { y, elements } = createYAxis(box, all, isLog);
-    const lines = SIDE_COLORS.slice(0, targets.length).flatMap((color, side) =>
+    const lines = SIDE_COLORS.slice(0, clusters.length).flatMap((color, side) =>
       values.flatMap((value, at) => {
-        const own = outcomes.filter((_, index) => index % targets.length === side);
+        const own = outcomes.filter((_, index) => index % clusters.length === side);
         const points = own
           .map((outcome): Point => [x(axis.read(outcome)), y(value(outcome))])
           .sort(([a], [b]) => a - b);
@@ -128,7 +128,7 @@ function drawCurves({ outcomes, targets }: BenchReport, unit: string, axis: Axis
     title: `Throughput and latency by ${axis.title}`,
     height: 356,
     elements: [
-      ...targets.map(({ name }, side) =>
+      ...clusters.map(({ name }, side) =>
         text(70, 10 + side * 14, `● ${name}`, { color: SIDE_COLORS[side]!, isBold: true }),
       ),
       ...panel(70, unit, [({ perSecond }) => perSecond], false),

@@ -1,11 +1,10 @@
-/** The JSON report, from which every other output is derived. Fields of released versions keep their names and order. */
-import { cpus } from 'node:os';
+/** The JSON report, from which every other output is derived. */
 import { KVORUM_VERSION } from '../../../base/version.js';
 import { type Baseline, type BaselineResult, compareWithBaseline } from '../baseline/compare.js';
 import { describeBusyMachine } from '../busy.js';
 import type { GroupResult } from '../compare/run.js';
 import { combinePairs, ratioOf } from '../figures.js';
-import type { BenchPlan } from '../flags.js';
+import type { RunPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
 import type { Outcome } from '../measure.js';
 import { countErrors, type Goal, type Spread, spreadOf } from '../method.js';
@@ -16,7 +15,6 @@ import { listLimits, listVerdicts, type OperationLimit, type Verdict } from './v
 interface CommonReport extends Results {
   readonly kvorum: string;
   readonly node: string;
-  readonly cpus: number;
   readonly at: string;
   readonly machine: Machine;
   readonly notes: readonly string[];
@@ -24,8 +22,7 @@ interface CommonReport extends Results {
 
 /** The report of an operation, or of the run without one. */
 export interface BenchReport extends CommonReport {
-  readonly plan: BenchPlan;
-  readonly targets: readonly { readonly name: string; readonly endpoints: readonly string[] }[];
+  readonly plan: RunPlan;
   /** For each cell, the outcome of each side, as {@link combinePairs} returns it. */
   readonly outcomes: readonly Outcome[];
   /** For each cell, the first target's throughput and p99 in `outcomes`, divided by the second's. */
@@ -35,7 +32,7 @@ export interface BenchReport extends CommonReport {
     readonly p99: number;
     /** The throughput ratios of all pairs. Its median is `perSecond`. */
     readonly spread: Spread;
-    readonly valueBytes: number | undefined;
+    readonly valueBytes: number;
   }[];
   readonly goal?: Goal;
   /** One for each value size and side, in that order. */
@@ -47,10 +44,6 @@ export interface BenchReport extends CommonReport {
 
 /** The report of `compare` and `matrix`. */
 export interface MatrixReport extends CommonReport {
-  readonly sides: readonly string[];
-  readonly load: readonly [number, number];
-  /** The number of failed requests. */
-  readonly failed: number;
   /** Set only for `compare`. */
   readonly groups?: readonly GroupResult[];
 }
@@ -66,16 +59,12 @@ export function createReport(
   notes: readonly string[],
   baseline?: Baseline,
 ): Report {
-  const head = { kvorum: KVORUM_VERSION, node: process.version, cpus: cpus().length, at: new Date().toISOString() };
-  // Only the report of a single operation has always called kvorum `embedded`.
+  const head = { kvorum: KVORUM_VERSION, node: process.version, at: new Date().toISOString() };
+  // An operation can compare two kinds of kvorum cluster, so its sides keep the names that --target gives them.
   const { cells, clusters, warmUps, groups } =
     program.mode === 'operation' ? results : renameSides(results, renameEmbedded);
   const tail = { cells, machine, clusters, warmUps, notes };
-  if (program.mode === 'compare' || program.mode === 'matrix') {
-    const failed = listOutcomes({ cells, warmUps: [] }).reduce((sum, outcome) => sum + countErrors(outcome), 0);
-    const sides = clusters.map(({ name }) => name);
-    return { ...head, sides, load: machine.load, failed, ...tail, ...(groups && { groups }) };
-  }
+  if (program.mode === 'compare' || program.mode === 'matrix') return { ...head, ...tail, ...(groups && { groups }) };
   const medians = cells.map(({ pairs }) => combinePairs(pairs));
   const ratios = cells.flatMap(({ clients, pairs }, at) => {
     const [one, other] = medians[at] as Outcome[];
@@ -84,13 +73,13 @@ export function createReport(
     const spread = spreadOf(pairs.map(ratioOf));
     return [{ clients, perSecond: spread.median, p99, spread, valueBytes: one.valueBytes }];
   });
-  const targets = clusters.map(({ name, endpoints }) => ({ name, endpoints }));
   const wasBusy = describeBusyMachine(machine.otherLoad) !== undefined;
   const judgments =
     program.mode === 'operation'
       ? { limits: listLimits(tail, wasBusy) }
       : { goal: program.goal, verdicts: listVerdicts(program.goal, tail, wasBusy) };
-  const report = { ...head, plan: program.plan, targets, outcomes: medians.flat(), ratios, ...tail, ...judgments };
+  const { valueBytes: _firstSize, ...plan } = program.plan;
+  const report = { ...head, plan, outcomes: medians.flat(), ratios, ...tail, ...judgments };
   return baseline === undefined ? report : { ...report, baseline: compareWithBaseline(report, baseline) };
 }
 

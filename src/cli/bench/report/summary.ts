@@ -95,8 +95,9 @@ export function summarize(program: BenchProgram, report: Report): Summary {
     return { ...common, subject: 'compare', verdicts: [], tables, captions, notes: [...problems, ...common.notes] };
   }
   if (!('plan' in report)) {
-    const [before, after] = report.load.map(value => value.toFixed(1));
-    const caption = `the median of ${plural(program.pairs, 'pair')}; load ${before} to ${after} on ${report.cpus} CPUs`;
+    const { load, cpus } = report.machine;
+    const [before, after] = load.map(value => value.toFixed(1));
+    const caption = `the median of ${plural(program.pairs, 'pair')}; load ${before} to ${after} on ${cpus} CPUs`;
     return { ...common, subject: program.mode, verdicts: [], tables: createMatrixTables(report), captions: [caption] };
   }
   if (report.verdicts === undefined) {

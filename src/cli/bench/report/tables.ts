@@ -28,18 +28,24 @@ export function formatLatency({ histogram, latencyMs }: Outcome, statistic: keyo
   return histogram.length === 0 ? '-' : milliseconds(latencyMs[statistic]);
 }
 
+/** Formats the number of failed requests for each gRPC status. */
+function formatErrors({ errors }: Outcome): string {
+  const counts = [...new Set(errors.map(({ status }) => status))].map(status => {
+    return `${count(countErrors({ errors: errors.filter(error => error.status === status) }))} with status ${status}`;
+  });
+  return counts.join(', ') || '0';
+}
+
 export function createOperationTable({ plan, outcomes }: BenchReport): Table {
   const unit = plan.operation.startsWith('watch') ? 'events/s' : 'calls/s';
   const hasSizes = plan.valueSizes.length > 1;
   const rows = outcomes.map(outcome => [
-    ...(hasSizes ? [count(outcome.valueBytes ?? 0)] : []),
+    ...(hasSizes ? [count(outcome.valueBytes)] : []),
     count(outcome.clients),
     outcome.target,
     count(outcome.perSecond),
     ...(['mean', 'p50', 'p90', 'p99', 'p999', 'max'] as const).map(statistic => formatLatency(outcome, statistic)),
-    Object.entries(outcome.failed)
-      .map(([status, calls]) => `${count(calls)} with status ${status}`)
-      .join(', ') || '0',
+    formatErrors(outcome),
   ]);
   return {
     head: [
@@ -61,7 +67,7 @@ export function createOperationTable({ plan, outcomes }: BenchReport): Table {
 }
 
 /** Returns the phases of one side and value size. The errors are those of all measurements of a phase. */
-export function createPhaseTable({ warmUps, cells }: BenchReport, side: number, valueBytes: number | undefined): Table {
+export function createPhaseTable({ warmUps, cells }: BenchReport, side: number, valueBytes: number): Table {
   const phases = [
     ...(warmUps[side] ?? []).map(outcome => ({
       row: outcome.rate === undefined ? 'warm-up' : 'warm-up at rate',
@@ -130,7 +136,7 @@ export function createComparisonTable(
 }
 
 /** Returns the throughput ratios, and the throughput and CPU time of the median pairs, by value size and puts in flight. */
-export function createMatrixTables({ sides, cells }: MatrixReport): Table[] {
+export function createMatrixTables({ clusters, cells }: MatrixReport): Table[] {
   const columns = [...new Set(cells.map(({ clients }) => clients))];
   const table = (title: string, format: (pairs: Pairs) => string): Table => ({
     head: [title, ...columns.map((clients, at) => `${count(clients)}${at === 0 ? ' in flight' : ''}`)],
@@ -149,7 +155,7 @@ export function createMatrixTables({ sides, cells }: MatrixReport): Table[] {
       .join(' : ');
   const [rates, cpu] = [both(each => each.perSecond), both(each => each.serverMicros ?? Number.NaN)];
   return [
-    table(`puts, ${sides.join(' : ')}`, pairs => formatSpread(spreadOf(pairs.map(ratioOf)))),
+    table(`puts, ${clusters.map(({ name }) => name).join(' : ')}`, pairs => formatSpread(spreadOf(pairs.map(ratioOf)))),
     table('puts per second', rates),
     table('CPU time per put, µs', cpu),
   ];
