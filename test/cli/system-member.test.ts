@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { StartError } from '../../src/base/start-error.js';
+import { ExitCode } from '../../src/cli/control/errors.js';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { type Handler, serve } from '../client/scripted-server.js';
 import { assertIntact, damage, newDirectory, previousFiles, stoppedCluster } from '../host/cluster/damage.js';
@@ -29,23 +30,37 @@ test('a learner is added, started, promoted and removed', async t => {
   assert.equal(await run('list', endpoints).then(text => text.includes(`${id}  ${name}  ${url}  learner`)), true);
   // The leader rejects the promotion until the learner has caught up.
   const promoted = await eventually(
-    () => run('promote', id, endpoints).catch(({ message }: Error) => message),
-    text => !text.includes('in sync with leader'),
+    () => member('promote', id, endpoints),
+    ({ error }) => !error.includes('in sync with leader'),
   );
-  assert.equal(promoted, `promoted ${id}\n`);
+  assert.equal(promoted.out, `promoted ${id}\n`);
   assert.equal(await run('remove', id, endpoints), `removed ${id}\n`);
   assert.equal((await run('list', endpoints)).split('\n').length, 2);
 });
 
-test('member reports invalid arguments and server errors as StartError', async t => {
-  const assertRejected = (expected: RegExp, ...args: string[]) =>
-    assert.rejects(run(...args), (error: Error) => error instanceof StartError && expected.test(error.message));
-  await assertRejected(/^unknown command member grow; there are list, add/, 'grow');
-  await assertRejected(/^member remove takes one ID/, 'remove');
-  await assertRejected(/invalid member ID xyz/, 'remove', 'xyz');
+test('member exits with the same code with and without -w', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
-  const endpoints = `--endpoints=${new URL(cluster.endpoints[0] as string).host}`;
-  await assertRejected(/^etcdserver: member not found$/, 'remove', 'abc', endpoints);
+  const cases = [
+    ['remove', ExitCode.BadArguments],
+    ['remove xyz', ExitCode.BadArguments],
+    ['remove abc', ExitCode.Error],
+    ['list', 0],
+  ] as const;
+  for (const format of [[], ['-w', 'json']]) {
+    for (const [line, code] of cases) {
+      const result = await member(...line.split(' '), ...format, `--endpoints=${cluster.endpoints}`);
+      assert.equal(result.code, code, `${line} ${format}`);
+    }
+    await assert.rejects(member('grow', ...format), { code: 'KVORUM_INVALID_OPTION' });
+  }
+});
+
+test('add without a name starts the member and prints it in the format of -w', async t => {
+  const cluster = await startTestCluster(t, { ...NO_ELECTIONS, members: 1, strictReconfigCheck: false });
+  const added = JSON.parse(await run('add', '--learner', '-w', 'json', `--endpoints=${cluster.endpoints}`));
+  const { name, endpoint } = await eventually(() => cluster.members[1]);
+  assert.deepEqual([added.member.name, added.member.clientURLs, added.member.isLearner], [name, [endpoint], true]);
+  assert.deepEqual(added.members.map((each: { name: string }) => each.name).sort(), ['m1', name]);
 });
 
 test('every form of member limits its first request by ETCDCTL_COMMAND_TIMEOUT', async t => {
@@ -57,13 +72,16 @@ test('every form of member limits its first request by ETCDCTL_COMMAND_TIMEOUT',
       stream.respond({ ':status': 403 }, { endStream: true });
     };
     const endpoints = `--endpoints=127.0.0.1:${await serve(t, reject, reject, reject)}`;
-    await member(...line.split(' '), endpoints, '--dial-timeout=10m').catch(error =>
+    await member('--dial-timeout=10m', ...line.split(' '), endpoints).catch(error =>
       assert.ok(error instanceof StartError, error),
     );
     return hours ?? assert.fail(`${line} has sent no request`);
   };
-  assert.equal(await findTimeout('list'), 0);
-  assert.equal(await findTimeout('list --command-timeout=0'), Number.NaN);
+  for (const line of ['list', 'list -w json']) {
+    // The default includes the time to connect.
+    assert.equal(await findTimeout(`${line} --dial-timeout=1h`), 1, line);
+    assert.equal(await findTimeout(`${line} --command-timeout=0`), Number.NaN, line);
+  }
   process.env.ETCDCTL_COMMAND_TIMEOUT = '2h';
   t.after(() => delete process.env.ETCDCTL_COMMAND_TIMEOUT);
   const forms = ['list', 'list -w json', 'add', 'add m4 --peer-urls=http://127.0.0.1:1', 'remove 7', 'promote 7'];
@@ -88,9 +106,11 @@ test("replace --endpoints needs root, and also works at the replaced member's ow
   const [replaced, other] = followersOf(cluster);
   const replace = (name: string, user: string) =>
     member('replace', name, '--endpoints', replaced.endpoint, '--user', `${user}:secret`);
-  await assert.rejects(replace(other.name, 'ann'), { code: 'KVORUM_COMMAND_FAILED', message: /permission denied/ });
-  await assert.rejects(replace('m9', 'root'), { code: 'KVORUM_COMMAND_FAILED', message: /unknown member m9/ });
-  await replace(replaced.name, 'root');
+  const [denied, unknown] = [await replace(other.name, 'ann'), await replace('m9', 'root')];
+  assert.deepEqual([denied.code, unknown.code], [ExitCode.Error, ExitCode.Error]);
+  assert.match(denied.error, /permission denied/);
+  assert.match(unknown.error, /unknown member m9/);
+  assert.equal((await replace(replaced.name, 'root')).code, 0);
   assert.deepEqual(
     [other, replaced].map(({ name }) => previousFiles(cluster.dataDir, name).length),
     [0, 1],
@@ -107,12 +127,12 @@ test('replace and recover reject wrong directories, members and flags, and chang
     ['KVORUM_DATA_DIR_MISMATCH', 'recover', '--data-dir', newDirectory()],
     ['KVORUM_UNKNOWN_MEMBER', 'replace', 'm9', '--data-dir', dataDir],
     ['KVORUM_DATA_DIR_CORRUPT', 'recover', 'm2', '--data-dir', dataDir],
-    ['KVORUM_INVALID_OPTION', 'replace', '--data-dir', dataDir],
     ['KVORUM_CLUSTER_NOT_RUNNING', 'list', '--data-dir', dataDir],
     ['KVORUM_INVALID_OPTION', 'list', '--data-dir', dataDir, '--data-dir', missing],
     ['KVORUM_INVALID_OPTION', 'recover', '--endpoints', '127.0.0.1:1'],
   ];
   for (const [code, ...args] of cases) await assert.rejects(member(...args), { code }, args.join(' '));
+  assert.equal((await member('replace', '--data-dir', dataDir)).code, ExitCode.BadArguments);
   assert.equal(existsSync(missing), false);
   await startTestCluster(t, { dataDir });
   await assert.rejects(member('recover', '--data-dir', dataDir), { code: 'KVORUM_DATA_DIR_IN_USE' });

@@ -90,11 +90,8 @@ describe('with a slow or unreachable server', { concurrency: true }, () => {
 
   test('member list names the endpoint that it cannot reach', async () => {
     const endpoint = await findClosedEndpoint();
-    const message = new RegExp(`no connection to ${endpoint}`);
-    await assert.rejects(runSubcommand(memberCommand, 'list', `--endpoints=${endpoint}`), {
-      name: 'StartError',
-      message,
-    });
+    const { code, error } = await runSubcommand(memberCommand, 'list', `--endpoints=${endpoint}`);
+    assert.deepEqual([code, error.includes(`no connection to ${endpoint}`)], [1, true], error);
   });
 
   test('snapshot save names the endpoint that it cannot reach in one line, and writes nothing', async t => {

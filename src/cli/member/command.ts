@@ -6,12 +6,12 @@
  *     kvorum member remove ID            stops the member and deletes its data
  *     kvorum member replace NAME         rebuilds the member from the others (rebuild.ts, like `recover`)
  *
- * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal. Scripts may rely
- * on the output of these forms, so only etcdctl's other forms have its output and exit codes: -w, `add NAME`, `update`.
+ * Like `etcdctl member`, this is a thin client of any member's endpoint. Member IDs are hexadecimal. The output is
+ * etcdctl's with -w, for `add NAME` and for `update`, and otherwise shorter. Nothing else depends on the format.
  */
 
 import { existsSync } from 'node:fs';
-import { invalidOption, StartError } from '../../base/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { Method } from '../../wire/methods.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
@@ -19,7 +19,7 @@ import { decode, encode } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
-import { ETCDCTL_DEFAULTS, etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
+import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
 import { DEFAULT_DATA_DIR, DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, endpointsFlag, type Server } from '../connect/server.js';
 import { parseFormat, reportError } from '../control/command.js';
@@ -28,7 +28,7 @@ import { isSerializable } from '../control/requests.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
 import { addUnnamedMember } from './add.js';
-import { createEtcdctlPrinter, createShortPrinter, formatStartVariables } from './output.js';
+import { createEtcdctlPrinter, createShortPrinter, formatStartVariables, type MemberPrinter } from './output.js';
 import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
 
 const flags = {
@@ -76,46 +76,37 @@ const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'update', 'replace', 'r
 const ALL_FLAGS = { ...flags, ...accessFlags, ...etcdctlConnectionFlags };
 /** Their requests are a MemberUpdateRequest or a part of it, and their responses have the fields of a list. */
 const CHANGES = { remove: Method.MemberRemove, update: Method.MemberUpdate, promote: Method.MemberPromote } as const;
-/** The request timeout of the short forms, after --dial-timeout. It lets the server's own timeout come first. */
-const SHORT_FORM_TIMEOUT_MS = 30_000;
+/** The default request timeout, after --dial-timeout. It lets the server's own timeout come first. */
+const REQUEST_TIMEOUT_MS = 30_000;
 
 interface Invocation {
   readonly subcommand: (typeof SUBCOMMANDS)[number];
   readonly words: readonly string[];
   readonly values: FlagValues<typeof ALL_FLAGS>;
-  /** Whether the output, the exit codes and the defaults are etcdctl's. */
-  readonly isEtcdctlForm: boolean;
   readonly print: Printer;
 }
 
-/** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed request. */
+/** Runs a subcommand and returns its exit code. Rejects with StartError for a failure whose exit code is 1. */
 export async function memberCommand(args: readonly string[], printer: Printer): Promise<number> {
   const print = escapeOnTerminal(printer);
   const { values, words: given } = parseArguments(args, ALL_FLAGS);
   if (printHelp(values, help, print)) return 0;
   const [name, ...words] = given;
   const subcommand = oneOf('member', SUBCOMMANDS, name);
-  const isEtcdctlForm =
-    values['write-out'] !== undefined || subcommand === 'update' || (subcommand === 'add' && words.length > 0);
-  if (isEtcdctlForm && (subcommand === 'replace' || subcommand === 'recover'))
+  if (values['write-out'] !== undefined && (subcommand === 'replace' || subcommand === 'recover'))
     throw invalidOption(`member ${subcommand} has only one output format; remove -w`);
   try {
-    await run({ subcommand, words, values, isEtcdctlForm, print });
+    await run({ subcommand, words, values, print });
     return 0;
   } catch (error) {
-    if (isEtcdctlForm) return reportError(error, print);
-    if (!(error instanceof EtcdError || error instanceof ControlError)) throw error;
-    const isUsage = error instanceof ControlError && error.exitCode === ExitCode.BadArguments;
-    throw new StartError(isUsage ? 'KVORUM_INVALID_OPTION' : 'KVORUM_COMMAND_FAILED', error.message);
+    if (error instanceof EtcdError || error instanceof ControlError) return reportError(error, print);
+    throw error;
   }
 }
 
 async function run(invocation: Invocation): Promise<void> {
-  const { subcommand, words, values, isEtcdctlForm, print } = invocation;
-  const format = parseFormat(
-    values['write-out'] ?? ((isEtcdctlForm && readVariable(process.env, 'ETCDCTL_WRITE_OUT')) || 'simple'),
-  );
-  const output = isEtcdctlForm ? createEtcdctlPrinter(print, format, values.hex) : createShortPrinter(print);
+  const { subcommand, words, values, print } = invocation;
+  const output = createPrinter(invocation);
   const { name, ID, peerUrls, linearizable } = parseRequest(invocation);
   const dataDirs = resolveDataDirs(invocation);
   if (subcommand === 'recover') return await recover(dataDirs as readonly string[], words, print);
@@ -136,30 +127,38 @@ async function run(invocation: Invocation): Promise<void> {
   const { learner } = values;
   const add = async (peerURLs: readonly string[]) => {
     const request = encode('etcdserverpb.MemberAddRequest', { peerURLs, isLearner: learner });
-    const response = decode('etcdserverpb.MemberAddResponse', await send(Method.MemberAdd, request));
-    return { id: response.member?.ID ?? 0n, response };
+    return decode('etcdserverpb.MemberAddResponse', await send(Method.MemberAdd, request));
   };
-  if (!isEtcdctlForm) return await addUnnamedMember(server, { peerUrls, learner }, add, print);
-  const { id, response } = await add(peerUrls as string[]);
-  output.change(learner ? 'addLearner' : 'add', id, response);
+  if (words.length === 0) return await addUnnamedMember(server, { peerUrls, learner }, add, output, print);
+  const response = await add(peerUrls as string[]);
+  output.add(response);
+  const id = response.member?.ID;
   const members = response.members.map(each => ({ name: each.ID === id ? name : each.name, peerUrls: each.peerURLs }));
-  if (format === 'simple') print.out(`\n${formatStartVariables(name, values['peer-urls'] as string, members)}`);
+  output.variables(formatStartVariables(name, values['peer-urls'] as string, members));
+}
+
+/** Throws ControlError for an unknown format. */
+function createPrinter({ subcommand, words, values, print }: Invocation): MemberPrinter {
+  const hasShortOutput = subcommand !== 'update' && (subcommand !== 'add' || words.length === 0);
+  if (hasShortOutput && values['write-out'] === undefined) return createShortPrinter(print);
+  const format = values['write-out'] ?? (readVariable(process.env, 'ETCDCTL_WRITE_OUT') || 'simple');
+  return createEtcdctlPrinter(print, parseFormat(format), values.hex);
 }
 
 /** Checks the words and flags before the cluster is found, so that their errors need none. Throws ControlError. */
-function parseRequest({ subcommand, words, values, isEtcdctlForm }: Invocation) {
+function parseRequest({ subcommand, words, values }: Invocation) {
   const fail = (message: string): never => {
     throw new ControlError(ExitCode.BadArguments, message);
   };
   const [name = ''] = words;
-  const takesName = subcommand === 'replace' || (subcommand === 'add' && isEtcdctlForm);
+  const takesName = subcommand === 'replace' || (subcommand === 'add' && words.length > 0);
   const argument = subcommand in CHANGES ? 'one ID' : takesName ? 'one NAME' : undefined;
   if (subcommand !== 'recover' && words.length !== (argument === undefined ? 0 : 1))
     fail(`member ${subcommand} takes ${argument ?? 'only flags'}; see kvorum member --help`);
   if (argument === 'one ID' && !/^[0-9a-f]{1,16}$/i.test(name))
     fail(`invalid member ID ${name}; see kvorum member list`);
   const takesUrls = subcommand === 'add' || subcommand === 'update';
-  if (takesUrls && isEtcdctlForm && !values['peer-urls']) fail('member peer urls not provided');
+  if (takesUrls && argument !== undefined && !values['peer-urls']) fail('member peer urls not provided');
   const peerUrls = takesUrls ? values['peer-urls']?.split(',') : undefined;
   // An etcd server stores the URLs of an update without checking them.
   if (peerUrls !== undefined && canonicalPeerUrls(peerUrls) === undefined)
@@ -169,26 +168,23 @@ function parseRequest({ subcommand, words, values, isEtcdctlForm }: Invocation) 
 }
 
 /** Returns the connection settings, and the timeout of the subcommand's own request. Rejects with StartError. */
-async function findServer({ values, isEtcdctlForm }: Invocation): Promise<{ server: Server; timeoutMs: number }> {
-  const dialMs = values['dial-timeout'] ?? (isEtcdctlForm ? ETCDCTL_DEFAULTS.dialMs : undefined);
-  // 0 expires at once in etcdctl, and is no limit in the short forms.
-  const timeoutMs = isEtcdctlForm
-    ? (values['command-timeout'] ?? ETCDCTL_DEFAULTS.commandMs)
-    : (values['command-timeout'] ?? (dialMs ?? 0) + SHORT_FORM_TIMEOUT_MS) || Number.POSITIVE_INFINITY;
+async function findServer({ values }: Invocation): Promise<{ server: Server; timeoutMs: number }> {
+  const defaultMs = (values['dial-timeout'] ?? 0) + REQUEST_TIMEOUT_MS;
+  const timeoutMs = (values['command-timeout'] ?? defaultMs) || Number.POSITIVE_INFINITY;
   const commandMs = Number.isFinite(timeoutMs) ? timeoutMs : 0;
   const server = await findEtcdctlServer(
-    { ...values, 'data-dir': values['data-dir'].at(-1), 'dial-timeout': dialMs, 'command-timeout': commandMs },
-    isEtcdctlForm ? ETCDCTL_DEFAULTS.endpoints : DEFAULT_ENDPOINTS,
+    { ...values, 'data-dir': values['data-dir'].at(-1), 'command-timeout': commandMs },
+    DEFAULT_ENDPOINTS,
   );
   return { server: { ...server, ...(commandMs > 0 && { timeoutMs }) }, timeoutMs };
 }
 
 /** Returns the data directories that the subcommand works on; undefined if it calls a server. Throws StartError. */
-function resolveDataDirs({ subcommand, values, isEtcdctlForm }: Invocation): readonly string[] | undefined {
+function resolveDataDirs({ subcommand, values }: Invocation): readonly string[] | undefined {
   const given = values['data-dir'];
   const endpoints = values.endpoints ?? values['discovery-srv'];
   if (subcommand !== 'replace' && subcommand !== 'recover') {
-    if (given.length > 1 && !isEtcdctlForm) throw invalidOption(`member ${subcommand} takes one --data-dir`);
+    if (given.length > 1) throw invalidOption(`member ${subcommand} takes one --data-dir`);
     return undefined;
   }
   if (endpoints !== undefined && (subcommand === 'recover' || given.length > 0)) {

@@ -1,7 +1,6 @@
 /** The two printers of `kvorum member`: its own short lines, and etcdctl's formats. */
 import { quote } from '../../base/escape.js';
 import { formatGoTable } from '../../base/go-format.js';
-import { type Member as ClientMember, toMember } from '../../client/admin/members.js';
 import { encode, type Message } from '../../wire/schema.js';
 import { ControlError, ExitCode } from '../control/errors.js';
 import { toGoFields, toGoJson } from '../control/go-json.js';
@@ -10,12 +9,15 @@ import type { Printer } from '../terminal/printer.js';
 
 type Member = Message<'etcdserverpb.Member'>;
 /** The other responses of the service are this one without `member`. */
-type Response = Message<'etcdserverpb.MemberAddResponse'>;
+export type Response = Message<'etcdserverpb.MemberAddResponse'>;
 
 /** Prints the responses of the Cluster service. Its methods throw ControlError for a format that lacks the response. */
 export interface MemberPrinter {
   list(response: Response): void;
-  change(change: keyof typeof CHANGES, id: bigint, response: Response): void;
+  add(response: Response): void;
+  change(change: 'remove' | 'update' | 'promote', id: bigint, response: Response): void;
+  /** Prints the result of {@link formatStartVariables}, unless the format is one for programs. */
+  variables(text: string): void;
 }
 
 const HEADS = ['ID', 'STATUS', 'NAME', 'PEER ADDRS', 'CLIENT ADDRS', 'IS LEARNER'];
@@ -30,9 +32,11 @@ const CHANGES = {
 export function createShortPrinter(print: Printer): MemberPrinter {
   return {
     list: ({ members }) => {
-      for (const member of members) print.out(`${formatMember(toMember(member))}\n`);
+      for (const member of members) print.out(`${formatMember(member)}\n`);
     },
+    add: ({ member }) => print.out(`added ${formatMember(member as Member)}\n`),
     change: (change, id) => print.out(`${CHANGES[change].split(' ')[0]} ${id.toString(16)}\n`),
+    variables: text => print.out(`\n${text}`),
   };
 }
 
@@ -44,6 +48,11 @@ export function createEtcdctlPrinter(print: Printer, format: OutputFormat, isHex
     const fields = toGoFields(name, response);
     print.out(`${toGoJson(isHex ? withHexIds(fields) : fields)}\n`);
   };
+  const change = (kind: keyof typeof CHANGES, id: bigint, response: Response): void => {
+    if (format !== 'simple') return printEncoded(response);
+    const pad = (value = 0n): string => value.toString(16).padStart(16);
+    print.out(`Member ${pad(id)} ${CHANGES[kind]} cluster ${pad(response.header?.cluster_id)}\n`);
+  };
   return {
     list(response) {
       const { header = EMPTY_HEADER, members } = response;
@@ -52,18 +61,18 @@ export function createEtcdctlPrinter(print: Printer, format: OutputFormat, isHex
       else if (format !== 'fields') printEncoded(response);
       else print.out(formatMemberHeader(header, isHex) + members.map(member => formatFields(member, isHex)).join(''));
     },
-    change(change, id, response) {
-      if (format !== 'simple') return printEncoded(response);
-      const pad = (value = 0n): string => value.toString(16).padStart(16);
-      print.out(`Member ${pad(id)} ${CHANGES[change]} cluster ${pad(response.header?.cluster_id)}\n`);
+    add: response => change(response.member?.isLearner ? 'addLearner' : 'add', response.member?.ID ?? 0n, response),
+    change,
+    variables(text) {
+      if (format === 'simple') print.out(`\n${text}`);
     },
   };
 }
 
 /** Formats a line of the short member list. */
-export function formatMember({ id, name, clientUrls, isLearner }: ClientMember): string {
-  const state = name === '' ? 'unstarted' : `${name}  ${clientUrls.join(',')}`;
-  return `${id.toString(16)}  ${state}${isLearner ? '  learner' : ''}`;
+function formatMember({ ID, name, clientURLs, isLearner }: Member): string {
+  const state = name === '' ? 'unstarted' : `${name}  ${clientURLs.join(',')}`;
+  return `${ID.toString(16)}  ${state}${isLearner ? '  learner' : ''}`;
 }
 
 /** Formats the variables with which the added member `name` starts. `members` includes it, and `more` lacks `ETCD_`. */

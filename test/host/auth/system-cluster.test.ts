@@ -14,6 +14,7 @@ import { decode, encode } from '../../../src/wire/schema.js';
 import { withTestDefaults } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { GrpcClient } from '../../support/grpc-client.js';
+import { runSubcommand } from '../../support/subcommand.js';
 import { DENIED, NO_USER, prepare } from './users.js';
 
 const directory = temporaryDirectory();
@@ -162,7 +163,8 @@ async function command(cluster: Cluster): Promise<void> {
   const save = snapshotCommand(['save', refused, '--endpoints', host, '--user', 'ann:wonder'], print);
   await assert.rejects(save, { name: 'StartError', message: new RegExp(DENIED) });
   assert.equal(existsSync(refused), false);
-  await assert.rejects(memberCommand(['list', '--endpoints', host], print), /user name is empty/);
+  const { code, error } = await runSubcommand(memberCommand, 'list', '--endpoints', host);
+  assert.deepEqual([code, /user name is empty/.test(error)], [1, true], error);
 }
 
 async function oldRevision(cluster: Cluster): Promise<void> {
