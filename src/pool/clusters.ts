@@ -9,11 +9,12 @@ import { LabError } from '../lab/error.js';
 import type { Clock, Timer } from '../runtime/clock.js';
 import { createDeferred } from '../runtime/deferred.js';
 import { shouldGrow } from './growth.js';
+import type { Resources } from './resources.js';
 
 export interface PoolLimits {
   /** Undefined if only the machine's resources limit the number of clusters. */
   readonly clustersMax: number | undefined;
-  /** How long a caller waits while all clusters are in use. */
+  /** How long a caller waits while all clusters are in use. It then fails, unless only memory seems to be lacking. */
   readonly timeoutMs: number;
 }
 
@@ -49,7 +50,7 @@ const POLL_MS = 20;
 export class Clusters<Cluster extends ReusableCluster> {
   readonly #limits: PoolLimits;
   readonly #clock: Clock;
-  readonly #fitsAnother: (starting: number) => boolean;
+  readonly #resources: Resources;
   readonly #busy = new Set<Slot<Cluster>>();
   /** The least recently used one is first. */
   readonly #idle: Slot<Cluster>[] = [];
@@ -58,11 +59,10 @@ export class Clusters<Cluster extends ReusableCluster> {
   #closing = 0;
   #poll: Timer | undefined;
 
-  /** `fitsAnother` returns whether another cluster fits besides those that are starting. */
-  constructor(limits: PoolLimits, clock: Clock, fitsAnother: (starting: number) => boolean) {
+  constructor(limits: PoolLimits, clock: Clock, resources: Resources) {
     this.#limits = limits;
     this.#clock = clock;
-    this.#fitsAnother = fitsAnother;
+    this.#resources = resources;
   }
 
   /** Whether a cluster with this key exists or is starting. */
@@ -103,7 +103,7 @@ export class Clusters<Cluster extends ReusableCluster> {
       const isLate = nowMs >= caller.deadlineMs;
       let slot = this.#takeIdle(caller.key);
       if (slot === undefined && !isFull && (isLate || this.#shouldGrow(caller.key))) {
-        slot = this.#makeRoom();
+        slot = this.#makeRoom(isLate);
         isFull = slot === undefined;
       }
       if (slot === undefined && !isLate) continue;
@@ -128,11 +128,13 @@ export class Clusters<Cluster extends ReusableCluster> {
   }
 
   /** Returns a new slot, or at the limit that of an idle cluster with another key. */
-  #makeRoom(): Slot<Cluster> | undefined {
+  #makeRoom(isLate: boolean): Slot<Cluster> | undefined {
     const { clustersMax } = this.#limits;
     const count = this.#busy.size + this.#idle.length + this.#closing;
     const starting = [...this.#busy].filter(({ cluster }) => cluster === undefined).length;
-    const hasRoom = clustersMax === undefined ? count === 0 || this.#fitsAnother(starting) : count < clustersMax;
+    // The figure of free memory can be too low, so it may delay a caller, but must not fail one.
+    const fits = () => this.#resources.hasFiles(starting) && (isLate || this.#resources.hasMemory(starting));
+    const hasRoom = clustersMax === undefined ? count === 0 || fits() : count < clustersMax;
     return hasRoom ? { key: '', cluster: undefined, lentAtMs: undefined, startMs: 0 } : this.#idle.shift();
   }
 
@@ -172,7 +174,7 @@ export class Clusters<Cluster extends ReusableCluster> {
     const problem = `all ${this.#busy.size} clusters of the pool were in use for ${timeoutMs} ms`;
     const [cause, remedy] =
       clustersMax === undefined
-        ? [', and another one does not fit into memory or ulimit -n', 'give them the option threads: "one", or raise']
+        ? [', and another one does not fit into ulimit -n', 'give them the option threads: "one", or raise']
         : ['', 'or raise KVORUM_POOL_MAX_CLUSTERS or'];
     return new LabError(503, 'busy', `${problem}${cause}; run fewer tests at a time, ${remedy} KVORUM_POOL_TIMEOUT`);
   }

@@ -12,10 +12,17 @@ const POOL_SHARE = 0.75;
 /** At most this much of that rest must still be available, because the other programs may already use it. */
 const RESERVE_BYTES_MAX = 256 << 20;
 
-/** Returns whether another cluster fits, besides those that are `starting`. */
-export function fitsAnotherCluster(starting: number): boolean {
-  return hasMemory((starting + 1) * CLUSTER_BYTES) && hasFiles((starting + 1) * CLUSTER_FILES);
+/** Each method returns whether another cluster fits, besides those that are `starting`. */
+export interface Resources {
+  /** May be false although the cluster would fit. */
+  hasMemory(starting: number): boolean;
+  hasFiles(starting: number): boolean;
 }
+
+export const MACHINE_RESOURCES: Resources = {
+  hasMemory: starting => hasMemory((starting + 1) * CLUSTER_BYTES),
+  hasFiles: starting => hasFiles((starting + 1) * CLUSTER_FILES),
+};
 
 function hasMemory(bytes: number): boolean {
   const { limitBytes, availableBytes } = readMemory();

@@ -18,7 +18,7 @@ import { Clusters, type PoolLimits } from './clusters.js';
 import { openLoan } from './loan.js';
 import { checkClusterOptions, parseLoanOptions } from './options.js';
 import { type PooledCluster, startPooledCluster } from './pooled-cluster.js';
-import { fitsAnotherCluster } from './resources.js';
+import { MACHINE_RESOURCES } from './resources.js';
 import { UsedPorts } from './used-ports.js';
 
 const ROUTES = 'POST /clusters, GET /clusters/ID/report or DELETE /clusters/ID';
@@ -36,7 +36,7 @@ interface OpenLoan {
  * `print` gets the reports of the tests that have not finished.
  */
 export async function openPool(limits: PoolLimits, print: (text: string) => void): Promise<LocalServer> {
-  const clusters = new Clusters<PooledCluster>(limits, realClock, fitsAnotherCluster);
+  const clusters = new Clusters<PooledCluster>(limits, realClock, MACHINE_RESOURCES);
   const usedPorts = new UsedPorts();
   /** By the id of the loan. */
   const loans = new Map<string, OpenLoan>();

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { setImmediate as nextRound } from 'node:timers/promises';
 import { Prng } from '../../src/base/prng.js';
 import { Clusters, type PoolLimits, type ReusableCluster } from '../../src/pool/clusters.js';
+import type { Resources } from '../../src/pool/resources.js';
 import { sleep } from '../../src/runtime/clock.js';
 import { VirtualTime } from '../../src/simulator/time.js';
 import { requireEvents } from '../support/required-events.js';
@@ -27,9 +28,18 @@ class World {
   #running = 0;
   readonly #clusters: Clusters<Imitation>;
 
-  constructor(limits: Partial<PoolLimits> = {}, fitting = Number.POSITIVE_INFINITY) {
+  constructor(
+    limits: Partial<PoolLimits> = {},
+    fitting = Number.POSITIVE_INFINITY,
+    lacking: keyof Resources = 'hasFiles',
+  ) {
     const all = { clustersMax: undefined, timeoutMs: 120_000, ...limits };
-    this.#clusters = new Clusters(all, this.time.clock, starting => this.#running + starting < fitting);
+    const fits = (starting: number): boolean => this.#running + starting < fitting;
+    this.#clusters = new Clusters(all, this.time.clock, {
+      hasFiles: () => true,
+      hasMemory: () => true,
+      [lacking]: fits,
+    });
   }
 
   sleep(durationMs: number): Promise<undefined> {
@@ -110,11 +120,17 @@ test('tests that each wait for the next one get more than 16 clusters, of which 
   assert.deepEqual([world.aliveMax, world.alive], [40, 16]);
 });
 
-test('a caller is rejected at its deadline if the limit or the memory allows no further cluster', async () => {
+test('a caller is rejected at its deadline if the limit or ulimit -n allows no further cluster', async () => {
   for (const world of [new World({ clustersMax: 1, timeoutMs: 5_000 }), new World({ timeoutMs: 5_000 }, 0)]) {
     const nested = world.use('a', () => world.use('a', async () => {}));
     assert.equal(await world.finish(assert.rejects(nested, { status: 503, code: 'busy' })), START_MS + 5_000);
   }
+});
+
+test('a caller waits while memory seems to be lacking, and gets a cluster at its deadline', async () => {
+  const world = new World({ timeoutMs: 5_000 }, 0, 'hasMemory');
+  const nested = world.use('a', () => world.use('a', async () => {}));
+  assert.deepEqual([await world.finish(nested), world.aliveMax], [START_MS + 5_000 + START_MS, 2]);
 });
 
 test('all callers are served within the limit, although starts and resets fail and other callers give up', async t => {
@@ -123,7 +139,10 @@ test('all callers are served within the limit, although starts and resets fail a
     const prng = new Prng(seed);
     const limit = 1 + prng.nextBelow(5);
     const timeoutMs = 3_000_000;
-    const world = seed % 2 === 0 ? new World({ clustersMax: limit, timeoutMs }) : new World({ timeoutMs }, limit);
+    const world =
+      seed % 2 === 0
+        ? new World({ clustersMax: limit, timeoutMs })
+        : new World({ timeoutMs }, limit, seed % 4 === 1 ? 'hasMemory' : 'hasFiles');
     world.succeeds = () => prng.nextBelow(8) > 0;
     const call = async (): Promise<void> => {
       await world.sleep(prng.nextBelow(3_000));

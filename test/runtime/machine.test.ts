@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import { type TestContext, test } from 'node:test';
-import { fitsAnotherCluster } from '../../src/pool/resources.js';
+import { MACHINE_RESOURCES } from '../../src/pool/resources.js';
 import { countUsableCpus, readCpuQuota, readMemory } from '../../src/runtime/machine.js';
 import { withStubs } from '../support/built-in-stub.js';
 import { imitatePlatform } from '../support/platform.js';
@@ -23,7 +23,7 @@ interface Machine {
 
 function runOn<Result>(t: TestContext, machine: Machine, action: () => Result): Result {
   const { cgroup = '0::/', files = {}, free = 8_000, constrained = 0, available = free } = machine;
-  imitatePlatform(t, { reportsAvailableMemory: true, hasProcFileSystem: false });
+  imitatePlatform(t, { reportsAvailableMemory: true });
   t.mock.method(process, 'constrainedMemory', () => constrained * MIB);
   t.mock.method(process, 'availableMemory', () => available * MIB);
   t.mock.method(process.memoryUsage, 'rss', () => 100 * MIB);
@@ -57,41 +57,15 @@ for (const [name, machine, cpus, usable] of [
   });
 }
 
-const FULL = { constrained: 512, available: 12 };
-const V2_MEMORY = { 'memory.max': 512 * MIB, 'memory.current': 500 * MIB };
-const V1_MEMORY = {
-  'memory/memory.limit_in_bytes': 512 * MIB,
-  'memory/memory.usage_in_bytes': 500 * MIB,
-  'memory/memory.stat': `inactive_file 0\ntotal_inactive_file ${300 * MIB}`,
-};
-const RESERVED = { cgroup: V1_CGROUP, constrained: 256, available: 0 };
-const PARENT = { 'a/b/memory.max': 'max', 'a/memory.max': 512 * MIB, 'a/memory.current': 400 * MIB };
-
 for (const [name, machine, available, fits] of [
   ['a large machine with little free memory', { free: 600 }, 600, true],
   ['a large machine that is nearly full', { free: 300 }, 300, false],
-  ['a container that other processes have filled', { ...FULL, files: V2_MEMORY }, 12, false],
-  ['a container whose cgroup files are hidden', FULL, 12, false],
-  [
-    'a v2 container full of page cache',
-    { ...FULL, files: { ...V2_MEMORY, 'memory.stat': `inactive_file ${200 * MIB}\nactive_file ${100 * MIB}` } },
-    312,
-    true,
-  ],
-  ['a v1 container full of page cache', { ...FULL, cgroup: V1_CGROUP, files: V1_MEMORY }, 312, true],
-  [
-    'a v1 container with a reservation and no limit',
-    { ...RESERVED, files: { ...V1_MEMORY, 'memory/memory.limit_in_bytes': '9223372036854771712' } },
-    8_000,
-    true,
-  ],
-  ['a v1 container with a reservation below its limit', { ...RESERVED, files: V1_MEMORY }, 312, true],
-  ['a v1 container whose cgroup files are hidden', { ...FULL, cgroup: V1_CGROUP }, 12, false],
-  ['a group whose parent is nearly full', { cgroup: '0::/a/b', files: PARENT }, 112, false],
+  ['a container that other processes have filled', { constrained: 512, available: 12 }, 12, false],
+  ['a container that is too small', { constrained: 256, available: 250 }, 250, false],
   ['an empty container on a full machine', { constrained: 4_000, available: 3_900, free: 200 }, 200, false],
 ] as const) {
-  test(`${name} has ${available} MiB available, and a pool ${fits ? 'grows' : 'does not grow'}`, t => {
-    const found = runOn(t, machine, () => [readMemory().availableBytes / MIB, fitsAnotherCluster(0)]);
+  test(`${name} has ${available} MiB available, and a pool ${fits ? 'grows' : 'waits'}`, t => {
+    const found = runOn(t, machine, () => [readMemory().availableBytes / MIB, MACHINE_RESOURCES.hasMemory(0)]);
     assert.deepEqual(found, [available, fits]);
   });
 }
