@@ -7,14 +7,14 @@
  * is missing, damaged, outdated or not writable leads to a first start, never to an error.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { KVORUM_VERSION } from '../base/version.js';
 import { attempt } from '../runtime/file-errors.js';
 import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
-import { renamePath } from '../runtime/rename.js';
+import { replaceFile } from '../runtime/rename.js';
 import type { ServingCertificate } from './credentials.js';
 import type { Flags } from './program.js';
 
@@ -65,15 +65,10 @@ export class BootstrapCache {
     const path = this.#path;
     if (path === undefined) return;
     const json = JSON.stringify({ ...data, writtenAtMs: realClock.wallMs() });
-    const partial = `${path}.${randomBytes(8).toString('hex')}`;
+    const temporary = `${path}.${randomBytes(8).toString('hex')}`;
     attempt(() => {
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-      try {
-        writeFileSync(partial, `${sha256(json)}\n${json}`, { mode: 0o600, flag: 'wx' });
-        renamePath(partial, path);
-      } finally {
-        rmSync(partial, { force: true });
-      }
+      replaceFile(path, `${sha256(json)}\n${json}`, { temporary });
       removeOldFiles(dirname(path));
     });
   }

@@ -72,14 +72,10 @@ export const platform = {
   hasSystemd: isLinux,
   /** Users type commands into a POSIX shell, not into cmd.exe or PowerShell. */
   hasPosixShell: !isWindows,
-  /** A command may be a batch file, which only cmd.exe can run. */
-  hasBatchFiles: isWindows,
   /** The end of a program's file name. */
   executableSuffix: isWindows ? '.exe' : '',
   /** Installers put programs below %ProgramFiles%, and not on the PATH. */
   hasProgramFiles: isWindows,
-  /** The system's package manager is winget. It is an app execution alias, which a search of the PATH can miss. */
-  hasWinget: isWindows,
   /** A container engine can run on this system's kernel, without a virtual machine. */
   runsContainersNatively: isLinux,
 

@@ -1,6 +1,7 @@
-/** Renames files and directories. */
+/** Renames files and directories, and replaces a file by a rename. */
 
-import { renameSync } from 'node:fs';
+import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { attempt } from './file-errors.js';
 import { platform } from './platform.js';
 import { sleepSync } from './sleep-sync.js';
 
@@ -23,4 +24,20 @@ export function renamePath(from: string, to: string): void {
     }
   }
   renameSync(from, to);
+}
+
+/**
+ * Replaces a file atomically with one that only its owner can read. `flush` syncs its content, but not its directory.
+ * Concurrent writers each need their own `temporary` path. Throws the system error.
+ */
+export function replaceFile(path: string, text: string, { temporary = `${path}.new`, flush = false } = {}): void {
+  // A file that a killed process has left would keep its permissions.
+  rmSync(temporary, { force: true });
+  try {
+    writeFileSync(temporary, text, { mode: 0o600, flag: 'wx', flush });
+    renamePath(temporary, path);
+  } catch (error) {
+    attempt(() => rmSync(temporary));
+    throw error;
+  }
 }

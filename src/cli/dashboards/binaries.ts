@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import type { Command } from '../../host/data/watchdog.js';
 import { platform } from '../../runtime/platform.js';
-import { findProgram } from '../../runtime/programs.js';
+import { findProgram, findProgramIn } from '../../runtime/programs.js';
 import type { Printer } from '../terminal/printer.js';
 import { connectServers, type Program, RETENTION_FLAG, type RunSettings, type Runtime } from './runtime.js';
 import { COMPOSE, DASHBOARD_PROVIDER, editYaml, escapeVariables, PROMETHEUS_CONFIG, type Texts } from './templates.js';
@@ -56,7 +56,7 @@ function findGrafana(print: Printer): Grafana | undefined {
   const { ProgramFiles = 'C:\\Program Files', GF_PATHS_HOME } = process.env;
   const installed = platform.hasProgramFiles ? join(ProgramFiles, 'GrafanaLabs', 'grafana', 'bin') : '/usr/sbin';
   const found = (['grafana', 'grafana-server'] as const).flatMap(name => {
-    const program = findProgram(name, [installed]);
+    const program = findProgram(name) ?? findProgramIn(name, [installed]);
     if (program === undefined) return [];
     const command: Command = name === 'grafana' ? [program, 'server'] : [program];
     const homes = HOME_LOCATIONS.map(location => resolve(dirname(realpathSync(program)), location));

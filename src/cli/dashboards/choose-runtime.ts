@@ -1,6 +1,5 @@
 /** Chooses what runs Prometheus and Grafana, and tells the user what to do if one of them is missing. */
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { platform } from '../../runtime/platform.js';
 import { findProgram } from '../../runtime/programs.js';
 import type { Printer } from '../terminal/printer.js';
 import { reportWait } from '../terminal/waiting.js';
@@ -10,22 +9,8 @@ import { findEngine } from './engine.js';
 import type { Row, Runtime } from './runtime.js';
 
 const ENGINES = ['docker', 'podman'] as const;
-const PROMETHEUS_DOWNLOAD = 'see https://prometheus.io/download/';
-const GRAFANA_DOWNLOAD = 'see https://grafana.com/get';
-
-/** How to install each server, by the package manager that identifies the system. The first on the PATH applies. */
-const INSTALLATIONS: Readonly<Record<string, { readonly grafana: string; readonly prometheus?: string }>> = {
-  brew: { grafana: 'run brew install grafana', prometheus: 'run brew install prometheus' },
-  'apt-get': {
-    grafana: 'see https://grafana.com/docs/grafana/latest/setup-grafana/installation/debian/',
-    prometheus: 'run sudo apt-get install prometheus',
-  },
-  dnf: { grafana: 'run sudo dnf install grafana' },
-  zypper: { grafana: 'run sudo zypper install grafana' },
-  pacman: { grafana: 'run sudo pacman -S grafana', prometheus: 'run sudo pacman -S prometheus' },
-  apk: { grafana: 'run apk add grafana', prometheus: 'run apk add prometheus' },
-  winget: { grafana: 'run winget install GrafanaLabs.Grafana.OSS' },
-};
+const PROMETHEUS_DOWNLOAD = 'https://prometheus.io/download/';
+const GRAFANA_DOWNLOAD = 'https://grafana.com/get';
 
 /**
  * Chooses Docker, Podman or the installed programs, in that order. `wanted` is the value of --runtime, and
@@ -57,28 +42,21 @@ export async function chooseRuntime(
       return createContainerRuntime(found);
     }
   }
-  const { grafana, prometheus } = findInstallation();
   const metricsView = consoleCommand && `the console's Metrics view needs no Grafana: ${consoleCommand} prints its URL`;
   const remedies = metricsView ? [metricsView] : [];
   if (isWanted('binaries')) {
     const found = findBinaries(print);
     if (typeof found !== 'string') {
       const advice: Row[] = [
-        ['Grafana', `not found; to install it, ${grafana}`],
+        ['Grafana', `not found; to install it, see ${GRAFANA_DOWNLOAD}`],
         ...obstacles.map((obstacle): Row => ['', `no containers: ${obstacle}`]),
         ...remedies.map((remedy): Row => ['', remedy]),
       ];
       return found.hasGrafana ? found : { ...found, advice };
     }
     obstacles.push(found);
-    remedies.push(`to install Grafana, ${grafana}`, `to install Prometheus, ${prometheus}`);
+    remedies.push(`to install Grafana, see ${GRAFANA_DOWNLOAD}`, `to install Prometheus, see ${PROMETHEUS_DOWNLOAD}`);
   }
   const message = [`cannot start Prometheus and Grafana: ${obstacles.join(', and ')}`, ...remedies].join('; ');
   throw new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', message);
-}
-
-function findInstallation(): { grafana: string; prometheus: string } {
-  const isInstalled = (name: string) => (name === 'winget' ? platform.hasWinget : findProgram(name) !== undefined);
-  const [, found] = Object.entries(INSTALLATIONS).find(([manager]) => isInstalled(manager)) ?? [];
-  return { grafana: GRAFANA_DOWNLOAD, prometheus: PROMETHEUS_DOWNLOAD, ...found };
 }

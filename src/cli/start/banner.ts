@@ -1,6 +1,8 @@
 /** The summary that `kvorum start` prints on a terminal. It fits 80 columns, unless a single path is longer. */
+
 import { existsSync, readFileSync } from 'node:fs';
-import { delimiter, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
+import which from 'which';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { shellQuote } from '../../host/data/files.js';
 import type { LabServer } from '../../lab/server.js';
@@ -131,10 +133,8 @@ function findProgram(folder: string): string {
     if (dirname(at) === at) break;
   }
   // The folders that npm adds to the PATH are not on that of another terminal.
-  const folders = (process.env.PATH ?? '')
-    .split(delimiter)
-    .filter(path => path !== '' && !path.includes('node_modules'));
-  if (folders.some(path => existsSync(join(path, 'kvorum')))) return 'kvorum';
+  const installed = which.sync('kvorum', { all: true, nothrow: true }) ?? [];
+  if (installed.some(path => !path.includes('node_modules'))) return 'kvorum';
   return `node ${shellQuote(process.argv[1] ?? '')}`;
 }
 

@@ -1,11 +1,11 @@
 /** The files of a cluster's description: `cluster.json`, and a copy with a checksum that replaces a damaged one. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32cInJavaScript } from '../../base/crc32c.js';
 import { FORMAT_VERSION } from '../../base/format.js';
 import { isMissingPath } from '../../runtime/file-errors.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
-import { renamePath } from '../../runtime/rename.js';
+import { replaceFile } from '../../runtime/rename.js';
 import { describeFileError } from './files.js';
 
 export const DESCRIPTION_FILE = 'cluster.json';
@@ -113,11 +113,9 @@ export function writeDescription(
   formatVersion = FORMAT_VERSION,
 ): void {
   const description = { ...current, formatVersion };
-  const write = (name: string, value: object, flush: boolean): void => {
-    const temporary = join(dataDir, `${DESCRIPTION_FILE}.new`);
-    writeFileSync(temporary, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600, flush });
-    renamePath(temporary, join(dataDir, name));
-  };
+  const temporary = join(dataDir, `${DESCRIPTION_FILE}.new`);
+  const write = (name: string, value: object, flush: boolean): void =>
+    replaceFile(join(dataDir, name), `${JSON.stringify(value, undefined, 2)}\n`, { temporary, flush });
   write(DESCRIPTION_FILE, description, durable);
   // The copy needs no sync: a reader recognizes a torn one by its checksum, and an old one by its content.
   write(COPY_FILE, { checksum: checksumOf(description), description }, false);

@@ -6,8 +6,7 @@
  * A process id is only valid in one container, but every process on the same file system sees the kernel's lock. That
  * lock belongs to the open file, so it is released when its owner exits.
  *
- * An older kvorum only writes its process id, and some file systems have no locks. The lock file then has no host name,
- * and the process id decides.
+ * Some file systems have no locks. The lock file then has no host name, and the process id decides.
  *
  * Invariant: only the owner of the lock writes the file or removes it. A process that has just locked a file therefore
  * checks that the file is still in the directory: the previous owner may have removed it.

@@ -7,7 +7,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { KvorumErrorCode } from '../../base/errors.js';
-import { renamePath } from '../../runtime/rename.js';
+import { replaceFile } from '../../runtime/rename.js';
 import { siblingPath } from './member-directory.js';
 
 /** The path of the member's previous files, if it had any, or the error. */
@@ -44,8 +44,7 @@ export class ReplaceRequest {
   }
 
   respond(result: ReplaceResult): void {
-    writeFileSync(`${this.#result}.new`, JSON.stringify(result));
-    renamePath(`${this.#result}.new`, this.#result);
+    replaceFile(this.#result, JSON.stringify(result));
   }
 
   /** Returns and removes the result; undefined until the cluster has written it. */

@@ -1,7 +1,7 @@
 /** Finds the programs of Kubernetes where envtest's users have them. Nothing is downloaded. */
 import { join, resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
-import { findProgramIn, isExecutable, listPathFolders } from '../../runtime/programs.js';
+import { findProgram, findProgramIn } from '../../runtime/programs.js';
 import { findStore, listReleaseDirectories } from './store.js';
 import { parseVersionPattern } from './versions.js';
 
@@ -41,7 +41,7 @@ export function findBinary(name: BinaryName, search: BinarySearch = {}): string 
   if (directory !== undefined) return findProgramIn(name, [directory]) ?? fail(`cannot find ${name} in ${directory}`);
 
   const { [variable]: file, KUBEBUILDER_ASSETS: assets } = environment;
-  if (file) return isExecutable(file) ? resolve(file) : fail(`${variable} must name an executable file, got ${file}`);
+  if (file) return findProgram(resolve(file)) ?? fail(`${variable} must name an executable file, got ${file}`);
   // Another API server than the one that the user has selected would silently test another version.
   if (assets && name === 'kube-apiserver') {
     return findProgramIn(name, [assets]) ?? fail(`cannot find ${name} in ${assets}, which KUBEBUILDER_ASSETS names`);
@@ -53,10 +53,13 @@ export function findBinary(name: BinaryName, search: BinarySearch = {}): string 
   const projectReleases = listReleaseDirectories(join(project, 'bin', 'k8s'), version);
   // The other programs are not part of a release, so a version does not restrict their search.
   const isVersioned = version !== undefined && INSTALLABLE.includes(name);
-  const folders = isVersioned ? releases : [...listPathFolders(environment), ...releases, KUBEBUILDER_DIRECTORY];
   const wanted = isVersioned
     ? `${name} ${version} in bin/k8s`
     : `${name} in KUBEBUILDER_ASSETS, in bin/k8s, on the PATH`;
-  const found = findProgramIn(name, [...(assets ? [assets] : []), ...projectReleases, ...folders]);
+  const found =
+    findProgramIn(name, [...(assets ? [assets] : []), ...projectReleases]) ??
+    (isVersioned
+      ? findProgramIn(name, releases)
+      : (findProgram(name, environment) ?? findProgramIn(name, [...releases, KUBEBUILDER_DIRECTORY])));
   return found ?? fail(`cannot find ${wanted} or in ${store}`);
 }

@@ -56,9 +56,9 @@ export async function installRelease(options: InstallOptions): Promise<Installat
 }
 
 async function installIn(work: string, options: InstallOptions): Promise<Installation> {
-  const { store, indexUrl, signal, idleTimeoutMs } = options;
+  const { store, indexUrl, signal } = options;
   const [index, archive, programs] = [join(work, 'index.yaml'), join(work, 'archive.tar.gz'), join(work, 'programs')];
-  await download(indexUrl, index, { bytesMax: INDEX_BYTES_MAX, signal, idleTimeoutMs });
+  await download(indexUrl, index, { bytesMax: INDEX_BYTES_MAX, signal });
   const release = selectRelease(await readFile(index, 'utf8'), indexUrl, options.pattern);
   const directory = releaseDirectory(store, release.version);
   if (findComplete([directory]) !== undefined) return { directory, isNew: false };

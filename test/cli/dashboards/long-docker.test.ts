@@ -166,9 +166,7 @@ test('dashboards --up fails with one line without a usable program or a cluster'
     assert.match(run.error, message);
   };
   await expectFailure(/docker is not on the PATH, and prometheus is not on the PATH/);
-  await expectFailure(/Metrics view.*kvorum console.*install Grafana, see https:/);
-  machine.write('bin/brew', '');
-  await expectFailure(/brew install grafana.*brew install prometheus/);
+  await expectFailure(/Metrics view.*kvorum console.*install Grafana, see https:.*install Prometheus, see https:/);
   await expectFailure(/: podman is not on the PATH;/, '--runtime', 'podman');
   machine.installDocker(ENGINES['Docker Engine']);
   await expectFailure(/no cluster is running/);

@@ -7,7 +7,6 @@ import { platform } from '../../../src/runtime/platform.js';
 import { startKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { needsLinux } from '../../support/platform.js';
-import { HANG_TIMEOUT_MS } from '../../support/timeouts.js';
 import { createArchive, ReleaseServer } from './release-server.js';
 
 export const SETS_STORE = needsLinux('selects the directory with XDG_DATA_HOME');
@@ -25,7 +24,7 @@ export async function setUp(t: TestContext) {
   const store = join(home, 'kubebuilder-envtest', 'k8s');
   const install = (pattern?: string, options: Partial<InstallOptions> = {}) => {
     const defaults = { indexUrl: new URL(server.indexUrl), signal: new AbortController().signal };
-    return installRelease({ store, pattern, idleTimeoutMs: HANG_TIMEOUT_MS, ...defaults, ...options });
+    return installRelease({ store, pattern, ...defaults, ...options });
   };
   const spawnInstall = () =>
     startKvorum(t, ['kubernetes', 'install'], {

@@ -29,18 +29,17 @@ export async function createArchive(entries = RELEASE_ENTRIES): Promise<Buffer> 
 }
 
 export class ReleaseServer {
-  /** The path of each request, followed by its Range header if it has one. */
+  /** The path of each request. */
   readonly requests: string[] = [];
   indexUrl = '';
   index = 'releases:\n';
-  supportsRanges = true;
   /** Each sends the body of one archive request. Later requests are served normally. */
   readonly faults: ((response: ServerResponse, body: Buffer) => void)[] = [];
   readonly #archives = new Map<string, Buffer>();
 
   static async start(t: TestContext): Promise<ReleaseServer> {
     const releases = new ReleaseServer();
-    const server = createServer(({ url = '', headers }, response) => releases.#serve(url, headers.range, response));
+    const server = createServer(({ url = '' }, response) => releases.#serve(url, response));
     await once(server.listen(0, '127.0.0.1'), 'listening');
     t.after(() => server.close().closeAllConnections());
     releases.indexUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}/index.yaml`;
@@ -56,16 +55,13 @@ export class ReleaseServer {
       selfLink: links/${version}\n`;
   }
 
-  #serve(path: string, range: string | undefined, response: ServerResponse): void {
+  #serve(path: string, response: ServerResponse): void {
     if (path.startsWith('/links/'))
       return void response.writeHead(302, { location: path.replace('links', 'files') }).end();
-    this.requests.push(range === undefined ? path : `${path} ${range}`);
+    this.requests.push(path);
     if (path === '/index.yaml') return void response.end(this.index);
-    const archive = this.#archives.get(path);
-    if (archive === undefined) return void response.writeHead(404).end();
-    const offset = this.supportsRanges ? Number(/\d+/.exec(range ?? '0')) : 0;
-    const body = archive.subarray(offset);
-    response.statusCode = offset === 0 ? 200 : 206;
+    const body = this.#archives.get(path);
+    if (body === undefined) return void response.writeHead(404).end();
     response.setHeader('content-length', body.length);
     const fault = this.faults.shift();
     if (fault === undefined) response.end(body);

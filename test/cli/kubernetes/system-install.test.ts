@@ -1,7 +1,6 @@
 /** `kvorum kubernetes install` against a local server. No test may use the default index. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import type { ServerResponse } from 'node:http';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
@@ -123,35 +122,17 @@ test("install does not replace the user's files in a release's directory", async
   assert.deepEqual(readdirSync(directory), ['notes.txt']);
 });
 
-for (const supportsRanges of [true, false]) {
-  test(`an interrupted download ${supportsRanges ? 'continues' : 'starts again if ranges are ignored'}`, async t => {
-    const { server, install, stall } = await setUp(t);
-    server.add('1.34.1', archive);
-    server.supportsRanges = supportsRanges;
-    const stalled = stall();
-    const onProgress = (doneBytes: number): void => {
-      if (doneBytes === 1_000) void stalled.then(response => response.destroy());
-    };
-    const { directory } = await install(undefined, { onProgress });
-    assert.deepEqual(server.requests, ['/index.yaml', '/files/1.34.1', '/files/1.34.1 bytes=1000-']);
-    assert.deepEqual(readFileSync(join(directory, API_SERVER_FILE)), API_SERVER);
-  });
-}
-
-test('install fails after four attempts at a server that fails or stalls, and leaves nothing', async t => {
+test('install fails at once if the server fails or disconnects, leaves nothing, and then succeeds', async t => {
   const { store, server, install, stall } = await setUp(t);
   server.add('1.34.1', archive);
-  server.faults.push(
-    ...Array.from({ length: 4 }, () => (response: ServerResponse) => void response.writeHead(503).flushHeaders()),
-  );
+  server.faults.push(response => void response.writeHead(503).flushHeaders());
   await assert.rejects(install(), { code: 'KVORUM_DOWNLOAD_FAILED', message: /status 503/ });
-  assert.equal(server.requests.length, 5);
-  for (let attempt = 0; attempt < 4; attempt += 1) void stall();
-  await assert.rejects(install(undefined, { idleTimeoutMs: 50 }), {
-    code: 'KVORUM_DOWNLOAD_FAILED',
-    message: /does not respond/,
-  });
+  void stall().then(response => response.destroy());
+  await assert.rejects(install(), { code: 'KVORUM_DOWNLOAD_FAILED' });
+  assert.deepEqual(server.requests, ['/index.yaml', '/files/1.34.1', '/index.yaml', '/files/1.34.1']);
   assert.deepEqual(readdirSync(store), []);
+  const { directory } = await install();
+  assert.deepEqual(readFileSync(join(directory, API_SERVER_FILE)), API_SERVER);
 });
 
 test('the command prints the directory in which findBinary looks', SETS_STORE, async t => {
