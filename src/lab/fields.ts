@@ -17,7 +17,8 @@ interface Values {
   groups: readonly (readonly string[])[];
   milliseconds: number;
   seconds: number;
-  permille: number;
+  /** A probability from 0 to 1, which the command line writes as a percentage. */
+  fraction: number;
   /** Lease ID in hexadecimal. */
   lease: string;
   /** Keys that have a lease, or lease IDs in hexadecimal. The flag is repeated for each. */
@@ -41,8 +42,6 @@ export interface Field {
   readonly placeholder?: string;
   /** The valid values, for the OpenAPI description and the console. The library checks them. */
   readonly choices?: readonly string[];
-  /** For a `permille` field: the name under which a request may give the value as a rate from 0 to 1 instead. */
-  readonly rateAlias?: string;
 }
 
 export type Fields = Readonly<Record<string, Field>>;
@@ -128,11 +127,12 @@ export const FIELD_KINDS: { readonly [Name in FieldKind]: Kind<Values[Name]> } =
     format: seconds => `${seconds}s`,
     parse: ([arg]) => parseSeconds(arg),
   },
-  permille: {
-    description: 'an integer from 0 to 1000',
-    isValid: value => isCount(value) && Number.isInteger(value) && value <= 1000,
-    format: permille => `${permille / 10}%`,
-    parse: ([arg = '']) => (/^\d+(\.\d)?%$/.test(arg) ? Math.round(Number.parseFloat(arg) * 10) : undefined),
+  fraction: {
+    description: 'a number from 0 to 1',
+    isValid: value => isCount(value) && value <= 1,
+    format: fraction => fraction.toLocaleString('en-US', { style: 'percent', maximumFractionDigits: 20 }),
+    // A division by 100 would turn 0.7% into 0.006999999999999999.
+    parse: ([arg = '']) => (/^\d+(\.\d+)?%$/.test(arg) ? Number(arg.replace('%', 'e-2')) : undefined),
   },
   groups: {
     description: 'a list of member lists, such as [["m1"], ["m2", "m3"]]',
@@ -157,19 +157,6 @@ export function validateBody(name: string, fields: Fields, body: AnyBody): strin
   const unknown = Object.keys(body).find(key => !Object.hasOwn(fields, key));
   if (unknown === undefined) return undefined;
   return `${name}: unknown field ${unknown}; valid fields: ${Object.keys(fields).join(', ') || 'none'}`;
-}
-
-/** Converts fields that were given by their `rateAlias`. Returns the new body, or a one-line error message. */
-export function resolveRateAliases(name: string, fields: Fields, body: AnyBody): AnyBody | string {
-  let resolved = body;
-  for (const [field, { rateAlias }] of Object.entries(fields)) {
-    if (rateAlias === undefined || body[rateAlias] === undefined) continue;
-    const { [rateAlias]: rate, ...rest } = resolved;
-    if (body[field] !== undefined) return `${name}: cannot combine ${rateAlias} with ${field}; remove ${field}`;
-    if (!isCount(rate) || rate > 1) return `${name}: ${rateAlias} must be a number from 0 to 1, got ${quote(rate)}`;
-    resolved = { ...rest, [field]: Math.round(rate * 1000) };
-  }
-  return resolved;
 }
 
 function quote(value: unknown): string {

@@ -12,9 +12,9 @@ export const NUMBER = Type.Number();
 export const FRACTION = Type.Number({ minimum: 0, maximum: 1 });
 export const BOOLEAN = Type.Boolean();
 
-/** Returns the schema of an object with exactly these properties. */
+/** Returns the schema of an object with these properties. It allows others, so that a response can get new ones. */
 export function object<Properties extends Type.TProperties>(properties: Properties): Type.TObject<Properties> {
-  return Type.Object(properties, { additionalProperties: false });
+  return Type.Object(properties);
 }
 
 /** Marks a property as optional. It may also be undefined, which `JSON.stringify` omits. */

@@ -12,19 +12,19 @@ import { sleep } from '../runtime/clock.js';
 import { realClock } from '../runtime/real-clock.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
 import {
+  ACTION_NAMES,
   ACTIONS,
   type ActionBody,
   type ActionName,
   formatCommand,
   formatTypeScript,
   isAction,
-  LISTED_ACTIONS,
 } from './actions.js';
 import { Checkpoints } from './checkpoints.js';
 import { encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
 import { Events } from './events.js';
-import { type AnyBody, mapMembers, resolveRateAliases, validateBody } from './fields.js';
+import { type AnyBody, mapMembers, validateBody } from './fields.js';
 import { HistogramWindows } from './histogram-windows.js';
 import { type ExportedFile, exportKeyFile, importKeyFile } from './key-files.js';
 import { listKeys, readHistory } from './keys.js';
@@ -143,15 +143,13 @@ export class Lab {
   /** Runs an action and resolves when it has completed. Rejects with LabError or EtcdError. */
   async runAction(name: string, request: AnyBody, { etcdToken }: RequestContext): Promise<object> {
     if (!isAction(name)) {
-      const hint = isQuery(name) ? `${name} is a query, use GET` : `available actions: ${LISTED_ACTIONS.join(', ')}`;
+      const hint = isQuery(name) ? `${name} is a query, use GET` : `available actions: ${ACTION_NAMES.join(', ')}`;
       throw new LabError(404, 'verb', `unknown action ${name}; ${hint}`);
     }
-    const given = resolveRateAliases(name, ACTIONS[name].fields, request);
-    if (typeof given === 'string') throw new LabError(400, 'body', given);
-    const problem = validateBody(name, ACTIONS[name].fields, given);
+    const problem = validateBody(name, ACTIONS[name].fields, request);
     if (problem !== undefined) throw new LabError(400, 'body', problem);
     // Resolve IDs to names, because generated code refers to members by name.
-    const body = mapMembers(ACTIONS[name].fields, given, member => findMember(this.cluster, member).name);
+    const body = mapMembers(ACTIONS[name].fields, request, member => findMember(this.cluster, member).name);
     this.#lastActionId += 1;
     const shown = isAuthEnabled(this.cluster) ? hideKeys(body) : body;
     const step = { id: this.#lastActionId, verb: name, body: shown };

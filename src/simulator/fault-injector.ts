@@ -6,7 +6,7 @@ import type { SimulatedMember } from './member.js';
 
 const GAP_MS_MAX = 6_000;
 const FAULT_MS_MAX = 6_000;
-const LOSSY = { dropPermille: 50, delayMsMin: 0, delayMsMax: 30, duplicatePermille: 50, reorderPermille: 100 };
+const LOSSY = { dropRate: 0.05, minDelayMs: 0, maxDelayMs: 30, duplicateRate: 0.05, reorderRate: 0.1 };
 
 export class FaultInjector {
   readonly #cluster: SimulatedCluster;

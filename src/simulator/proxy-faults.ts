@@ -1,8 +1,8 @@
 /**
  * The random faults of a proxy with `simulate({ faults: true })`, one after the other.
  *
- * They have their own random source, and begin when the scenario opens the proxy. A seed therefore gives a scenario
- * without proxies the same run as in releases that had none.
+ * They have their own random source, and begin when the scenario opens the proxy. Opening one therefore does not
+ * shift the random numbers of the cluster's faults.
  */
 import type { Prng } from '../base/prng.js';
 import type { TestProxy } from '../host/cluster/test-cluster.js';

@@ -2,8 +2,8 @@
  * Fault injection for one link: settings in shared memory that any thread may change, and the queue in which the
  * receiver holds delayed messages.
  *
- * Cells, from CELL_FAULTS on:  +0 any fault set?   +1 cut   +2 drop, permille   +3, +4 min and max delay, ms
- *                              +5 duplicate, permille   +6 reorder, permille   +7 number of endDelays() calls
+ * Cells, from CELL_FAULTS on:  +0 any fault set?   +1 cut   +2 drop rate   +3, +4 min and max delay, ms
+ *                              +5 duplicate rate   +6 reorder rate   +7 number of endDelays() calls
  *
  * The receiver reads the first cell once per drain. There is no other cost while it is 0 and no message is delayed.
  * Faults apply to whole messages of every kind, including lossless ones, because they model a network.
@@ -14,6 +14,7 @@
 import { assert } from '../base/assert.js';
 import type { Prng } from '../base/prng.js';
 import { CELL_FAULTS, CONTROL_BYTES, type LinkBuffers } from './layout.js';
+import type { LinkFaults } from './link-faults.js';
 
 const CELL_ANY = CELL_FAULTS;
 const CELL_CUT = CELL_FAULTS + 1;
@@ -30,53 +31,19 @@ const REORDER_MS_MAX = 20;
 const DELAYED_MESSAGES_MAX = 4096;
 const DELAYED_BYTES_MAX = 64 * 2 ** 20;
 
-/** The faults of one link, with rates in permille. */
-export interface Faults {
-  /**
-   * Drops every message.
-   *
-   * @default false
-   */
-  readonly cut: boolean;
-  /**
-   * Messages dropped per thousand, an integer from 0 to 1000.
-   *
-   * @default 0
-   */
-  readonly dropPermille: number;
-  /**
-   * Minimum delay in milliseconds. Each message is delayed by a uniformly random time in the range; order is preserved.
-   *
-   * @default 0
-   */
-  readonly delayMsMin: number;
-  /**
-   * Maximum delay in milliseconds. Must be at least `delayMsMin`.
-   *
-   * @default 0
-   */
-  readonly delayMsMax: number;
-  /**
-   * Messages per thousand that are delivered again later, an integer from 0 to 1000.
-   *
-   * @default 0
-   */
-  readonly duplicatePermille: number;
-  /**
-   * Messages per thousand that are held back so that later ones overtake them, an integer from 0 to 1000.
-   *
-   * @default 0
-   */
-  readonly reorderPermille: number;
-}
+/** A cell holds a rate as a number of steps. */
+const RATE_STEPS = 1_000;
+
+/** The faults of one link, with a value for each. */
+export type Faults = { readonly [Name in keyof LinkFaults]-?: NonNullable<LinkFaults[Name]> };
 
 export const NO_FAULTS: Faults = {
   cut: false,
-  dropPermille: 0,
-  delayMsMin: 0,
-  delayMsMax: 0,
-  duplicatePermille: 0,
-  reorderPermille: 0,
+  dropRate: 0,
+  minDelayMs: 0,
+  maxDelayMs: 0,
+  duplicateRate: 0,
+  reorderRate: 0,
 };
 
 /** The fault settings of one link, usable from any thread. Each call of `set` replaces all of them. */
@@ -92,26 +59,26 @@ export class LinkFaultCells {
    */
   set(faults: Partial<Faults>): void {
     const all = { ...NO_FAULTS, ...faults };
-    for (const permille of [all.dropPermille, all.duplicatePermille, all.reorderPermille]) {
-      assert(Number.isInteger(permille) && permille >= 0 && permille <= 1000, 'faults: permille', { permille });
+    for (const rate of [all.dropRate, all.duplicateRate, all.reorderRate]) {
+      assert(rate >= 0 && rate <= 1, 'faults: 0 <= rate <= 1', { rate });
     }
-    assert(0 <= all.delayMsMin && all.delayMsMin <= all.delayMsMax, 'faults: 0 <= delay min <= max');
+    assert(0 <= all.minDelayMs && all.minDelayMs <= all.maxDelayMs, 'faults: 0 <= delay min <= max');
     const control = this.#control;
     // Atomic, because other threads read them. A drain between two stores sees a mixture, which is harmless.
     Atomics.store(control, CELL_CUT, all.cut ? 1 : 0);
-    Atomics.store(control, CELL_DROP, all.dropPermille);
-    Atomics.store(control, CELL_DELAY_MIN, all.delayMsMin);
-    Atomics.store(control, CELL_DELAY_MAX, all.delayMsMax);
-    Atomics.store(control, CELL_DUPLICATE, all.duplicatePermille);
-    Atomics.store(control, CELL_REORDER, all.reorderPermille);
-    const any = all.cut || all.delayMsMax + all.dropPermille + all.duplicatePermille + all.reorderPermille > 0;
+    Atomics.store(control, CELL_DROP, toSteps(all.dropRate));
+    Atomics.store(control, CELL_DELAY_MIN, all.minDelayMs);
+    Atomics.store(control, CELL_DELAY_MAX, all.maxDelayMs);
+    Atomics.store(control, CELL_DUPLICATE, toSteps(all.duplicateRate));
+    Atomics.store(control, CELL_REORDER, toSteps(all.reorderRate));
+    const any = all.cut || all.maxDelayMs + all.dropRate + all.duplicateRate + all.reorderRate > 0;
     // Atomic, and last: a thread that sees this flag also sees the settings above.
     Atomics.store(control, CELL_ANY, any ? 1 : 0);
   }
 
   /** Like `set`, but a shorter delay also releases the messages in transit. */
   replace(faults: Partial<Faults>): void {
-    const isShorter = (faults.delayMsMax ?? 0) < this.get().delayMsMax;
+    const isShorter = (faults.maxDelayMs ?? 0) < this.get().maxDelayMs;
     this.set(faults);
     if (isShorter) this.endDelays();
   }
@@ -133,13 +100,20 @@ export class LinkFaultCells {
     return {
       // Atomic, because other threads write them.
       cut: Atomics.load(control, CELL_CUT) === 1,
-      dropPermille: Atomics.load(control, CELL_DROP),
-      delayMsMin: Atomics.load(control, CELL_DELAY_MIN),
-      delayMsMax: Atomics.load(control, CELL_DELAY_MAX),
-      duplicatePermille: Atomics.load(control, CELL_DUPLICATE),
-      reorderPermille: Atomics.load(control, CELL_REORDER),
+      dropRate: Atomics.load(control, CELL_DROP) / RATE_STEPS,
+      minDelayMs: Atomics.load(control, CELL_DELAY_MIN),
+      maxDelayMs: Atomics.load(control, CELL_DELAY_MAX),
+      duplicateRate: Atomics.load(control, CELL_DUPLICATE) / RATE_STEPS,
+      reorderRate: Atomics.load(control, CELL_REORDER) / RATE_STEPS,
     };
   }
+}
+
+/** Rounding must not turn "rarely" into "never", or "almost always" into "always". */
+function toSteps(rate: number): number {
+  return rate === 0 || rate === 1
+    ? rate * RATE_STEPS
+    : Math.min(Math.max(Math.round(rate * RATE_STEPS), 1), RATE_STEPS - 1);
 }
 
 /** Receives a message from the queue. Same signature as the handler in receiver.ts. */
@@ -189,14 +163,14 @@ export class FaultQueue {
   offer(kindWord: number, id: number, payload: Uint8Array, nowMs: number): void {
     this.#applyEndOfDelays(nowMs);
     const faults = this.#faults.get();
-    if (faults.cut || this.#chance(faults.dropPermille)) {
+    if (faults.cut || this.#chance(faults.dropRate)) {
       this.#droppedMessages += 1;
       return;
     }
-    const delayMs = faults.delayMsMin + this.#prng.nextBelow(faults.delayMsMax - faults.delayMsMin + 1);
+    const delayMs = faults.minDelayMs + this.#prng.nextBelow(faults.maxDelayMs - faults.minDelayMs + 1);
     const dueMs = nowMs + delayMs;
-    if (this.#chance(faults.duplicatePermille)) this.#delay(dueMs + this.#extraMs(), kindWord, id, payload);
-    if (this.#chance(faults.reorderPermille)) {
+    if (this.#chance(faults.duplicateRate)) this.#delay(dueMs + this.#extraMs(), kindWord, id, payload);
+    if (this.#chance(faults.reorderRate)) {
       this.#delay(dueMs + this.#extraMs(), kindWord, id, payload);
       return;
     }
@@ -238,8 +212,8 @@ export class FaultQueue {
     this.#delayedBytes += payload.length;
   }
 
-  #chance(permille: number): boolean {
-    return permille > 0 && this.#prng.nextBelow(1000) < permille;
+  #chance(rate: number): boolean {
+    return rate > 0 && this.#prng.nextBelow(RATE_STEPS) / RATE_STEPS < rate;
   }
 
   #extraMs(): number {

@@ -87,6 +87,7 @@ const INVALID_CALLS: Readonly<Record<string, readonly InvalidCall[]>> = {
     [OPTION, 'timeoutMs NaN', client => client.status({ timeoutMs: Number.NaN })],
     [OPTION, 'timeoutMs', client => client.snapshot({ timeoutMs: untyped('5s') }).next()],
     [ARGUMENT, 'revision', client => client.compact(untyped(undefined))],
+    [ARGUMENT, 'revision', client => client.compact(untyped(5n))],
   ],
   'invalid ids': [
     [OPTION, 'lease bigint', client => client.put('k', 'v', { lease: untyped(5) })],
@@ -168,7 +169,6 @@ test('the client accepts unusual values that have a meaning', async () => {
     client.get('k', { timeoutMs: -0.5 }),
     client.getAll('k', { limit: Number.POSITIVE_INFINITY, revision: untyped(null) }),
     client.put('k', 'v', { lease: untyped(null), previous: untyped(null) }),
-    client.compact(untyped(5n)),
     client.leaseGrant({ ttlSeconds: 0, id: untyped(7) }),
     client.txn({ compare: [{ key: 'k', is: '>', version: -1 }, untyped({ key: 'k', version: undefined, value: '' })] }),
   ];

@@ -1,5 +1,6 @@
 /** A client whose streams can be disconnected until the test reconnects them. Unary calls are not affected. */
-import { type Channel, type ClientStream, type EtcdClient, EtcdError, GrpcCode, type StreamListener } from 'kvorum';
+import { type EtcdClient, EtcdError, GrpcCode } from 'kvorum';
+import type { Channel, ClientStream, StreamListener } from '../../src/client/channel.js';
 import { withChannel } from './servers.js';
 
 interface DisconnectableClient {

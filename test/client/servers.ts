@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import {
-  type Channel,
   type ConnectOptions,
   connect,
   type EtcdClient,
@@ -11,6 +10,7 @@ import {
   type Watch,
   type WatchEvent,
 } from 'kvorum';
+import type { Channel } from '../../src/client/channel.js';
 import { type EtcdCluster, requireEtcd, type StartEtcdOptions, startEtcd } from '../support/etcd.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually, withDeadline } from '../support/wait.js';

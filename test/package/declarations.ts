@@ -8,7 +8,7 @@ export const entries = Object.entries(JSON.parse(read('package.json')).exports).
   return path === undefined ? [] : [{ specifier: posix.join('kvorum', subpath), path }];
 });
 
-/** The bundled declarations by their paths. Of the comments, only `@deprecated` remains. */
+/** The bundled declarations by their paths, without comments. */
 export const declarations = new Map(
   listFiles('dist/types', /\.d\.ts$/)
     .sort()
@@ -16,9 +16,7 @@ export const declarations = new Map(
 );
 
 function removeComments(code: string): string {
-  return code
-    .replace(/\/\*.*?\*\//gs, comment => (comment.includes('@deprecated') ? '/** @deprecated */' : ''))
-    .replace(/^ *(\/\/.*)?\r?\n/gm, '');
+  return code.replace(/\/\*.*?\*\//gs, '').replace(/^ *(\/\/.*)?\r?\n/gm, '');
 }
 
 /** Parses a list such as `A, type B as C`. */

@@ -25,7 +25,7 @@ import { changeLeaderAfterSnapshot, PROVOCATIONS, updateMember } from './transit
 import { hasUnreadableRecord, WalDamage } from './wal-damage.js';
 import type { Watchers } from './watchers.js';
 
-export const LOSSY = { dropPermille: 50, delayMsMin: 0, delayMsMax: 20, duplicatePermille: 50, reorderPermille: 100 };
+export const LOSSY = { dropRate: 0.05, minDelayMs: 0, maxDelayMs: 20, duplicateRate: 0.05, reorderRate: 0.1 };
 /** Members are idle four election timeouts after the last fault, and leases keep the leader awake for longer. */
 const IDLE_MS = { min: 5_000, spread: 8_000 } as const;
 /** The faults that a storm or an idle time may start. */

@@ -10,7 +10,7 @@ const VALUE = Buffer.alloc(1_000);
 const SETTINGS = { snapshotCount: 5, snapshotCatchUpEntries: 5 };
 /** With these two, a follower receives about three entries in the time in which one is written. */
 const LIMITS = { inflightMessagesMax: 2, messageBytesMax: 8_000 };
-const LINK_DELAY = { delayMsMin: 50, delayMsMax: 50 };
+const LINK_DELAY = { minDelayMs: 50, maxDelayMs: 50 };
 /** Lets entries accumulate during the transfer. */
 const TRANSFER_PAUSE_MS = 2_000;
 

@@ -83,7 +83,7 @@ for (const method of ['Put', 'Range'] as const) {
 test('a slow follower stays outside the quorum although it catches up between the puts', () =>
   withLoadFixture(fixture => {
     for (const { position } of fixture.followers) {
-      const delay = { delayMsMin: 50, delayMsMax: 50 };
+      const delay = { minDelayMs: 50, maxDelayMs: 50 };
       fixture.cluster.setLinkFaults((_, to) => (to === position ? delay : {}));
       fixture.puts(1, 500);
       for (let count = 0; count < 5; count += 1) {

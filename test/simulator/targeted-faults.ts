@@ -27,7 +27,7 @@ export function raceCandidates(
   let hasVoted = false;
   const applyFaults = (): void =>
     cluster.setLinkFaults((from, to) => {
-      if (from === second.position && to === voter.position) return { delayMsMin: slowMs, delayMsMax: slowMs };
+      if (from === second.position && to === voter.position) return { minDelayMs: slowMs, maxDelayMs: slowMs };
       return { cut: from + to === first.position + second.position || (hasVoted && from === first.position) };
     });
   applyFaults();
@@ -123,7 +123,7 @@ export function delayHeartbeats(context: FaultContext): void {
   if (leader === undefined || delayed === undefined) return;
   const linkDelayMs = 4_000;
   const isDelayed = (from: number, to: number): boolean => from === delayed.position && to === leader.position;
-  const delay = { delayMsMin: linkDelayMs, delayMsMax: linkDelayMs };
+  const delay = { minDelayMs: linkDelayMs, maxDelayMs: linkDelayMs };
   cluster.setLinkFaults((from, to) => (isDelayed(from, to) ? delay : {}));
   for (let delayMs = 0; delayMs < 2 * linkDelayMs; delayMs += 40) context.later(delayMs, () => context.read(leader));
   context.later(linkDelayMs, () => {

@@ -36,8 +36,8 @@ test('a cut link delivers nothing, and delivers new messages once healed', () =>
   assertMessage(pair.received[0], 1, 700);
 });
 
-test('dropPermille drops the given share and preserves the order', () => {
-  const { pair, ids } = run({ dropPermille: 300 });
+test('dropRate drops the given share and preserves the order', () => {
+  const { pair, ids } = run({ dropRate: 0.3 });
   // 600 expected, standard deviation 20; the seed is fixed.
   assert.ok(Math.abs(pair.receiver.faultDroppedMessages - 600) < 120);
   assert.equal(ids.length + pair.receiver.faultDroppedMessages, MESSAGES);
@@ -45,11 +45,11 @@ test('dropPermille drops the given share and preserves the order', () => {
     ids,
     ids.toSorted((a, b) => a - b),
   );
-  assert.deepEqual(run({ dropPermille: 1000 }).ids, []);
+  assert.deepEqual(run({ dropRate: 1 }).ids, []);
 });
 
 test('a delay holds every message within its range and preserves the order', () => {
-  const { ids, arrivedMs } = run({ delayMsMin: 20, delayMsMax: 50 });
+  const { ids, arrivedMs } = run({ minDelayMs: 20, maxDelayMs: 50 });
   assert.deepEqual(
     ids,
     Array.from({ length: MESSAGES }, (_, id) => id),
@@ -63,8 +63,8 @@ test('a delay holds every message within its range and preserves the order', () 
   assert.ok(maxDelayMs > 40);
 });
 
-test('duplicatePermille delivers a second copy later', () => {
-  const { ids } = run({ duplicatePermille: 250 });
+test('duplicateRate delivers a second copy later', () => {
+  const { ids } = run({ duplicateRate: 0.25 });
   const copies = ids.length - MESSAGES;
   assert.ok(Math.abs(copies - 500) < 120, `${copies} copies`);
   const firsts = ids.filter((id, at) => ids.indexOf(id) === at);
@@ -74,8 +74,8 @@ test('duplicatePermille delivers a second copy later', () => {
   );
 });
 
-test('reorderPermille lets later messages overtake without losing any', () => {
-  const { ids } = run({ reorderPermille: 200 });
+test('reorderRate lets later messages overtake without losing any', () => {
+  const { ids } = run({ reorderRate: 0.2 });
   const overtaken = ids.filter((id, at) => at > 0 && id < ids[at - 1]!).length;
   assert.ok(overtaken > 200, `${overtaken} were overtaken`);
   assert.deepEqual(
@@ -85,14 +85,14 @@ test('reorderPermille lets later messages overtake without losing any', () => {
 });
 
 test('combined faults are reproducible with the same seed', () => {
-  const faults = { dropPermille: 100, delayMsMin: 1, delayMsMax: 9, duplicatePermille: 100, reorderPermille: 100 };
+  const faults = { dropRate: 0.1, minDelayMs: 1, maxDelayMs: 9, duplicateRate: 0.1, reorderRate: 0.1 };
   assert.deepEqual(run(faults).ids, run(faults).ids);
 });
 
 test('delayed messages still arrive in order after the faults are cleared', () => {
   const pair = createPair(4096);
   const faults = new LinkFaultCells(pair.link);
-  faults.set({ delayMsMin: 100, delayMsMax: 100 });
+  faults.set({ minDelayMs: 100, maxDelayMs: 100 });
   const send = (id: number) => {
     pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 20));
     pair.sender.flush();
@@ -116,7 +116,7 @@ test('delayed messages still arrive in order after the faults are cleared', () =
 test('delayed messages are dropped when the link is cut', () => {
   const pair = createPair(4096);
   const faults = new LinkFaultCells(pair.link);
-  faults.set({ delayMsMin: 10, delayMsMax: 10 });
+  faults.set({ minDelayMs: 10, maxDelayMs: 10 });
   pair.sender.send(EnvelopeKind.Raft, 0, 1, message(1, 20));
   pair.sender.flush();
   pair.drain(10, 1000);
@@ -128,7 +128,7 @@ test('delayed messages are dropped when the link is cut', () => {
 
 test('the queue of delayed messages is bounded', () => {
   const pair = createPair(65536);
-  new LinkFaultCells(pair.link).set({ delayMsMin: 1000, delayMsMax: 1000 });
+  new LinkFaultCells(pair.link).set({ minDelayMs: 1000, maxDelayMs: 1000 });
   for (let id = 0; id < 5000; id++) {
     pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 8));
     pair.sender.flush();
@@ -141,7 +141,7 @@ test('the queue of delayed messages is bounded', () => {
 
 test('a throwing handler loses only the delayed message that it was given', () => {
   const pair = createPair(4096);
-  new LinkFaultCells(pair.link).set({ delayMsMin: 1, delayMsMax: 1 });
+  new LinkFaultCells(pair.link).set({ minDelayMs: 1, maxDelayMs: 1 });
   for (let id = 0; id < 3; id++) pair.sender.send(EnvelopeKind.Raft, 0, id, message(id, 8));
   pair.sender.flush();
   pair.drain(10, 1000);
@@ -159,17 +159,26 @@ test('fault settings read back as set, and invalid values are rejected', () => {
   const { link } = createPair(1024);
   const faults = new LinkFaultCells(link);
   assert.deepEqual(faults.get(), NO_FAULTS);
-  const all = { cut: true, dropPermille: 1, delayMsMin: 2, delayMsMax: 3, duplicatePermille: 4, reorderPermille: 5 };
+  const all = { cut: true, dropRate: 0.001, minDelayMs: 2, maxDelayMs: 3, duplicateRate: 0.004, reorderRate: 0.005 };
   faults.set(all);
   assert.deepEqual(new LinkFaultCells(link).get(), all);
   faults.set({ cut: false });
   assert.deepEqual(faults.get(), NO_FAULTS);
-  assert.throws(() => faults.set({ dropPermille: 1001 }), /permille/);
-  assert.throws(() => faults.set({ delayMsMin: 5, delayMsMax: 4 }), /delay/);
+  assert.throws(() => faults.set({ dropRate: 1.001 }), /rate/);
+  assert.throws(() => faults.set({ minDelayMs: 5, maxDelayMs: 4 }), /delay/);
 });
 
 test('draining a link with faults requires a clock', () => {
   const { link, drain } = createPair(1024);
-  new LinkFaultCells(link).set({ dropPermille: 1 });
+  new LinkFaultCells(link).set({ dropRate: 0.001 });
   assert.throws(() => drain(), /clock/);
+});
+
+test('a link rounds a rate to 0.001, but never to 0 or 1', () => {
+  const cells = new LinkFaultCells(createPair(4096).link);
+  const round = (dropRate: number): number => {
+    cells.set({ dropRate });
+    return cells.get().dropRate;
+  };
+  assert.deepEqual([0, 0.0004, 0.0254, 0.9999, 1].map(round), [0, 0.001, 0.025, 0.999, 1]);
 });

@@ -9,7 +9,7 @@ const PLACEHOLDERS = {
   groups: 'MEMBER,…',
   milliseconds: 'TIME',
   seconds: 'TIME',
-  permille: 'PERCENT',
+  fraction: 'PERCENT',
   lease: 'LEASE',
   leases: 'KEY',
   text: 'TEXT',

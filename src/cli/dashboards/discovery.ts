@@ -153,7 +153,7 @@ function nameCluster(dataDir: string): string {
   return [...words, createHash('sha256').update(path).digest('hex').slice(0, 6)].join('-');
 }
 
-/** A cluster without a known directory has the label of earlier releases, on which users' queries may depend. */
+/** Returns a cluster whose directory is not known, and so cannot give it a name. */
 function toCluster(targets: readonly ScrapeTarget[], { tls }: Server): ScrapedCluster {
   return { name: 'dev', targets, tls };
 }

@@ -8,7 +8,7 @@
  */
 import { didYouMean } from '../../base/nearest.js';
 import { invalidOption } from '../../base/start-error.js';
-import { ACTIONS, type ActionName, isAction, LISTED_ACTIONS } from '../../lab/actions.js';
+import { ACTION_NAMES, ACTIONS, type ActionName, isAction } from '../../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
@@ -30,7 +30,7 @@ interface Command {
 }
 
 const ACTION_COMMANDS: Readonly<Record<string, Command>> = Object.fromEntries(
-  LISTED_ACTIONS.map(name => [name, ACTIONS[name]]),
+  ACTION_NAMES.map(name => [name, ACTIONS[name]]),
 );
 const QUERY_COMMANDS: Readonly<Record<string, Command>> = QUERIES;
 const COMMANDS: Readonly<Record<string, Command>> = { ...ACTIONS, ...QUERIES };

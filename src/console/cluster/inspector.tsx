@@ -133,7 +133,7 @@ function DiskActions({ name: member, disk }: MemberState) {
 }
 
 const LINK_DELAYS = [50, 200, 1000].map(ms => [ms, formatMs(ms).replace('.0', '')] as const);
-const DROP_RATES = [50, 200, 500].map(permille => [permille, `${permille / 10}%`] as const);
+const DROP_RATES = [5, 20, 50].map(percent => [percent / 100, `${percent}%`] as const);
 
 function LinkInspector({
   state: { links, members, leader },
@@ -145,7 +145,7 @@ function LinkInspector({
   to: string;
 }) {
   const ms = useSignal(200);
-  const permille = useSignal(200);
+  const rate = useSignal(0.2);
   const pair = pairLinks(links, members, leader).find(
     other => [from, to].includes(other.from) && [from, to].includes(other.to),
   );
@@ -184,15 +184,11 @@ function LinkInspector({
         </ActionPicker>
         <ActionPicker
           label="Drop rate"
-          value={permille.value}
+          value={rate.value}
           options={DROP_RATES}
-          onSelect={value => (permille.value = value)}
+          onSelect={value => (rate.value = value)}
         >
-          <ActionButton
-            action="drop"
-            body={{ ...ends, permille: permille.value }}
-            disabled={dropRate === permille.value / 1000}
-          >
+          <ActionButton action="drop" body={{ ...ends, dropRate: rate.value }} disabled={dropRate === rate.value}>
             Drop messages
           </ActionButton>
         </ActionPicker>

@@ -57,7 +57,7 @@ export const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
 /** How often the members' status cells are read during a wait. */
 const POLL_MS = 5;
 /** From this loss rate on, a member may take many seconds to catch up. */
-const LOSSY_PERMILLE = 300;
+const LOSSY_DROP_RATE = 0.3;
 
 export class Topology<Member extends HostedMember> {
   readonly #context: TopologyContext<Member>;
@@ -116,7 +116,7 @@ export class Topology<Member extends HostedMember> {
       member =>
         isActive(member) &&
         !member.removed &&
-        this.#faultsBetween(leader, member).every(({ cut, dropPermille }) => !cut && dropPermille < 1_000),
+        this.#faultsBetween(leader, member).every(({ cut, dropRate }) => !cut && dropRate < 1),
     );
   }
 
@@ -132,7 +132,7 @@ export class Topology<Member extends HostedMember> {
     return this.connectedTo(leader).filter(member => {
       const { delayMs, isFull } = member.handle.diskFaults;
       const links = this.#faultsBetween(leader, member);
-      const hasFastLinks = links.every(link => link.delayMsMax < slowMs && link.dropPermille < LOSSY_PERMILLE);
+      const hasFastLinks = links.every(link => link.maxDelayMs < slowMs && link.dropRate < LOSSY_DROP_RATE);
       return member === leader || (hasFastLinks && delayMs < slowMs && !isFull);
     });
   }
