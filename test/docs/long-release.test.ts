@@ -31,7 +31,8 @@ const JAVA_FIXTURE = 'mkdir src/test/java/kvorumtest && cp "$FIXTURES/KvorumClus
 /** The shell command that runs each example. A server is interrupted once it has printed `until`. */
 const EXAMPLES: Readonly<Record<string, { readonly command: string; readonly until?: string }>> = {
   election: {
-    command: `kvorum drill --strict --incident lose-leases --probe "node probe.js $PORT" -- node replica.js $PORT correct`,
+    command: `kvorum drill --strict --incident lose-leases --probe "node probe.js $PORT $OTHER_PORT" -- \\
+      sh -c 'node replica.js $PORT & node replica.js $OTHER_PORT'`,
   },
   failures: {
     command: `node --test failures.test.js
@@ -80,13 +81,15 @@ async function runExample(t: TestContext, sandbox: Sandbox, root: string, name: 
   const directory = join(sandbox.examples, name);
   if (readdirSync(directory).includes('package.json')) await installExample(name, directory, root);
   if (name === 'failures') createGoModule(directory);
+  const [port, otherPort] = await freePorts(2);
   const variables = {
     ...NPM_VARIABLES,
     ...KUBERNETES_ENVIRONMENT,
     FIXTURES: join(root, FIXTURES),
     KVORUM_BIN: sandbox.command,
     PATH: [dirname(python), process.env.PATH].join(delimiter),
-    PORT: String(await freePorts(1)),
+    PORT: String(port),
+    OTHER_PORT: String(otherPort),
     TEST_TIMEOUT_MS: String(HANG_TIMEOUT_MS),
   };
   const { code, output } = await sandbox.run(['/bin/sh', '-ec', command], directory, variables, until);
