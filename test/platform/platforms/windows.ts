@@ -13,6 +13,9 @@ function runStartScript(wine: Wine, project: string): Promise<number> {
 
 export default {
   description: 'Node.js 22 for Windows and the addons for Windows, under Wine',
+  knownFailures: {
+    'exec-unknown': "Wine's cmd.exe exits with 9009 for an unknown command; cross-spawn expects Windows' code, 1",
+  },
   async run({ directory, createProject }) {
     const wine = new Wine(join(directory, 'wine'));
     try {

@@ -128,6 +128,9 @@ export const COMMAND_STEPS = {
     if (process.env.WINEPREFIX === undefined) args.push('%PATH%', '50%');
     const output = await kvorum(['exec', '--members', '1', '--', ...wrapScript('print.mjs'), ...args]);
     assert.deepEqual(JSON.parse(/^\[.*/m.exec(output)?.[0] ?? output), args);
+  },
+
+  async 'exec-unknown'() {
     assert.match(await kvorum(['exec', '--members', '1', '--', 'no-such-command'], 127), /command not found/);
   },
 
