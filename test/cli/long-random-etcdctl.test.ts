@@ -2,8 +2,9 @@
  * Gives the same generated arguments and input to `kvorum` and to a real etcdctl, and compares exit status, output and
  * the resulting store. Each has a cluster of its own, with the same keys and revisions.
  *
- * There is one intended difference: etcdctl ignores surplus words of `put`, `get` and a comparison, and kvorum rejects
- * them without changing the store.
+ * There are two intended differences. etcdctl ignores surplus words of `put`, `get` and a comparison, and kvorum rejects
+ * them without changing the store. And only kvorum reads a byte order mark at the start of a line of `txn` as such, which
+ * system-encodings.test.ts covers.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -28,6 +29,11 @@ async function readStore(client: EtcdClient) {
   return { revision, kvs: kvs.map(kv => [quote(kv.keyBytes), quote(kv.valueBytes), kv.version, kv.lease]) };
 }
 
+function removeLeadingMarks(lines: Uint8Array): Buffer {
+  const text = Buffer.from(lines).toString('latin1');
+  return Buffer.from(text.replace(/(?<=^|\n)(\xef\xbb\xbf)+/g, ''), 'latin1');
+}
+
 async function resetStore(client: EtcdClient): Promise<void> {
   await client.delete({ prefix: '' });
   const success = KEYS.map((key, at) => ({ put: key, value: 'b', ...(at % 2 === 0 && { lease: LEASE_ID }) }));
@@ -50,8 +56,9 @@ test('kvorum and etcdctl do the same with generated arguments and transactions',
     const generator = new CommandGenerator(seed, LEASE_ID.toString(16));
     for (let step = 0; step < COMMANDS_PER_SEED; step++) {
       if (step % 5 === 0) await Promise.all([resetStore(ours.client), resetStore(theirs.client)]);
-      const { args, input } = generator.next();
+      const { args, input: generated } = generator.next();
       const [verb = '', ...rest] = args;
+      const input = verb === 'txn' ? removeLeadingMarks(generated) : generated;
       const label = `SEEDS=${seed}, step ${step}: ${JSON.stringify(args)} with the input ${quote(input)}`;
       const run = () => runSubcommand(controlCommand(verb as ControlName), ...ours.flags, ...rest);
       const actual = await withStandardInput(input, run);

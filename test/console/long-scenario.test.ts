@@ -65,7 +65,7 @@ test('with one member the scenario explains what it needs, and the load button s
   const { page, complaints, show } = opened;
   await page.getByText('Add 2 members first').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Start the guided scenario' }).isDisabled(), true);
-  await show('writes');
+  await show('metrics');
   await page.getByText('kvorum bench --running').waitFor();
   await page.getByRole('button', { name: 'Generate load' }).click();
   await page.getByRole('heading', { name: /^[1-9][\d,]* writes per second$/ }).waitFor();
