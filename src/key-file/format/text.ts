@@ -1,5 +1,5 @@
 /** Decodes the bytes of a key file to text, and base64 within that text to bytes. */
-import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { decodeText } from '../../base/text-encoding.js';
 import { invalidKeyFile } from './entries.js';
 import { describeInvisible } from './invisible.js';
@@ -22,9 +22,10 @@ export function decodeKeyFile(bytes: Uint8Array, name: string): string {
   try {
     text = normalizeLines(decodeText(bytes, name, unmarked)).join('');
   } catch {
+    const encoding = getBOMEncoding(bytes) ?? unmarked;
     // The replacement character shows the line of the first invalid byte.
-    text = normalizeLines(legacyHookDecode(bytes, unmarked)).join('');
-    const problem = `invalid ${(getBOMEncoding(bytes) ?? unmarked).toUpperCase()}; save the file as UTF-8`;
+    text = normalizeLines(new TextDecoder(encoding).decode(bytes)).join('');
+    const problem = `invalid ${encoding.toUpperCase()}; save the file as UTF-8`;
     throw invalidKeyFile(name, createLineFinder(text)(text.indexOf('\ufffd')), problem);
   }
   const control = text.search(CONTROL);
