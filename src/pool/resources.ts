@@ -19,18 +19,17 @@ export interface Resources {
   hasFiles(starting: number): boolean;
 }
 
-export const MACHINE_RESOURCES: Resources = {
-  hasMemory: starting => hasMemory((starting + 1) * CLUSTER_BYTES),
-  hasFiles: starting => hasFiles((starting + 1) * CLUSTER_FILES),
-};
+export const MACHINE_RESOURCES: Resources = { hasMemory, hasFiles };
 
-function hasMemory(bytes: number): boolean {
+function hasMemory(starting: number): boolean {
+  const bytes = (starting + 1) * CLUSTER_BYTES;
   const { limitBytes, availableBytes } = readMemory();
   if (process.memoryUsage.rss() + bytes > limitBytes * POOL_SHARE) return false;
   return availableBytes - bytes >= Math.min(RESERVE_BYTES_MAX, limitBytes * (1 - POOL_SHARE));
 }
 
-function hasFiles(count: number): boolean {
+function hasFiles(starting: number): boolean {
+  const count = (starting + 1) * CLUSTER_FILES;
   try {
     return !platform.hasProcFileSystem || readdirSync('/proc/self/fd').length + count <= openFilesMax();
   } catch (error) {

@@ -8,7 +8,7 @@
  */
 import { didYouMean } from '../../base/nearest.js';
 import { invalidOption } from '../../base/start-error.js';
-import { ACTION_NAMES, ACTIONS, type ActionName, isAction } from '../../lab/actions.js';
+import { ACTIONS, type ActionName, isAction } from '../../lab/actions.js';
 import { type AnyBody, FIELD_KINDS, type Fields } from '../../lab/fields.js';
 import { QUERIES, type QueryName } from '../../lab/queries.js';
 import type { FlagTable } from '../args/flag.js';
@@ -29,13 +29,7 @@ interface Command {
   readonly fields: Fields;
 }
 
-const ACTION_COMMANDS: Readonly<Record<string, Command>> = Object.fromEntries(
-  ACTION_NAMES.map(name => [name, ACTIONS[name]]),
-);
-const QUERY_COMMANDS: Readonly<Record<string, Command>> = QUERIES;
 const COMMANDS: Readonly<Record<string, Command>> = { ...ACTIONS, ...QUERIES };
-/** The commands that help and error messages list. */
-const LISTED_COMMANDS = { ...ACTION_COMMANDS, ...QUERY_COMMANDS };
 
 /** The commands that use the permissions of an etcd user. */
 const USER_COMMANDS: ReadonlySet<string> = new Set([
@@ -53,7 +47,7 @@ const USER_COMMANDS: ReadonlySet<string> = new Set([
 function collectFlags(): FlagTable {
   const meanings = new Map<string, Map<string, string[]>>();
   const flags: Record<string, FlagTable[string]> = {};
-  for (const [name, { fields }] of Object.entries(LISTED_COMMANDS)) {
+  for (const [name, { fields }] of Object.entries(COMMANDS)) {
     for (const field of Object.values(fields)) {
       const { flag, description } = field;
       if (flag === undefined) continue;
@@ -88,7 +82,7 @@ const help: HelpText = {
     'kvorum lab inject --method Put --error timeout --when after',
   ],
   groups: { Flags: flags },
-  lists: { Actions: helpRows(ACTION_COMMANDS), Queries: helpRows(QUERY_COMMANDS) },
+  lists: { Actions: helpRows(ACTIONS), Queries: helpRows(QUERIES) },
 };
 
 /** Runs `kvorum lab` and returns the exit code. Rejects with StartError for invalid arguments or a failed request. */
@@ -99,7 +93,7 @@ export async function labCommand(args: readonly string[], print: Printer): Promi
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) {
     if (name === 'trace') throw invalidOption('unknown command lab trace; use kvorum trace');
-    const names = Object.keys(LISTED_COMMANDS);
+    const names = Object.keys(COMMANDS);
     const problem = name === '' ? 'missing lab command' : `unknown command lab ${name}`;
     const hint =
       (name !== '' && didYouMean(name, names)) || `; expected one of ${names.join(', ')}; see kvorum lab --help`;

@@ -36,13 +36,13 @@ export function readEarlierReport(path: string): ComparedReport {
 
 /** Converts a report of 0.5.0 or earlier, which has its only value size in `plan.valueBytes`. */
 function withValueSizes(report: ComparedReport): ComparedReport {
-  const { valueBytes } = report.plan as Partial<BenchPlan>;
-  if (valueBytes === undefined) return report;
+  if (Array.isArray(report.plan.valueSizes)) return report;
+  const { valueBytes } = report.plan as BenchPlan;
   const cells = report.cells.map(cell => ({
     ...cell,
-    pairs: cell.pairs.map(pair => pair.map(outcome => ({ ...outcome, valueBytes: outcome.valueBytes ?? valueBytes }))),
+    pairs: cell.pairs.map(pair => pair.map(outcome => ({ ...outcome, valueBytes }))),
   }));
-  return { ...report, plan: { ...report.plan, valueSizes: report.plan.valueSizes ?? [valueBytes] }, cells };
+  return { ...report, plan: { ...report.plan, valueSizes: [valueBytes] }, cells };
 }
 
 /** Returns the cause and the remedy for what a shell's redirection or an interrupted copy leaves of a report. */
