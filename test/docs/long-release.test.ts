@@ -59,6 +59,7 @@ const judge: Judge = (title, running) =>
 
 test("the last release's code blocks and examples work, or have an upgrade step", async t => {
   const found = await runCommand('git', ['cat-file', '-e', RELEASE], { cwd: packageRoot });
+  // A shallow clone or a source archive has no history. The GitHub workflow fetches it for this test.
   if (found.code !== 0) return t.skip(`this checkout lacks the commit ${RELEASE}; run git fetch --unshallow`);
   const root = temporaryDirectory(t);
   const paths = ['README.md', 'docs', 'examples', FIXTURES];
