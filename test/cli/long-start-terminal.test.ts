@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { stripVTControlCharacters } from 'node:util';
 import { findRunningCluster } from '../../src/cli/connect/running-cluster.js';
-import { reservePort } from '../../src/runtime/port-reservation.js';
 import { KVORUM, KVORUM_ETCD, runCommand, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requirePeer } from '../support/peers.js';
+import { OWN_RESERVATIONS_ENV, reservePortOf } from '../support/ports.js';
 import { READY_MESSAGE, startServer } from '../support/server.js';
 import { suspendProcess } from '../support/suspend.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
@@ -41,7 +41,7 @@ function createFolder(t: TestContext) {
     // When Python exits, its terminal closes and the cluster gets SIGHUP.
     const terminal = startCommand(t, PYTHON, ['-c', script, process.execPath, KVORUM, ...args], {
       cwd,
-      env,
+      env: { ...env, ...OWN_RESERVATIONS_ENV },
       inheritsEnv: false,
     });
     const text = (): string => stripVTControlCharacters(terminal.stdout).replaceAll('\r', '');
@@ -66,9 +66,7 @@ test("start prints a banner whose commands work, reports a failover, and keeps t
   const dataDir = "the team's cluster with a name that is long";
   const first = await start(dataDir);
   const { port, hash } = new URL(first.labUrl ?? '');
-  // Other tests must not take the port between the starts.
-  const reservation = await reservePort(Number(port));
-  t.after(() => reservation?.release());
+  await reservePortOf(t, first.labUrl);
   assert.notEqual(first.raw, stripVTControlCharacters(first.raw));
   assert.deepEqual(
     first

@@ -5,7 +5,7 @@ import { findRunningCluster } from '../../src/cli/connect/running-cluster.js';
 import { startTestCluster } from '../support/cluster.js';
 import { openConsole } from '../support/console.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { reservePortOf } from '../support/ports.js';
+import { OWN_RESERVATIONS_ENV, reservePortOf } from '../support/ports.js';
 import { startKvorumServer } from '../support/server.js';
 import { eventually } from '../support/wait.js';
 
@@ -30,7 +30,7 @@ test('the console reports a frozen and an ended process, and recovers without a 
   await reservePortOf(t, url);
   await server.stop();
   await waitForHeadline('unavailable', /^The server has stopped Run kvorum start again/);
-  await startKvorumServer(t, flags);
+  await startKvorumServer(t, flags, { env: OWN_RESERVATIONS_ENV });
   await page.getByRole('button', { name: 'Save' }).click();
   await page.getByRole('link', { name: 'typed' }).waitFor();
   await show('');

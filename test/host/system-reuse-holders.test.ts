@@ -7,7 +7,7 @@ import { type ClusterOptions, startCluster } from 'kvorum';
 import { startTestCluster } from '../support/cluster.js';
 import { startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
-import { reservePortOf } from '../support/ports.js';
+import { OWN_RESERVATIONS, reservePortOf } from '../support/ports.js';
 import { startKvorumServer } from '../support/server.js';
 import { withDeadline } from '../support/wait.js';
 
@@ -16,6 +16,7 @@ const IMPORT = `const { startCluster } = await import(${JSON.stringify(import.me
 /** Posts `starting` after its first check of the lock, then its endpoints or error. A message closes its cluster. */
 const THREAD = `
   const { parentPort, workerData } = await import('node:worker_threads');
+  await import(${JSON.stringify(OWN_RESERVATIONS)});
   ${IMPORT}
   const starting = startCluster(workerData);
   parentPort.on('message', async () => (await starting).close());

@@ -8,12 +8,12 @@ import { consoleCommand } from '../../src/cli/console/command.js';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import type { ClusterState } from '../../src/lab/responses.js';
-import { reservePort } from '../../src/runtime/port-reservation.js';
 import { followerOf, startTestCluster } from '../support/cluster.js';
 import { readOutput } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { packageRoot } from '../support/package-root.js';
 import { needsPosix } from '../support/platform.js';
+import { reservePortOf } from '../support/ports.js';
 import { runSubcommand } from '../support/subcommand.js';
 import { eventually } from '../support/wait.js';
 import { allKeys, startedFixture } from '../testing/manual-hooks.js';
@@ -27,10 +27,8 @@ function findLab({ consoleUrl }: Cluster): { readonly variable: string; readonly
 test('console, lab and status find the lab of a program, which closes with its cluster and keeps its URL', async t => {
   const dataDir = join(temporaryDirectory(t), 'data');
   const cluster = await startTestCluster(t, { dataDir, lab: true });
-  const { variable, port } = findLab(cluster);
-  // Other tests must not take the port between the starts.
-  const reservation = await reservePort(port);
-  t.after(() => reservation?.release());
+  const { variable } = findLab(cluster);
+  await reservePortOf(t, variable);
   assert.equal((await runSubcommand(consoleCommand, '--data-dir', dataDir)).out, `${cluster.consoleUrl}\n`);
   const follower = followerOf(cluster);
   await runSubcommand(labCommand, 'kill', follower.name, '--data-dir', dataDir);

@@ -9,7 +9,7 @@ import { pages } from '../docs/pages.js';
 import { readOutput, startCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { requirePeer } from '../support/peers.js';
-import { reservePortOf } from '../support/ports.js';
+import { OWN_RESERVATIONS_ENV, reservePortOf } from '../support/ports.js';
 import { Prometheus } from '../support/prometheus.js';
 import { eventually } from '../support/wait.js';
 import { installExample, npm } from './example.js';
@@ -82,7 +82,7 @@ test("under node --watch, the example has the guide's module, and a save keeps i
   assert.ok(readFileSync(join(cwd, 'cluster.js'), 'utf8').endsWith(readBlock('reuse: true')));
   const service = startCommand(t, process.execPath, ['--watch', 'server.js'], {
     cwd,
-    env: { PORT: '0' },
+    env: { PORT: '0', ...OWN_RESERVATIONS_ENV },
     detached: true,
   });
   const waitForStart = (count: number) =>

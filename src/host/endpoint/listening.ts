@@ -9,24 +9,24 @@ import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { StartError } from '../../base/start-error.js';
 import { currentSocketPath } from '../../runtime/base-directory.js';
+import { findErrorCode } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { isExcludedPort } from '../../runtime/port-reservation.js';
 import { formatAddress, type ListenAddress, type UrlOption } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
-import { tryRandomPort } from './ports.js';
+import { listenUnlessReserved, randomPort } from './ports.js';
 import { checkWildcardPort } from './wildcard-ports.js';
 
-const FREE_PORT_ATTEMPTS = 20;
-/** How many ports above one in use are tried. */
-const NEXT_PORTS_MAX = 100;
+const RANDOM_PORTS_MAX = 20;
+const PORT_MAX = 65_535;
 
 /** Listens on an IP address and port, or without a port on the unix socket `host`. Rejects with the system's error. */
 type Listen = (host: string, port?: number) => Promise<void>;
 
 /**
  * Calls `listen` for `address`. Port 0 means a free port: one of `earlierPorts`, or else a random one (ports.ts), or
- * else the system's choice. With `orNextFree`, the next free port above the given one will do. Rejects with a StartError
- * that names the option.
+ * else the system's choice. With `orNextFree`, the next free port above the given one will do. A reserved port is not
+ * free. Rejects with a StartError that names the option.
  */
 export async function listenAt(address: ListenAddress, option: UrlOption, listen: Listen): Promise<void> {
   const listenIfFree: Listen = async (host, port = 0) => {
@@ -56,30 +56,32 @@ async function listenOnBothFamilies(port: number, listen: Listen): Promise<void>
 }
 
 async function listenOnPort(host: string, address: ListenAddress, listen: Listen): Promise<void> {
-  const { port, orNextFree, earlierPorts = [] } = address;
-  for (const earlier of port === 0 ? earlierPorts : []) {
+  const { port: wanted, orNextFree } = address;
+  // A port that the user has named, or that a member reopens, may be reserved for this very listener.
+  if (wanted !== 0 && orNextFree !== true) return await listen(host, wanted);
+  let failure: unknown;
+  for (const port of listCandidates(address)) {
     try {
-      return await listen(host, earlier);
-    } catch {
-      // An error that another port does not avoid is reported below.
-    }
-  }
-  for (let attempt = 0; port === 0 && attempt < FREE_PORT_ATTEMPTS; attempt += 1) {
-    const reservation = await tryRandomPort(candidate => listen(host, candidate));
-    // From here on the listener holds the port.
-    if (reservation !== undefined) return reservation.release();
-  }
-  let skipsLeft = orNextFree === true && port !== 0 ? NEXT_PORTS_MAX : 0;
-  for (let next = port; ; next += 1) {
-    try {
-      return await listen(host, next);
+      // From here on the listener holds the port.
+      return (await listenUnlessReserved(port, () => listen(host, port))).release();
     } catch (error) {
-      if (skipsLeft === 0 || next === 65_535) throw error;
-      // Excluded ports do not count, because they come in ranges of a hundred or more.
-      if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') skipsLeft -= 1;
-      else if (!isExcludedPort(error)) throw error;
+      failure = error;
+      // An earlier port may be unusable for any reason. An error that every port has is that of the last one.
+      if (wanted !== 0 && findErrorCode(error) !== 'EADDRINUSE' && !isExcludedPort(error)) break;
     }
   }
+  throw failure;
+}
+
+/** Yields the ports to try for an address whose port is not fixed. */
+function* listCandidates({ port, earlierPorts = [] }: ListenAddress): Generator<number> {
+  if (port !== 0) {
+    for (let next = port; next <= PORT_MAX; next += 1) yield next;
+    return;
+  }
+  yield* earlierPorts;
+  for (let count = 0; count < RANDOM_PORTS_MAX; count += 1) yield randomPort();
+  yield 0;
 }
 
 /**

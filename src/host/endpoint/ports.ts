@@ -25,26 +25,31 @@ export async function isPortFree(port: number): Promise<boolean> {
 /** Reserves a random port. Resolves with undefined where UDP is forbidden. */
 export async function reserveAnyPort(): Promise<PortReservation | undefined> {
   for (let attempt = 0; attempt < RESERVE_ATTEMPTS_MAX; attempt += 1) {
-    const reservation = await reservePort(randomInt(CHOSEN_PORTS.from, CHOSEN_PORTS.to));
+    const reservation = await reservePort(randomPort());
     if (reservation?.isBound === true) return reservation;
     if (reservation !== undefined) return void reservation.release();
   }
   return undefined;
 }
 
+/** Returns a port that outgoing connections do not use. It may be reserved or in use. */
+export function randomPort(): number {
+  return randomInt(CHOSEN_PORTS.from, CHOSEN_PORTS.to);
+}
+
 /**
- * Reserves a random port and calls `listen` with it. Resolves with the reservation, or with undefined if the port was
- * reserved already or `listen` rejected.
+ * Reserves `port`, calls `listen`, and resolves with the reservation. Rejects with the error of `listen`, or with the
+ * code EADDRINUSE if the port is reserved already.
  */
-export async function tryRandomPort(listen: (port: number) => Promise<void>): Promise<PortReservation | undefined> {
-  const reservation = await reservePort(randomInt(CHOSEN_PORTS.from, CHOSEN_PORTS.to));
-  if (reservation === undefined) return undefined;
+export async function listenUnlessReserved(port: number, listen: () => Promise<void>): Promise<PortReservation> {
+  const reservation = await reservePort(port);
+  if (reservation === undefined) throw Object.assign(new Error(`port ${port} is reserved`), { code: 'EADDRINUSE' });
   try {
-    await listen(reservation.port);
+    await listen();
     return reservation;
-  } catch {
+  } catch (error) {
     reservation.release();
-    return undefined;
+    throw error;
   }
 }
 
@@ -58,7 +63,8 @@ export async function freePorts(count: number): Promise<number[]> {
 /** Reserves a random port of 127.0.0.1 on which no server listens. */
 export async function reserveFreePort(): Promise<PortReservation> {
   for (;;) {
-    const reservation = await tryRandomPort(listenAndClose);
+    const port = randomPort();
+    const reservation = await listenUnlessReserved(port, () => listenAndClose(port)).catch(() => undefined);
     if (reservation !== undefined) return reservation;
   }
 }
