@@ -59,4 +59,5 @@ test('--discovery-srv takes the endpoints from SRV records, and fails without a 
   assert.equal((await runSubcommand(get, 'a', ...flags, ...ETCDCTL_TIMEOUT_FLAGS)).out, 'a\nfound\n');
   assert.equal(await exitCodeOf(get, 'a', ...flags, '--insecure-discovery=false'), 1);
   assert.equal(await exitCodeOf(get, 'a', '-d', 'example.test'), 1);
+  assert.equal(await exitCodeOf(get, 'a', ...flags, '--endpoints=127.0.0.1:1'), 1);
 });

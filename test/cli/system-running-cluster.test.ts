@@ -2,18 +2,22 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer as createHttpServer } from 'node:http';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type ClusterOptions, startCluster } from 'kvorum';
 import { clusterOptions, readFlags } from '../../src/cli/args/cluster-options.js';
+import { keepKvorumEndpoints } from '../../src/cli/connect/default-endpoints.js';
 import { prepareServer } from '../../src/cli/connect/prepare-server.js';
 import { findRunningCluster, findTarget, listEndpoints } from '../../src/cli/connect/running-cluster.js';
 import { connectTo } from '../../src/cli/connect/server.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { dashboardsCommand } from '../../src/cli/dashboards/command.js';
+import { exportCommand } from '../../src/cli/key-file/export.js';
 import { memberCommand } from '../../src/cli/member/command.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
+import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
 import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
@@ -115,16 +119,65 @@ test('a command does not reconnect to another cluster on the ports of its own, b
   await client.put('key', 'right');
 });
 
-test('endpoints win over the data directory, and a folder without a cluster uses the default endpoints', async t => {
+test('a flag wins over a variable, and a folder without a cluster uses the default endpoints', async t => {
   const { dataDir, cluster } = await startInDirectory(t);
   const choose = async (...args: Parameters<typeof findTarget>) => (await findTarget(...args)).server.endpoints;
   const environment = { ETCD_DATA_DIR: dataDir, ETCDCTL_ENDPOINTS: '127.0.0.1:2' };
   assert.deepEqual(await choose({ endpoints: '127.0.0.1:1' }, environment), ['127.0.0.1:1']);
+  assert.deepEqual(await choose({ 'data-dir': dataDir }, environment), cluster.endpoints);
   assert.deepEqual(await choose({}, environment), ['127.0.0.1:2']);
   assert.deepEqual(await choose({}, { ETCD_DATA_DIR: dataDir }), cluster.endpoints);
   const missing = `${dataDir}-missing`;
   assert.deepEqual(await choose({}, { ETCD_DATA_DIR: missing }, { defaultEndpoints: '127.0.0.1:3' }), ['127.0.0.1:3']);
   await assert.rejects(choose({ 'data-dir': missing }, {}, { waitMs: 0 }), NOT_RUNNING);
+});
+
+test('--endpoints and --data-dir must name the same cluster', async t => {
+  const { dataDir, cluster } = await startInDirectory(t);
+  const { port } = new URL(cluster.endpoints[0] as string);
+  for (const endpoint of [`http://127.0.0.1:${port}/`, `127.0.0.1:${port}`, `localhost:${port}`]) {
+    await put(dataDir, endpoint, '--endpoints', endpoint);
+  }
+  const conflicts = [
+    { 'data-dir': dataDir, endpoints: `127.0.0.1:${port},127.0.0.1:1` },
+    { 'data-dir': `${dataDir}-missing`, endpoints: `127.0.0.1:${port}` },
+  ];
+  for (const flags of conflicts) await assert.rejects(findTarget(flags, {}), { code: 'KVORUM_INVALID_OPTION' });
+});
+
+test('with --data-dir, no command changes or reads the cluster of ETCDCTL_ENDPOINTS', async t => {
+  const { dataDir, cluster } = await startInDirectory(t);
+  const shared = await startTestCluster(t, { members: 1, token: 'shared' });
+  const trace = shared.trace();
+  setVariable(t, 'ETCDCTL_ENDPOINTS', shared.endpoints.join());
+  await cluster.client().put('app/mode', 'dev');
+  const commands = [
+    [exportCommand],
+    [snapshotCommand, 'save', `${dataDir}.db`],
+    [controlCommand('del'), '--prefix', 'app/', ...ETCDCTL_TIMEOUT_FLAGS],
+    [reclaimCommand],
+    [memberCommand, 'list'],
+  ] as const;
+  for (const [command, ...args] of commands) {
+    assert.equal((await runSubcommand(command, ...args, '--data-dir', dataDir)).code, 0, args.join(' '));
+  }
+  assert.deepEqual([await cluster.client().get('app/mode'), trace.read()], [undefined, []]);
+});
+
+test("a command of kvorum's own uses only those default endpoints at which kvorum listens", async t => {
+  const { endpoints } = await startTestCluster(t, { members: 1 });
+  const paths: unknown[] = [];
+  const etcd = createHttpServer((request, response) => {
+    paths.push(request.url);
+    response.end('etcd_server_has_leader 1\n');
+  }).listen(0, '127.0.0.1');
+  await once(etcd, 'listening');
+  t.after(() => etcd.close());
+  const others = [(etcd.address() as AddressInfo).port, ...(await freePorts(1))].map(port => `127.0.0.1:${port}`);
+  assert.deepEqual(await keepKvorumEndpoints({ endpoints: [...others, ...endpoints] }, 0), { endpoints });
+  const message = new RegExp(`--endpoints ${others[0]}$`);
+  await assert.rejects(keepKvorumEndpoints({ endpoints: others }, 0), { ...NOT_RUNNING, message });
+  assert.deepEqual(paths, ['/metrics', '/metrics']);
 });
 
 test('put succeeds with users while the first member is partitioned, paused or killed', async t => {
@@ -216,6 +269,24 @@ test('default ports that are in use fall back to the next free ones, with one lo
   await once(blocker, 'listening');
   await assert.rejects(follower.start(), { message: /is in use/ });
   blocker.close();
+});
+
+test("a second cluster takes no killed member's port, as its default port or as that of its last run", async t => {
+  const stopped = await startTestCluster(t, { members: 1 });
+  const ports = stopped.endpoints.map(portOf);
+  const [port = 0] = ports;
+  await stopped.member('m1').kill();
+  const other = await startInDirectory(t);
+  await other.cluster.close();
+  const ownPath = join(other.dataDir, MEMBER_PORTS_FILE);
+  const own = readFileSync(ownPath, 'utf8');
+  writeFileSync(ownPath, own.replace(new RegExp(`: ?${portOf(other.cluster.endpoints[0] as string)}\\b`), `:${port}`));
+  for (const options of [{ ports, nextFreePorts: true }, { dataDir: other.dataDir }]) {
+    const { endpoints } = await startTestCluster(t, { members: 1, logLevel: 'silent', ...options });
+    assert.notDeepEqual(endpoints, stopped.endpoints);
+    assert.notDeepEqual(endpoints, other.cluster.endpoints);
+  }
+  await stopped.member('m1').start();
 });
 
 test('the start fails if an explicit port is in use', async t => {

@@ -37,15 +37,17 @@ export const etcdctlConnectionFlags = {
 
 type Values = ConnectionValues & SomeFlagValues<typeof etcdctlConnectionFlags>;
 
-/** Finds the cluster, and returns the settings of a client. Rejects with StartError. */
+/** Finds the cluster as `findTarget` does, and returns the settings of a client. Rejects with StartError. */
 export async function findEtcdctlServer(
   values: Values,
-  defaultEndpoints: string,
+  defaultEndpoints: string | undefined,
 ): Promise<Server & InternalConnectOptions> {
   const { 'dial-timeout': dialMs, 'command-timeout': commandMs, 'discovery-srv': domain } = values;
   const authToken = values['auth-jwt-token'] || undefined;
   if (/[^ -~]/.test(authToken ?? ''))
     throw invalidOption('--auth-jwt-token must be printable ASCII; pass the token as it was issued');
+  if (domain && values.endpoints !== undefined)
+    throw invalidOption('--discovery-srv and --endpoints both name the cluster; use one of them');
   // As in etcdctl, only the request has a timeout if the connection has none.
   const waitMs = dialMs === undefined || dialMs > 0 ? dialMs : commandMs && Math.max(commandMs, 0);
   const given = {

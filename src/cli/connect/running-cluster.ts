@@ -1,8 +1,8 @@
 /**
  * Decides which cluster a command talks to. A command accepts {@link connectionFlags} and calls {@link findTarget}.
  *
- *     1. --endpoints     2. ETCDCTL_ENDPOINTS     3. the cluster in --data-dir
- *     4. the cluster in ETCD_DATA_DIR or ./kvorum.data, if that directory has one     5. the default endpoints
+ *     1. --endpoints or --data-dir, which must agree     2. ETCDCTL_ENDPOINTS
+ *     3. the cluster in ETCD_DATA_DIR or ./kvorum.data, if that directory has one     4. the default endpoints
  *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
@@ -22,13 +22,11 @@ import { poll } from '../../runtime/retry.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { reportWait } from '../terminal/waiting.js';
-import { accessFlags, endpointsFlag, readServer, type Server } from './server.js';
+import { DEFAULT_ENDPOINTS, keepKvorumEndpoints } from './default-endpoints.js';
+import { accessFlags, endpointsFlag, isSameEndpoint, isSecureUrl, readServer, type Server } from './server.js';
 import { withRecordedTls } from './tls.js';
 
 export const DEFAULT_DATA_DIR = OPTIONS.dataDir.commandDefault;
-
-/** The endpoints to use if none are given: the ports of etcd's Procfile. */
-export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
 
 /** As long as etcdctl tries to connect, so that `kvorum start & kvorum put …` works. */
 const START_WAIT_MS = 2_000;
@@ -66,8 +64,11 @@ export interface Target {
 }
 
 interface TargetOptions {
-  /** The endpoints for a folder without a cluster. By default, the ports of `kvorum start`. */
-  readonly defaultEndpoints?: string;
+  /**
+   * The endpoints for a folder without a cluster, which are used whatever listens there, as in etcdctl. By default, a
+   * command uses those ports of `kvorum start` on which kvorum listens.
+   */
+  readonly defaultEndpoints?: string | undefined;
   /** Fails in a folder without a cluster, instead of using the default endpoints. */
   readonly requiresCluster?: boolean;
   /** How long to wait for a cluster that is starting. */
@@ -131,23 +132,25 @@ export function selectDataDir(given: ConnectionValues, environment: NodeJS.Proce
 export async function findTarget(
   given: ConnectionValues,
   environment: NodeJS.ProcessEnv,
-  { defaultEndpoints = DEFAULT_ENDPOINTS, requiresCluster = false, waitMs }: TargetOptions = {},
+  { defaultEndpoints, requiresCluster = false, waitMs = START_WAIT_MS }: TargetOptions = {},
 ): Promise<Target> {
-  const server = await readServer(given, environment, defaultEndpoints);
+  const server = await readServer(given, environment, defaultEndpoints ?? DEFAULT_ENDPOINTS);
   const dataDir = given['data-dir'] ?? defaultDataDir(environment);
   if (hasEndpoints(given, environment)) {
-    // The directory's certificates still apply if the endpoints are those of its members.
     const local = await findRunningCluster(dataDir).catch(() => undefined);
-    const urls = local?.members.flatMap(({ clientUrls, isListening }) => (isListening ? clientUrls : [])) ?? [];
-    const isLocal = server.endpoints.every(each => urls.includes(each) || urls.includes(`https://${each}`));
+    const urls = local?.members.flatMap(({ clientUrls }) => clientUrls) ?? [];
+    const isLocal = server.endpoints.every(each => urls.some(url => isSameEndpoint(url, each)));
     if (!isLocal && given['data-dir'] !== undefined) {
-      const winner = given.endpoints === undefined ? 'ETCDCTL_ENDPOINTS' : '--endpoints';
-      process.stderr.write(`kvorum: warning: ${winner} overrides --data-dir; using ${server.endpoints.join(',')}\n`);
+      const cause = `the endpoints ${server.endpoints.join(',')} are not those of a cluster that runs in ${dataDir}`;
+      throw invalidOption(`${cause}; give either the endpoints or the directory`);
     }
-    const isSecure = server.endpoints.every(each => !urls.includes(each) || /^(https|unixs):/.test(each));
-    return { server: isLocal && isSecure ? withRecordedTls(server, local?.tls) : server, cluster: undefined };
+    // The directory's certificates still apply if the endpoints are those of its members.
+    const isSecure = server.endpoints.every(each => urls.some(url => isSecureUrl(url) && isSameEndpoint(url, each)));
+    return { server: isSecure ? withRecordedTls(server, local?.tls) : server, cluster: undefined };
   }
-  if (!requiresCluster && selectDataDir(given, environment) === undefined) return { server, cluster: undefined };
+  if (!requiresCluster && selectDataDir(given, environment) === undefined) {
+    return { server: defaultEndpoints ? server : await keepKvorumEndpoints(server, waitMs), cluster: undefined };
+  }
   const cluster = await requireRunningCluster(dataDir, waitMs);
   return { server: withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls), cluster };
 }
@@ -173,9 +176,10 @@ function readRecord(dataDir: string): RunningRecord | undefined {
   }
 }
 
-/** Whether a flag or a variable names the endpoints. */
+/** Whether endpoints select the cluster: those of the flag, or without --data-dir those of the variable. */
 export function hasEndpoints(given: ConnectionValues, environment: NodeJS.ProcessEnv): boolean {
-  return (given.endpoints ?? readVariable(environment, 'ETCDCTL_ENDPOINTS')) !== undefined;
+  if (given.endpoints !== undefined) return true;
+  return given['data-dir'] === undefined && readVariable(environment, 'ETCDCTL_ENDPOINTS') !== undefined;
 }
 
 /** Whether a directory has, or is about to have, a whole cluster, and not one member of several processes. */

@@ -70,3 +70,14 @@ export function parseEndpoints(
   const endpoints = given ?? readVariable(environment, 'ETCDCTL_ENDPOINTS') ?? defaultEndpoints;
   return endpointsOf({ endpoints }).map(endpoint => endpoint.trim());
 }
+
+/** Whether `endpoint`, as a user may write it, names the URL of a member. */
+export function isSameEndpoint(url: string, endpoint: string): boolean {
+  const normalize = (text: string): string => text.replace(/(?<=^|\/\/)localhost:/, '127.0.0.1:').replace(/\/$/, '');
+  return ['', 'http://', 'https://'].some(scheme => normalize(url) === scheme + normalize(endpoint));
+}
+
+/** Whether the scheme of a URL requires TLS. */
+export function isSecureUrl(url: string): boolean {
+  return /^(https|unixs):/.test(url);
+}

@@ -19,8 +19,9 @@ import { decode, encode } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
+import { DEFAULT_ENDPOINTS } from '../connect/default-endpoints.js';
 import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
-import { DEFAULT_DATA_DIR, DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
+import { DEFAULT_DATA_DIR, defaultDataDir } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, endpointsFlag, type Server } from '../connect/server.js';
 import { parseFormat, reportError } from '../control/command.js';
 import { ControlError, ExitCode } from '../control/errors.js';
@@ -168,13 +169,14 @@ function parseRequest({ subcommand, words, values }: Invocation) {
 }
 
 /** Returns the connection settings, and the timeout of the subcommand's own request. Rejects with StartError. */
-async function findServer({ values }: Invocation): Promise<{ server: Server; timeoutMs: number }> {
+async function findServer({ subcommand, values }: Invocation): Promise<{ server: Server; timeoutMs: number }> {
   const defaultMs = (values['dial-timeout'] ?? 0) + REQUEST_TIMEOUT_MS;
   const timeoutMs = (values['command-timeout'] ?? defaultMs) || Number.POSITIVE_INFINITY;
   const commandMs = Number.isFinite(timeoutMs) ? timeoutMs : 0;
   const server = await findEtcdctlServer(
     { ...values, 'data-dir': values['data-dir'].at(-1), 'command-timeout': commandMs },
-    DEFAULT_ENDPOINTS,
+    // etcdctl has the other subcommands too.
+    subcommand === 'replace' ? undefined : DEFAULT_ENDPOINTS,
   );
   return { server: { ...server, ...(commandMs > 0 && { timeoutMs }) }, timeoutMs };
 }

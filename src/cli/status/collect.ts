@@ -9,9 +9,8 @@ import { LOGIN_REMEDY } from '../connect/credentials.js';
 import { parseLabUrl, requestLab } from '../connect/lab-client.js';
 import { isUnanswered, type Probe, probeEndpoint, requiresLogin } from '../connect/probe.js';
 import type { RunningCluster, Target } from '../connect/running-cluster.js';
-import type { Server } from '../connect/server.js';
+import { isSameEndpoint, type Server } from '../connect/server.js';
 import { readMetrics } from '../connect/server-metrics.js';
-import { shortenEndpoint } from '../terminal/members.js';
 import { type ProbedMember, reportFromLab, reportFromProbes, reportUnavailable, type StatusReport } from './report.js';
 
 /** The lab responds at once unless its process is blocked, so this timeout can be generous. */
@@ -57,7 +56,7 @@ async function collectRemote(server: Server, labUrl: string | undefined, timeout
   const state = labUrl === undefined ? undefined : await readLabState(labUrl);
   if (
     state !== undefined &&
-    server.endpoints.every(url => state.members.some(({ endpoint }) => isSame(endpoint, url)))
+    server.endpoints.every(url => state.members.some(({ endpoint }) => isSameEndpoint(endpoint, url)))
   ) {
     const urls = state.members.filter(({ id }) => isRunning(state, id)).map(({ endpoint }) => endpoint);
     return reportFromLab(state, await probeAll(urls, server, timeoutMs, false));
@@ -70,7 +69,9 @@ async function collectRemote(server: Server, labUrl: string | undefined, timeout
   const listed = findMemberList(given);
   if (listed === undefined) return reportUnavailable(describeFailure(given));
   const isAsked = ({ id, clientUrls }: Member): boolean =>
-    given.some(({ status, endpoint }) => status?.memberId === id || clientUrls.some(url => isSame(url, endpoint)));
+    given.some(
+      ({ status, endpoint }) => status?.memberId === id || clientUrls.some(url => isSameEndpoint(url, endpoint)),
+    );
   const others = listed.filter(member => !isAsked(member)).flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
   const probes = [...given, ...(await probeAll(others, server, timeoutMs, true))];
   const members = listed.map(member => toProbedMember(member, probes));
@@ -116,7 +117,9 @@ function findMemberList(probes: readonly Probe[]): readonly Member[] | undefined
 function toProbedMember({ id, name, clientUrls, isLearner }: Member, probes: readonly Probe[]): ProbedMember {
   const probe =
     probes.find(({ status }) => status?.memberId === id) ??
-    probes.find(({ status, endpoint }) => status === undefined && clientUrls.some(url => isSame(url, endpoint)));
+    probes.find(
+      ({ status, endpoint }) => status === undefined && clientUrls.some(url => isSameEndpoint(url, endpoint)),
+    );
   const hex = id.toString(16);
   return {
     name: name || hex,
@@ -137,9 +140,4 @@ function describeFailure(probes: readonly Probe[]): string {
 
 function isRunning({ members }: ClusterState, id: string): boolean {
   return members.some(member => member.id === id && member.state === 'running');
-}
-
-/** Whether an endpoint, as a command accepts it, is the same as a URL. */
-export function isSame(url: string, endpoint: string): boolean {
-  return shortenEndpoint(url) === shortenEndpoint(endpoint) || url === `https://${endpoint}`;
 }

@@ -58,10 +58,11 @@ export async function statusCommand(args: readonly string[], print: Printer): Pr
 
 async function collect(values: ConnectionValues, timeoutMs: number): Promise<StatusReport> {
   const dataDir = selectDataDir(values, process.env);
-  if (dataDir === undefined) return await collectStatus(await findTarget(values, process.env), timeoutMs);
   // Unlike other commands, this one has a result if the cluster is not running or all of its members are down.
-  const server = await readServer(values, process.env, '');
   try {
+    if (dataDir === undefined)
+      return await collectStatus(await findTarget(values, process.env, { waitMs: 0 }), timeoutMs);
+    const server = await readServer(values, process.env, '');
     const cluster = await requireRunningCluster(dataDir, 0);
     return await collectStatus({ server: withRecordedTls(server, cluster.tls), cluster }, timeoutMs);
   } catch (error) {

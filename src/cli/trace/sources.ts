@@ -25,8 +25,8 @@ import {
   requireRunningCluster,
   selectDataDir,
 } from '../connect/running-cluster.js';
-import { connectTo, readServer, type Server } from '../connect/server.js';
-import { isSame, readLabState } from '../status/collect.js';
+import { connectTo, isSameEndpoint, readServer, type Server } from '../connect/server.js';
+import { readLabState } from '../status/collect.js';
 
 type Notify = (text: string) => void;
 
@@ -60,7 +60,7 @@ async function findLocalLab(values: ConnectionValues, fallback: string | undefin
 async function servesEndpoints(labUrl: string, { endpoints }: Server): Promise<boolean> {
   const { members = [], proxies = [] } = (await readLabState(labUrl)) ?? {};
   const urls = [...members.map(({ endpoint }) => endpoint), ...proxies.flatMap(proxy => proxy.endpoints)];
-  return endpoints.every(endpoint => urls.some(url => isSame(url, endpoint)));
+  return endpoints.every(endpoint => urls.some(url => isSameEndpoint(url, endpoint)));
 }
 
 async function* followLab(
