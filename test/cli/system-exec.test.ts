@@ -3,7 +3,7 @@
  * process or file is left over after a kill.
  */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect } from 'kvorum';
@@ -84,4 +84,16 @@ test('under exec --lab, every reset returns to the initial keys, whatever the te
   await client.put('writable', 'again');
   exec.child.stdin.end();
   assert.equal((await exec.waitForExit()).code, 0);
+});
+
+test('exec takes a data directory only from the flag, and not with --chaos', async t => {
+  const [ofVariable, ofFlag] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const exec = async (...flags: string[]) => {
+    const args = ['exec', '--members=1', ...flags, '--', process.execPath, '--version'];
+    const { code } = await runKvorum(args, { env: { ETCD_DATA_DIR: ofVariable } });
+    return [code, ...[ofVariable, ofFlag].map(path => readdirSync(path).length > 0)];
+  };
+  assert.deepEqual(await exec(), [0, false, false]);
+  assert.deepEqual(await exec('--data-dir', ofFlag, '--chaos'), [1, false, false]);
+  assert.deepEqual(await exec('--data-dir', ofFlag), [0, false, true]);
 });

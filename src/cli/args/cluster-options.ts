@@ -70,7 +70,9 @@ export function readFlagsAndCommand(
       separator < args.length ? '[flags] -- COMMAND' : args.toSpliced(token.at, 0, '--').map(shellQuote).join(' ');
     throw invalidOption(`unexpected argument ${token.text}; put -- before the command: kvorum ${name} ${example}`);
   }
-  return { texts: readFlags(flags, environment, ownFlags), command: args.slice(separator + 1) };
+  // The variable names the development data, which a test must not get without asking for them.
+  const texts = readFlags(flags, { ...environment, ETCD_DATA_DIR: undefined }, ownFlags);
+  return { texts, command: args.slice(separator + 1) };
 }
 
 /** Returns the ETCD_* variables that match no flag. Like etcd, the command warns about them. */

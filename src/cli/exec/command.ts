@@ -81,6 +81,11 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   if (values.tls) texts.set('auto-tls', 'true');
   if (!texts.has('data-dir')) texts.set('ephemeral', 'true');
   const seed = readChaosSeed(values);
+  if (seed !== undefined && texts.has('data-dir')) {
+    throw invalidOption(
+      '--chaos cannot use --data-dir, because it compacts the history; load data with --initial-keys or --from-snapshot',
+    );
+  }
   // Under chaos, the members' warnings would only repeat the faults.
   if (!texts.has('log-level')) texts.set('log-level', seed === undefined ? 'warn' : 'error');
   const controlPlane = await prepareKubernetes(texts);
