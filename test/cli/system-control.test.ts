@@ -140,6 +140,52 @@ test('lease grants, inspects, renews, lists and revokes a lease', async () => {
   assert.deepEqual([code, out, error], [0, `lease ${id} revoked\n`, '']);
 });
 
+test('del deletes the keys between two arguments only with --range, also in a transaction', async () => {
+  const count = async () => (await etcd.client.getAll({ prefix: 'other/' })).count;
+  assert.equal((await run('del', 'other/', 'other0')).code, ExitCode.BadArguments);
+  assert.equal((await withStandardInput('\ndel other/ other0\n\n\n', () => run('txn'))).code, ExitCode.BadArguments);
+  assert.equal(await count(), 2);
+  assert.deepEqual([(await run('del', 'other/', 'other0', '--range')).out, await count()], ['2\n', 0]);
+});
+
+/** A shell whose child prints a line when it is ready, and another one after SIGTERM, which it survives. */
+const STUBBORN = `"${process.execPath}" -e "
+  process.on('SIGTERM', () => console.log('terminated'));
+  console.log('ready');
+  setInterval(() => {}, 1000)"; echo continued`;
+
+test(
+  'lock stops its command and the children of that command when the lock is lost',
+  needsPosix('runs sh'),
+  async t => {
+    const holder = startKvorum(t, ['lock', 'jobs', ...target(), '--', 'sh', '-c', STUBBORN]);
+    await holder.waitForLine('ready', 'stdout');
+    await etcd.client.delete({ prefix: 'jobs/' });
+    // The output closes only when its last writer has exited.
+    const { code, stdout } = await holder.waitForExit();
+    assert.deepEqual([code, stdout], [ExitCode.Error, 'ready\nterminated\n']);
+  },
+);
+
+test('the command of lock ends when lock is killed', needsPosix('sends signals'), async t => {
+  const holder = startKvorum(t, [
+    'lock',
+    'jobs',
+    '--ttl=3',
+    ...target(),
+    '--',
+    'sh',
+    '-c',
+    'echo ready; exec sleep 3600',
+  ]);
+  await holder.waitForLine('ready', 'stdout');
+  // A later renewal shows that the process has finished the step that starts the command.
+  using trace = etcd.cluster.trace({ keepAlives: true });
+  await eventually(() => trace.read().length > 0);
+  holder.kill('SIGKILL');
+  assert.equal((await holder.waitForExit()).stdout, 'ready\n');
+});
+
 test('lock holds the lock during a command, or until a signal', needsPosix('runs sh and sends signals'), async t => {
   const countHolders = async () => (await etcd.client.getAll({ prefix: 'jobs/' })).count;
   const locked = await runKvorum(['lock', 'jobs', ...target(), '--', 'sh', '-c', 'echo $ETCD_LOCK_KEY; exit 3']);

@@ -1,10 +1,13 @@
 /**
  * `kvorum lock NAME [COMMAND ARGS…]`: holds a lock until interrupted, or while a command runs. The command finds the
- * lock in ETCD_LOCK_KEY and ETCD_LOCK_REV.
+ * lock in ETCD_LOCK_KEY and ETCD_LOCK_REV, and is stopped if the lock is lost.
  */
 import type { Lock } from '../../client/client.js';
 import { encodeRange } from '../../client/kv/requests.js';
+import { STOP_TIMEOUT_MS, Watchdog } from '../../host/data/watchdog.js';
+import { stopProcessTree } from '../../runtime/process-tree.js';
 import { whenAborted } from '../../runtime/signals.js';
+import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
 import { runUserCommand } from '../../runtime/user-command.js';
 import { Method } from '../../wire/methods.js';
 import { decode } from '../../wire/schema.js';
@@ -44,7 +47,7 @@ export const lockSubcommand: Subcommand<typeof flags> = {
       try {
         return await runWith(lock, program, args);
       } finally {
-        await lock.unlock();
+        if (!lock.lost.aborted) await lock.unlock();
       }
     }
     const response = await client.channel.unary(Method.KvRange, encodeRange(lock.keyBytes, undefined));
@@ -56,12 +59,28 @@ export const lockSubcommand: Subcommand<typeof flags> = {
   },
 };
 
-/** Runs a command with the lock's variables and returns its exit code. */
+/** Runs a command with the lock's variables and returns its exit code. Rejects with ControlError if the lock is lost. */
 async function runWith(lock: Lock, program: string, args: readonly string[]): Promise<number> {
   const env = { ...process.env, ETCD_LOCK_KEY: lock.key, ETCD_LOCK_REV: String(lock.revision) };
-  const running = runUserCommand(program, args, { env, stdio: ['ignore', 'inherit', 'inherit'] });
-  const { exitCode } = await running.catch((error: Error) => {
+  // The lock also ends with this process, even if that is killed.
+  const watchdog = new Watchdog({});
+  const spareDescendants = terminateDescendantsOnExit();
+  let pid: number | undefined;
+  const running = runUserCommand(program, args, { env, stdio: ['ignore', 'inherit', 'inherit'] }, target => {
+    pid = target;
+    watchdog.update({ processes: [{ target, stopSignal: 'SIGTERM' }] });
+  }).catch((error: Error) => {
     throw new ControlError(ExitCode.Error, error.message);
   });
-  return exitCode;
+  try {
+    await Promise.race([running, whenAborted(lock.lost)]);
+    if (!lock.lost.aborted) return (await running).exitCode;
+    if (pid !== undefined) await stopProcessTree(pid, STOP_TIMEOUT_MS);
+    await running;
+    throw new ControlError(ExitCode.Error, `session expired; stopped ${program}, because it no longer had the lock`);
+  } finally {
+    // The command may have started a daemon on purpose.
+    spareDescendants?.();
+    await watchdog.dismiss();
+  }
 }

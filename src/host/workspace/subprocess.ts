@@ -10,6 +10,7 @@ import { loadBuiltIn } from '../../runtime/built-in.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { platform } from '../../runtime/platform.js';
 import { isGroupRunning, signalGroup } from '../../runtime/process-group.js';
+import { terminateTree } from '../../runtime/process-tree.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import { type Command, STOP_TIMEOUT_MS, type StopSignal, type WatchedProcess } from '../data/watchdog.js';
@@ -149,7 +150,7 @@ export class Subprocess {
     if (pid === undefined) return true;
     if (this.#isGroup) signalGroup(pid, signal);
     else if (platform.hasSignals || signal === 'SIGKILL') this.#child.kill(signal);
-    else if (exitCode === null && signalCode === null) terminateTree(this.#child);
+    else if (exitCode === null && signalCode === null) void terminateTree(pid).then(() => this.#child.kill('SIGKILL'));
     const hasEnded = (): boolean => this.#isClosed && !(this.#isGroup && isGroupRunning(pid));
     const delayMs = (attempt: number): number => Math.min(attempt, POLL_INTERVAL_MS_MAX);
     return (await poll(realClock, hasEnded, { delayMs, timeoutMs: STOP_TIMEOUT_MS })) === true;
@@ -182,10 +183,4 @@ function spawnWithOutput([program, ...args]: Command, options: RunOptions, detac
 function openEmptyLog(path: string): number {
   writeFileSync(path, '', { mode: 0o600 });
   return openSync(path, 'a');
-}
-
-/** Terminates a process on Windows together with its descendants, which it gets no chance to stop. */
-function terminateTree(child: ChildProcess): void {
-  const { execFile } = loadBuiltIn<typeof import('node:child_process')>('node:child_process');
-  execFile('taskkill', ['/pid', String(child.pid), '/t', '/f'], { windowsHide: true }, () => child.kill('SIGKILL'));
 }
