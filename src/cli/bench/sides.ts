@@ -3,11 +3,12 @@
  * the current folder nor ETCDCTL_ENDPOINTS is enough.
  */
 import { invalidOption } from '../../base/start-error.js';
+import type { TlsOptions } from '../../client/connect.js';
 import { variableOf } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { findRunningCluster, findTarget, listEndpoints, requireRunningCluster } from '../connect/running-cluster.js';
-import { accessFlags, connectTo, readServer, type Server } from '../connect/server.js';
-import { withRecordedTls } from '../connect/tls.js';
+import { accessFlags, connectTo, isSecureUrl, readServer, type Server } from '../connect/server.js';
+import { readTlsOptions, withRecordedTls } from '../connect/tls.js';
 import { type BenchPlan, findSelector, isSet, startsAllSides, type Values } from './flags.js';
 import { isEndpointList, isRunningSide, labelDirectory, labelEndpoints } from './side-names.js';
 
@@ -56,7 +57,7 @@ export async function findSides(
     }
     if (!isRunningSide(name)) return name;
     if (isEndpointList(name)) {
-      const server = toServer(name, given);
+      const server = toServer(name, credentials, readTlsOptions(values));
       return { name, label: labelEndpoints(server.endpoints), server, keepsKeys };
     }
     const cluster = await requireRunningCluster(name, undefined, 'its endpoints');
@@ -68,11 +69,10 @@ export async function findSides(
   return sides;
 }
 
-/** Without TLS flags, --target and --vs do not verify certificates. An endpoint without a scheme is cleartext. */
-function toServer(list: string, { tls, ...credentials }: Server): Server {
+/** An endpoint without a scheme is cleartext, because the TLS flags may be meant for the other side. */
+function toServer(list: string, credentials: Server, tls: TlsOptions | undefined): Server {
   const endpoints = list.split(',').map(text => (/^(\w+:\/\/|unixs?:)/.test(text) ? text : `http://${text}`));
-  const isSecure = endpoints.some(endpoint => /^(https|unixs):/.test(endpoint));
-  return { ...credentials, endpoints, ...(isSecure && { tls: tls ?? { insecureSkipVerify: true } }) };
+  return { ...credentials, endpoints, ...(tls && endpoints.some(isSecureUrl) && { tls }) };
 }
 
 function checkSideFlags(values: Values, environment: NodeJS.ProcessEnv): void {

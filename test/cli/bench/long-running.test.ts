@@ -140,6 +140,23 @@ test('bench --running uses the TLS files of the data directory, and --user logs 
   assert.deepEqual([denied.code, /^kvorum: .*authentication failed.*\n$/.test(denied.error)], [1, true]);
 });
 
+test('--target and --vs send a password only to a server whose certificate is verified', async t => {
+  const { bench } = await startInFolder(t, { members: 1 });
+  const secure = await startTestCluster(t, { members: 1, tls: true });
+  const trace = secure.trace();
+  const url = secure.endpoints[0] as string;
+  const sides = [
+    ['--target', url],
+    ['--running', '--vs', url, '--pairs', '1'],
+  ];
+  const flags = ['put', '--total', '5', '--user', 'alice:secret'];
+  for (const side of sides) assert.equal((await bench([...flags, ...side])).code, 1);
+  assert.deepEqual(trace.read(), []);
+  for (const side of sides)
+    assert.equal((await bench([...flags, ...side, '--cacert', `${secure.tls?.files.ca}`])).code, 0);
+  assert.notDeepEqual(trace.read(), []);
+});
+
 test('bench names a slow disk as the cause of a missed goal, from the metrics of that phase', async t => {
   const { cluster, bench } = await startInFolder(t, { members: 1 });
   cluster.member('m1').disk({ delayMs: 40 });
