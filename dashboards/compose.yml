@@ -2,7 +2,7 @@
 #
 #   docker compose up
 #
-# Anonymous users can view. To edit a dashboard, sign in as admin with the password admin.
+# Anonymous users can view. To edit a dashboard, sign in as admin with the password below.
 #
 # Both containers use the host's network, because the members listen on loopback only. That works with Docker Engine on
 # Linux, and in Docker Desktop with "Enable host networking" (Settings, Resources, Network). `kvorum dashboards --up`
@@ -28,6 +28,7 @@ services:
       - label=disable
     environment:
       GF_SERVER_HTTP_ADDR: 127.0.0.1
+      GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:?set it, or write this file with kvorum dashboards --out}
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/kvorum/dashboards/cluster.json

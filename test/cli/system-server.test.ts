@@ -61,7 +61,7 @@ describe('with a slow or unreachable server', { concurrency: true }, () => {
     const out = temporaryDirectory(t);
     const [first, second] = (await freePorts(2)).map(port => `127.0.0.1:${port}`);
     const result = await runSubcommand(dashboardsCommand, '--out', out, `--endpoints=http://${first},${second}/`);
-    assert.equal(result.error, `cannot list the members (no server is listening); using ${first}, ${second}\n`);
+    assert.equal(result.error, `cannot list the members (found no running cluster); using ${first}, ${second}\n`);
     assert.deepEqual(JSON.parse(readFileSync(join(out, 'prometheus', 'targets.json'), 'utf8')), [
       { targets: [first], labels: { cluster: 'dev', member: 'm1' } },
       { targets: [second], labels: { cluster: 'dev', member: 'm2' } },

@@ -11,9 +11,9 @@ import { shellQuote } from '../../host/data/files.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
+import { DEFAULT_ENDPOINTS } from '../connect/default-endpoints.js';
 import {
   type ConnectionValues,
-  DEFAULT_ENDPOINTS,
   findRunningCluster,
   findTarget,
   hasEndpoints,
@@ -78,7 +78,7 @@ export async function dashboardsCommand(
   if (values.out === undefined) {
     throw invalidOption('dashboards requires --up or --out: kvorum dashboards --up, or kvorum dashboards --out DIR');
   }
-  await writeFiles(values.out, await findClusterOrAssume(values, print), values, print);
+  const password = await writeFiles(values.out, await findClusterOrAssume(values, print), values, print);
   print.out(
     [
       '',
@@ -86,6 +86,7 @@ export async function dashboardsCommand(
       '',
       'starts Prometheus on http://127.0.0.1:9090 and Grafana on http://127.0.0.1:3000',
       'if Docker has host networking. kvorum dashboards --up works without it.',
+      `To edit a dashboard, sign in as admin with the password ${password}.`,
       '',
     ].join('\n'),
   );
@@ -136,17 +137,24 @@ async function findClusterOrAssume(values: Values, print: Printer): Promise<Scra
   const assumed = assumeMembers(
     target?.server ?? (await readServer({ ...values, user: '', password: undefined }, process.env, DEFAULT_ENDPOINTS)),
   );
-  print.error(`cannot list the members (no server is listening); using ${listInstances(assumed)}\n`);
+  print.error(`cannot list the members (found no running cluster); using ${listInstances(assumed)}\n`);
   return assumed;
 }
 
-async function writeFiles(directory: string, cluster: ScrapedCluster, values: Values, print: Printer): Promise<void> {
-  await writeDashboardFiles(directory, cluster, await findTlsFiles(cluster, values), values.overwrite === true);
+/** Resolves with Grafana's password. */
+async function writeFiles(directory: string, cluster: ScrapedCluster, values: Values, print: Printer): Promise<string> {
+  const password = await writeDashboardFiles(
+    directory,
+    cluster,
+    await findTlsFiles(cluster, values),
+    values.overwrite === true,
+  );
   const sockets = cluster.targets.filter(({ address }) => address.path !== undefined).map(({ member }) => member);
   if (sockets.length > 0) {
     print.error(`the files omit ${sockets.join(', ')}: only kvorum dashboards --up can scrape a unix socket\n`);
   }
   print.out(`written to ${directory} for ${listInstances(cluster)}\n`);
+  return password;
 }
 
 /** Returns the paths from which the cluster's TLS settings were read: a flag, a variable or the cluster's record. */

@@ -5,15 +5,17 @@
  * A manifest records the SHA-256 of each file, so that a later run, also of another release, detects edits.
  */
 import { createHash } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { chmodSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { makeDirectories } from '../../host/data/files.js';
 import { type OutputFile, recognizeText, writeOutputFiles } from '../../host/output/files.js';
+import { attempt } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
 import { instanceOf, type ScrapedCluster } from './discovery.js';
 import {
   COMPOSE,
+  createPassword,
   editYaml,
   escapeVariables,
   PROMETHEUS_CONFIG,
@@ -31,15 +33,26 @@ export type TlsFiles = Partial<Record<'ca' | 'cert' | 'key', string>>;
 const MANIFEST = '.kvorum-dashboards.json';
 /** The containers of Prometheus and Grafana run as other users. */
 const FILE_MODE = 0o644;
+/** Only the user's Compose reads this file, which has the password. */
+const COMPOSE_MODE = 0o600;
+const PASSWORD_VARIABLE = 'GF_SECURITY_ADMIN_PASSWORD';
 
-/** Writes all files or, if one of them would replace a file of the user, none. Rejects with StartError. */
+/**
+ * Writes all files or, if one of them would replace a file of the user, none. Resolves with the password of Grafana's
+ * user `admin`. Rejects with StartError.
+ */
 export async function writeDashboardFiles(
   directory: string,
   cluster: ScrapedCluster,
   tlsFiles: TlsFiles,
   overwrite: boolean,
-): Promise<void> {
+): Promise<string> {
   const texts = readTemplates().set(TARGETS, formatTargets(cluster));
+  // With another password, Compose would replace the container, and with it the user's edits in Grafana.
+  const password = readPassword(join(directory, COMPOSE)) ?? createPassword();
+  editYaml(texts, COMPOSE, compose =>
+    compose.setIn(['services', 'grafana', 'environment', PASSWORD_VARIABLE], password),
+  );
   if (cluster.targets.some(({ address }) => address.secure)) {
     configureTls(texts, tlsFiles, cluster.tls?.insecureSkipVerify === true);
   }
@@ -47,11 +60,20 @@ export async function writeDashboardFiles(
     makeDirectories(directory);
     const remedy = 'choose another --out, move the file away, or replace it with --overwrite';
     await writeOutputFiles(directory, toOutputFiles(directory, [...texts]), { remedy, overwrite });
+    // A file of an earlier release keeps its permissions.
+    chmodSync(join(directory, COMPOSE), COMPOSE_MODE);
+    return password;
   } catch (error) {
     if (error instanceof StartError) throw error;
     const cause = `cannot write ${directory}: ${(error as Error).message}`;
     throw new StartError('KVORUM_FILE_ACCESS', `${cause}; choose another with --out`);
   }
+}
+
+/** Returns the generated password in the Compose file of an earlier run. */
+function readPassword(path: string): string | undefined {
+  const text = attempt(() => statSync(path).isFile() && readFileSync(path, 'utf8')) || '';
+  return new RegExp(`${PASSWORD_VARIABLE}: "?([0-9a-f]{16})\\b`).exec(text)?.[1];
 }
 
 function configureTls(texts: Texts, files: TlsFiles, skipsVerification: boolean): void {
@@ -77,7 +99,7 @@ function toOutputFiles(directory: string, texts: readonly (readonly [string, str
   const files = texts.map(([name, text]) => {
     const digests = [digestOf(text), recorded?.[name]];
     const isOwn = (found: string): boolean => digests.includes(digestOf(found));
-    return { name, text, mode: FILE_MODE, isOwn: recognizeText(isOwn) };
+    return { name, text, mode: name === COMPOSE ? COMPOSE_MODE : FILE_MODE, isOwn: recognizeText(isOwn) };
   });
   const sha256 = Object.fromEntries(texts.map(([name, text]) => [name, digestOf(text)]));
   const manifest = formatJson({ generator: 'kvorum', sha256 });

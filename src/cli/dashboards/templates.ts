@@ -1,4 +1,5 @@
 /** Reads and adapts the configuration files in the package's dashboards/ folder. */
+import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -35,6 +36,11 @@ export function editYaml(texts: Texts, name: string, edit: (document: Document) 
   const document = parseDocument(texts.get(name) as string);
   edit(document);
   texts.set(name, document.toString({ lineWidth: 0 }));
+}
+
+/** Returns a new password for Grafana's user `admin`. */
+export function createPassword(): string {
+  return randomBytes(8).toString('hex');
 }
 
 /** Escapes a value in a Compose file or in Grafana's provisioning, both of which expand `$NAME`. */

@@ -3,7 +3,6 @@
  *
  *     browser ──> Grafana ──> Prometheus ──> relay, in this process ──> members
  */
-import { randomBytes } from 'node:crypto';
 import { parse } from 'yaml';
 import { StartError } from '../../base/start-error.js';
 import { freePorts } from '../../host/endpoint/ports.js';
@@ -17,7 +16,7 @@ import { describeRequestError, getText } from './http.js';
 import { waitForGrafana, waitForPrometheus } from './readiness.js';
 import { Relay } from './relay.js';
 import type { Program, Row, RunPlan, RunSettings, Runtime } from './runtime.js';
-import { DATA_SOURCE, type Texts } from './templates.js';
+import { createPassword, DATA_SOURCE, type Texts } from './templates.js';
 
 const TLS_CHECK_TIMEOUT_MS = 10_000;
 const REMEDY = 'see its output above, or try another --runtime';
@@ -62,7 +61,7 @@ export async function runServers(
   const workspace = new Workspace('dashboards');
   try {
     const ports = { relay: relayPort, prometheus, grafana };
-    const settings = { directory: workspace.directory, ports, password: randomBytes(8).toString('hex') };
+    const settings = { directory: workspace.directory, ports, password: createPassword() };
     print.error(`starting ${runtime.description}\n`);
     const servers = await startServers(runtime.plan(texts, settings), workspace, relay, ending, print);
     const subprocesses = servers.map(({ subprocess }) => subprocess);
