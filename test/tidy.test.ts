@@ -246,6 +246,20 @@ test('code in the thread of a test uses no timer or clock that the test can fake
   assert.deepEqual(found, [], 'use src/runtime/real-clock.ts');
 });
 
+test('a running cluster imports modules on demand only with lazyImport, so that reuse can load them early', () => {
+  const isBare = (line: string): boolean =>
+    /(?<!typeof |lazyImport\(\(\) => )\bimport\(/.test(line) && !isComment(line);
+  const found = files.filter(({ path, lines }) => /^src\/(host|lab|client)\//.test(path) && lines.some(isBare));
+  // These imports belong to the first start of a cluster, or to kvorum-etcd.
+  assert.deepEqual(found.map(({ path }) => path).sort(), [
+    'src/host/cluster/initial-data.ts',
+    'src/host/cluster/initial-keys.ts',
+    'src/host/cluster/open.ts',
+    'src/host/peers/port/port.ts',
+    'src/host/reuse.ts',
+  ]);
+});
+
 test("no request to kvorum's own servers uses fetch, which may go through a proxy", () => {
   const found = files
     .filter(({ path }) => /^src\/(?!console\/|kubernetes\/binaries\/download)/.test(path))

@@ -2,6 +2,7 @@
  * The codes of the errors that kvorum itself raises. A code is stable across releases; a message is not.
  * docs/errors.md describes each one.
  */
+import { brandError } from './error-brand.js';
 
 /** Identifies the cause of an error that kvorum raises. Errors of the etcd API have a gRPC status code instead. */
 export type KvorumErrorCode =
@@ -67,6 +68,10 @@ export type KvorumErrorCode =
 
 /** An error that kvorum itself raises. The message is one line with the cause and the remedy. */
 export class KvorumError extends Error {
+  static {
+    brandError(KvorumError, 'KvorumError');
+  }
+
   override readonly name: string = 'KvorumError';
   /** The stable identifier of the cause. */
   readonly code: KvorumErrorCode;

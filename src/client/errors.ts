@@ -1,5 +1,6 @@
 /** The subclasses of EtcdError, and conversions to it. */
 
+import { brandError } from '../base/error-brand.js';
 import { ProtoError } from '../base/proto.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../wire/errors.js';
 import { EtcdError } from './channel.js';
@@ -9,6 +10,10 @@ import { EtcdError } from './channel.js';
  * revision. Read the current state again, and start a new watch after the revision of that read.
  */
 export class CompactedError extends EtcdError {
+  static {
+    brandError(CompactedError, 'CompactedError');
+  }
+
   override readonly name = 'CompactedError';
   /** The oldest revision at which a watch can still start. 0 after a read, for which the server does not report it. */
   readonly compactRevision: number;
@@ -29,6 +34,10 @@ export class CompactedError extends EtcdError {
  * several clusters, or the cluster was replaced. Its code is `GrpcCode.FailedPrecondition`.
  */
 export class ClusterChangedError extends EtcdError {
+  static {
+    brandError(ClusterChangedError, 'ClusterChangedError');
+  }
+
   override readonly name = 'ClusterChangedError';
 
   /**
@@ -46,6 +55,10 @@ export class ClusterChangedError extends EtcdError {
 
 /** A lease has expired, was revoked or could not be renewed in time. Treat the keys attached to it as deleted. */
 export class LeaseLostError extends EtcdError {
+  static {
+    brandError(LeaseLostError, 'LeaseLostError');
+  }
+
   override readonly name = 'LeaseLostError';
   /** The id of the lease. */
   readonly lease: bigint;
@@ -68,6 +81,10 @@ export class LeaseLostError extends EtcdError {
 
 /** The client or its cluster was closed. A call that was in flight may or may not have taken effect. */
 export class ClosedError extends EtcdError {
+  static {
+    brandError(ClosedError, 'ClosedError');
+  }
+
   override readonly name = 'ClosedError';
 
   constructor() {
@@ -80,6 +97,10 @@ export class ClosedError extends EtcdError {
  * may still be applied later. `cause` is the failure of the commit, and `code` its status code.
  */
 export class UnknownOutcomeError extends EtcdError {
+  static {
+    brandError(UnknownOutcomeError, 'UnknownOutcomeError');
+  }
+
   override readonly name = 'UnknownOutcomeError';
 
   /** @param cause - The error of the commit, or the reason of the abort. */

@@ -11,6 +11,7 @@ import type { KvorumErrorCode } from '../base/errors.js';
 import { StartError } from '../base/start-error.js';
 import type { JobMessage } from '../guard/boot.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
+import { lazyImport } from '../runtime/lazy-import.js';
 import { type Failure, FailureError } from '../transport/failure.js';
 import type {
   CertificateTask,
@@ -32,6 +33,8 @@ import type {
 import { bundledPath } from './bundled.js';
 import { GuardedWorker } from './guarded-worker.js';
 import { explainThreadError, NEEDS_GUARDS } from './process.js';
+
+const loadPiscina = lazyImport(() => import('piscina'));
 
 const THREADS_MAX = 2;
 const IDLE_TIMEOUT_MS = 5_000;
@@ -113,8 +116,7 @@ async function runGuarded(name: string, task: unknown, transferList: MessagePort
 
 /** Creates a pool of threads for jobs of workers/task.ts. It starts no thread before there is a job. */
 export async function taskPool(maxThreads: number, idleTimeout: number): Promise<Piscina> {
-  // Loaded lazily, so that clusters without such jobs start faster.
-  const { Piscina } = await import('piscina');
+  const { Piscina } = await loadPiscina();
   return new Piscina({
     filename: bundledPath('workers/task.js'),
     // A new thread looks up this job. If it is missing, Piscina also imports the bundle as an ES module, and Node

@@ -9,6 +9,7 @@ import type { ReadAccess } from '../host/auth/read-access.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { AnyCheckpoint } from '../runtime/checkpoint-stack.js';
 import { sleep } from '../runtime/clock.js';
+import { lazyImport } from '../runtime/lazy-import.js';
 import { realClock } from '../runtime/real-clock.js';
 import { ACTION_HANDLERS } from './action-handlers.js';
 import {
@@ -49,6 +50,9 @@ import { Rules } from './rules.js';
 import { findMember, findServingMember, isAuthEnabled, type LabContext, listMembers, readState } from './state.js';
 import { listLeases, listWatchers } from './watchers.js';
 import { WriteSampler } from './writes.js';
+
+/** Only this module needs TypeBox. */
+const loadOpenApi = lazyImport(() => import('./openapi.js'));
 
 /** Values in change events are truncated to this many bytes. */
 const VALUE_BYTES_MAX = 1_000;
@@ -108,8 +112,7 @@ export class Lab {
     triggered: (params, { signal }) => this.#context.rules.waitForTrigger(params, signal),
     held: async (params, requester) =>
       this.#context.rules.waitForHeld(params, await this.#accessFor(requester), requester.signal),
-    // Loaded on demand, because only this query needs TypeBox.
-    openapi: async () => (await import('./openapi.js')).buildOpenApi(),
+    openapi: async () => (await loadOpenApi()).buildOpenApi(),
   };
   #lastActionId = 0;
 

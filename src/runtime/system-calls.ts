@@ -41,8 +41,11 @@ function nameErrno(errno: number): string {
   return findErrorCode({ code: errno }) ?? `errno ${errno}`;
 }
 
+let loadedKoffi: Koffi | undefined;
+
 function loadKoffi(): Koffi {
-  return createRequire(import.meta.url)('koffi') as Koffi;
+  loadedKoffi ??= createRequire(import.meta.url)('koffi') as Koffi;
+  return loadedKoffi;
 }
 
 /**

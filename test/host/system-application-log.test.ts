@@ -1,9 +1,12 @@
 /** The option `logger`. */
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { test } from 'node:test';
 import { type ClusterOptions, startCluster } from 'kvorum';
 import pino, { type LoggerOptions } from 'pino';
 import { followerOf, startTestCluster, withTestDefaults } from '../support/cluster.js';
+import { readOutput } from '../support/command.js';
+import { packageRoot } from '../support/package-root.js';
 import { eventually } from '../support/wait.js';
 
 function createLogger(options: LoggerOptions = {}) {
@@ -115,4 +118,35 @@ test('a logger next to logFormat or logOutputs, and a value that is no pino logg
   for (const [options, message] of cases) {
     await assert.rejects(startCluster(options as ClusterOptions), { code: 'KVORUM_INVALID_OPTION', message });
   }
+});
+
+test('no later record has the context of a request that has started the cluster or one of its parts', async () => {
+  const storage = new AsyncLocalStorage<string>();
+  const { logger, records } = createLogger({ mixin: () => ({ request: storage.getStore() }) });
+  await using cluster = await storage.run('start', () => startCluster(withTestDefaults({ logger, members: 1 })));
+  await cluster.member('m1').kill();
+  await storage.run('restart', () => cluster.member('m1').start());
+  await storage.run('add', () => cluster.addMember({ learner: true }));
+  await using fork = await storage.run('fork', () => cluster.fork());
+  records.length = 0;
+  await cluster.removeMember('m2');
+  await Promise.all([fork.close(), cluster.close()]);
+  assert.deepEqual(new Set(records.map(({ member }) => member)), new Set([undefined, 'm1', 'm2']));
+  assert.deepEqual(
+    records.filter(({ request }) => request !== undefined),
+    [],
+  );
+});
+
+test('a cluster has no context of the request that has loaded the package', async () => {
+  const script = `
+    import { AsyncLocalStorage } from 'node:async_hooks';
+    import { pino } from 'pino';
+    const storage = new AsyncLocalStorage();
+    const logger = pino({ mixin: () => ({ request: storage.getStore() }) });
+    const cluster = await storage.run('first', async () => (await import('kvorum')).startCluster({ logger, members: 1 }));
+    await cluster.close();`;
+  const output = await readOutput(process.execPath, ['--input-type=module', '-e', script], { cwd: packageRoot });
+  assert.match(output, /became leader/);
+  assert.doesNotMatch(output, /"request"/);
 });

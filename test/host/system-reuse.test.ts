@@ -5,6 +5,7 @@ import { createRequire } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runInNewContext } from 'node:vm';
+import * as kvorum from 'kvorum';
 import { type Cluster, type ClusterOptions, startCluster } from 'kvorum';
 import pino from 'pino';
 import { Counter, Registry, type RegistryContentType } from 'prom-client';
@@ -37,7 +38,7 @@ function createLogger(level = 'info') {
 }
 
 /** Evaluates the package again, as a module runner does that has cleared its cache. */
-function reloadPackage(): typeof startCluster {
+function reloadPackage(): typeof kvorum {
   const require = createRequire(import.meta.url);
   const folder = realpathSync(join(packageRoot, 'dist', 'lib')) + sep;
   const loaded = { ...require.cache };
@@ -45,7 +46,7 @@ function reloadPackage(): typeof startCluster {
     for (const path of Object.keys(require.cache)) if (path.startsWith(folder)) delete require.cache[path];
   };
   clear();
-  const { startCluster: reloaded } = require('kvorum');
+  const reloaded = require('kvorum');
   // The other tests need the first evaluation, which loads some of its files later.
   clear();
   Object.assign(require.cache, loaded);
@@ -54,12 +55,34 @@ function reloadPackage(): typeof startCluster {
 
 test('concurrent and later calls with reuse get one cluster, also from another evaluation of the package', async t => {
   const { dataDir, getCluster } = createGetter(t);
-  const reloaded = reloadPackage();
+  const reloaded = reloadPackage().startCluster;
   assert.notEqual(reloaded, startCluster);
   const relativeDir = relative('.', dataDir) + sep;
   const starts = await Promise.all([getCluster(), getCluster({}, reloaded), getCluster({ dataDir: relativeDir })]);
-  assert.equal(new Set([...starts, await getCluster(), await getCluster({}, reloadPackage())]).size, 1);
+  assert.equal(new Set([...starts, await getCluster(), await getCluster({}, reloadPackage().startCluster)]).size, 1);
   assert.notEqual(await createGetter(t).getCluster(), starts[0]);
+});
+
+test('every exported error class accepts the errors of that class from another evaluation, and no others', () => {
+  const listClasses = (exports: object) =>
+    Object.values(exports).filter(value => value?.prototype instanceof Error) as ErrorConstructor[];
+  const classes = listClasses(kvorum);
+  const compare = (
+    others: readonly ErrorConstructor[],
+    isInstance: (error: object, type: ErrorConstructor) => boolean,
+  ) => others.map(other => classes.map(type => isInstance(Object.create(other.prototype), type)));
+  const byName = (list: ErrorConstructor[]) => list.sort((a, b) => a.name.localeCompare(b.name));
+  assert.ok(byName(classes).length >= 9);
+  assert.deepEqual(
+    compare(byName(listClasses(reloadPackage())), (error, type) => error instanceof type),
+    compare(classes, (error, type) => Object.prototype.isPrototypeOf.call(type.prototype, error)),
+  );
+  class UserError extends kvorum.EtcdError {}
+  const errors = [new UserError(2, ''), new kvorum.EtcdError(2, ''), null];
+  assert.deepEqual(
+    errors.map(error => error instanceof UserError),
+    [true, false, false],
+  );
 });
 
 test(

@@ -179,6 +179,36 @@ for (const spec of ['jest@29', 'jest@30']) {
     const [first, second] = (await readFile(join(project.directory, 'endpoints'), 'utf8')).split('\n');
     assert.equal(first, second);
   });
+
+  test(`${spec}: with reuse, the cluster of the first test file works in the next one`, async t => {
+    // The second file is the first to use the parts that a cluster loads on demand.
+    const text = `const { startCluster, EtcdError, StartError } = require('kvorum');
+      test('uses the cluster', async () => {
+        const cluster = await startCluster({ dataDir: 'data', reuse: true, members: 1, lab: true, bcryptCost: 4 });
+        const client = cluster.client();
+        if ((await client.put('key', 'value')).revision === 2) return;
+        await expect(client.get('key', { revision: 99 })).rejects.toBeInstanceOf(EtcdError);
+        expect(() => cluster.member('m9')).toThrow(StartError);
+        await client.user.add('ann', 'secret');
+        await cluster.snapshot('backup.db');
+        await (await cluster.fork()).close();
+        await cluster.member('m1').kill();
+        await cluster.member('m1').start();
+        const { origin, hash } = new URL(cluster.consoleUrl);
+        const responses = await Promise.all([
+          fetch(cluster.endpoints[0] + '/metrics'),
+          fetch(cluster.endpoints[0] + '/v3/kv/range', { method: 'POST', body: '{"key":"YQ=="}' }),
+          fetch(origin + '/lab/openapi', { headers: { authorization: 'Bearer ' + hash.slice(1) } }),
+        ]);
+        expect(responses.map(({ status }) => status)).toEqual([200, 200, 200]);
+        require('node:fs').writeFileSync('reused', '');
+      });`;
+    const files = { 'jest.config.json': '{"transform":{}}', 'a.test.js': text, 'b.test.js': text };
+    const project = await projectOf(t, 'commonjs', [spec, 'bin/jest.js'], files);
+    if (project === undefined) return;
+    await assertPasses(project, ['--ci', '--runInBand', '--testTimeout=120000'], /Tests: +2 passed, 2 total/);
+    await readFile(join(project.directory, 'reused'));
+  });
 }
 
 test('Playwright: seed data, the hooks of nested suites, and a hook that runs again', async t => {

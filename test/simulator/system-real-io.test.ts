@@ -48,6 +48,7 @@ const OPERATIONS: readonly [title: string, name: RegExp, start: () => unknown][]
   ['pbkdf2', /crypto/, () => pbkdf2('a', 'b', 1, 8, 'sha256', noop)],
   ['subtle.digest', /crypto/, () => webcrypto.subtle.digest('SHA-256', new Uint8Array(1))],
   ['gzip', /zlib/, () => gzip('a', noop)],
+  ['startCluster', /real cluster/, () => startCluster({ members: 1 }).then(each => each.close())],
   ['the client of a real cluster', /real cluster/, () => cluster.client().get('k')],
 ];
 

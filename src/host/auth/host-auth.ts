@@ -3,10 +3,13 @@
  * The host identifies the caller (principals.ts) and keeps passwords away from the members (password-calls.ts).
  */
 import type { Logger } from 'pino';
+import { lazyImport } from '../../runtime/lazy-import.js';
 import { ThrottledLog } from '../../runtime/throttled-log.js';
 import type { JwtTokens } from './jwt.js';
 import type { TokenOptions } from './token-options.js';
 import { TokenUsers } from './token-users.js';
+
+const loadJwt = lazyImport(() => import('./jwt.js'));
 
 /** The host's part of a cluster's options. */
 export interface AuthSettings {
@@ -31,7 +34,6 @@ export interface HostAuth {
 export async function prepareAuth({ tokens, ...settings }: AuthSettings, logger: Logger): Promise<HostAuth> {
   const rest = { ...settings, users: new TokenUsers(), log: new ThrottledLog(logger) };
   if (tokens === undefined) return { tokens, ...rest };
-  // Loaded when needed, so that clusters with simple tokens start faster.
-  const { JwtTokens } = await import('./jwt.js');
+  const { JwtTokens } = await loadJwt();
   return { tokens: new JwtTokens(tokens), ...rest };
 }

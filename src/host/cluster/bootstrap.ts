@@ -1,6 +1,7 @@
 /** The steps of a cluster's start before its members run: TLS, and the cluster's identity. */
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
+import { lazyImport } from '../../runtime/lazy-import.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
@@ -15,6 +16,8 @@ import type { BootConfig } from '../member/handle.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import type { OpenTls } from '../tls/open.js';
 
+const loadTls = lazyImport(() => import('../tls/open.js'));
+
 /** Opens the TLS settings of the endpoints; undefined if none of them uses TLS. */
 export async function openEndpointTls(
   { tls, initialMembers, listenMetrics }: ResolvedOptions,
@@ -24,7 +27,7 @@ export async function openEndpointTls(
   allowsExpired?: boolean,
 ): Promise<OpenTls | undefined> {
   if (tls === undefined) return undefined;
-  const { openTls } = await import('../tls/open.js');
+  const { openTls } = await loadTls();
   const configured = initialMembers.flatMap(({ extraAddresses, advertise = [], metrics = [] }) => [
     ...extraAddresses,
     ...metrics,

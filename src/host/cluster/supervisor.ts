@@ -15,6 +15,7 @@
 import { type InspectOptions, inspect } from 'node:util';
 import type { Logger } from 'pino';
 import { invalidOption, StartError } from '../../base/start-error.js';
+import { withoutAsyncContext } from '../../runtime/async-context.js';
 import { sleep } from '../../runtime/clock.js';
 import { keepAliveUntil } from '../../runtime/hold-process.js';
 import { realClock } from '../../runtime/real-clock.js';
@@ -285,7 +286,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
   }
 
   start(): Promise<void> {
-    return keepAliveUntil(this.#start());
+    return keepAliveUntil(withoutAsyncContext(() => this.#start()));
   }
 
   async #start(): Promise<void> {

@@ -15,6 +15,7 @@ import { CLUSTER_VERSION, ETCD_VERSION } from '../../base/version.js';
 import { HTTP2_LIMITS_DEFAULT } from '../../http2/limits.js';
 import type { RequestHead } from '../../http2/request-head.js';
 import type { Stream, StreamReceiver } from '../../http2/stream.js';
+import { lazyImport } from '../../runtime/lazy-import.js';
 import { Cell } from '../../transport/control.js';
 import { type AccessRules, admit, isHostAllowed, isOriginAllowed } from '../gateway/access.js';
 import { discardBody, type Exchange, type HeaderPair, respondText } from '../gateway/exchange.js';
@@ -27,6 +28,10 @@ import type { MetricsSource } from '../metrics/source.js';
 import { escapeHtml, serveBrowserPage } from './browser-page.js';
 import { debugVars } from './debug-vars.js';
 import { type HealthMember, serveHealth } from './health.js';
+
+const loadGateway = lazyImport(() => import('../gateway/gateway.js'));
+const loadWebsocket = lazyImport(() => import('../gateway/websocket.js'));
+const loadRegistry = lazyImport(() => import('../metrics/registry.js'));
 
 /** The parts of a member that plain HTTP uses. */
 type HttpMember = HealthMember;
@@ -111,7 +116,7 @@ export class PlainHttp {
 
   #gateway(context: GatewayContext, exchange: Exchange, path: string): void {
     if (this.#serveGateway !== undefined) return this.#serveGateway(context, exchange, path);
-    import('../gateway/gateway.js').then(
+    loadGateway().then(
       ({ serveGateway }) => {
         this.#serveGateway = serveGateway;
         serveGateway(context, exchange, path);
@@ -140,7 +145,7 @@ export class PlainHttp {
   }
 
   async #scrape(): Promise<Scrape> {
-    const { EndpointRegistry } = await import('../metrics/registry.js');
+    const { EndpointRegistry } = await loadRegistry();
     this.#registry ??= new EndpointRegistry(this.#options.metrics);
     return await this.#registry.scrape();
   }
@@ -154,7 +159,7 @@ export class PlainHttp {
       socket.end('HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n');
       return true;
     }
-    import('../gateway/websocket.js').then(
+    loadWebsocket().then(
       ({ acceptWebsocket }) =>
         acceptWebsocket(request, socket, head, gateway.receiveBytesMax, exchange => this.accept(exchange)),
       () => socket.destroy(),

@@ -7,6 +7,7 @@
  */
 import { MessagePort } from 'node:worker_threads';
 import { KvorumError } from '../../base/errors.js';
+import { emptyScope } from '../../runtime/async-context.js';
 import { loadBuiltIn } from '../../runtime/built-in.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { outside } from './context.js';
@@ -64,6 +65,7 @@ export function guardOpenHandles(patches: Patches): void {
   for (const key of ['setTimeout', 'setInterval', 'setImmediate']) {
     guard(realClock, key, 'a call to a real cluster', 'use world.cluster.client()');
   }
+  guard(emptyScope, 'runInAsyncScope', 'a call to a real cluster', 'use world.cluster');
 }
 
 function findOwner(object: object, key: string): object {
