@@ -30,7 +30,8 @@ export async function encodeSnapshot({ target, port }: EncodeTask): Promise<Task
     else spool = openSync(target.spoolPath, 'r+');
     const encoded = await encode(file?.descriptor ?? (spool as number), port);
     if (encoded === undefined) return { failure: { kind: 'other', message: 'given up' } };
-    if (file !== undefined) commitSnapshot(file);
+    if (file !== undefined) verifyWritten(file.descriptor, file.partPath);
+    file?.commit();
     file = undefined;
     return { value: encoded };
   } catch (error) {
@@ -62,12 +63,11 @@ async function encode(descriptor: number, port: MessagePort): Promise<EncodedSna
   return encoded;
 }
 
-/** Syncs and verifies a complete file, and gives it its name. Throws SnapshotError or the system error. */
-export function commitSnapshot(file: AtomicFile): void {
-  fdatasyncSync(file.descriptor);
-  const problem = findProblem(file.partPath);
+/** Syncs and verifies a complete file. Throws SnapshotError or the system error. */
+export function verifyWritten(descriptor: number, path: string): void {
+  fdatasyncSync(descriptor);
+  const problem = findProblem(path);
   if (problem !== undefined) throw new SnapshotError(`the file that was written is not whole: ${problem}`);
-  file.commit();
 }
 
 /** Verifies the file on disk. Returns its first problem, or undefined. */

@@ -3,13 +3,14 @@
  *
  * The effects of the log stay in the store's buffer, because a commit may be what has stopped the member.
  */
+import { closeSync, openSync } from 'node:fs';
 import type { RaftLog } from '../member/log/raft-log.js';
 import type { OpenMember } from '../member/open.js';
 import { NO_MEMBER } from '../member/raft/types.js';
 import { isCorruption } from '../member/store/storage-error.js';
 import { WEIGHT_PER_TURN } from '../member/turn-limits.js';
 import { BUCKET_BY_TABLE, type StateTable } from '../snapshot/buckets.js';
-import { AtomicFile, SnapshotFileWriter } from '../snapshot/file.js';
+import { SnapshotFileWriter } from '../snapshot/file.js';
 import { EtcdExporter } from '../snapshot/to-etcd.js';
 import {
   type DamagedMember,
@@ -18,20 +19,20 @@ import {
   STORAGE_VERSION,
   type TaskOutcome,
 } from '../transport/tasks.js';
-import { commitSnapshot } from './encode-snapshot.js';
+import { verifyWritten } from './encode-snapshot.js';
 import { describeProblem, withSubject } from './problems.js';
 import { EntryError, replayLog } from './replay-log.js';
 import { describeLog, withLog, withMember } from './stored-member.js';
 
-/** Writes no file if the member turns out to be damaged. */
+/** The file is unusable if the member turns out to be damaged. */
 export async function exportMember(task: ExportTask): Promise<TaskOutcome<ExportedMember | DamagedMember>> {
-  const { member, newerLogs, path } = task;
+  const { member, newerLogs, path, partPath } = task;
   const save = (failure?: EntryError) =>
     withMember(member, (open): ExportedMember => {
       // A configuration change would commit.
       open.state.store.commit = () => undefined;
       replayLog(open, failure === undefined ? open.log.lastIndex() : failure.index - 1);
-      writeSnapshot(open, path);
+      writeSnapshot(open, partPath);
       return {
         ...describeLog(open.log),
         revision: open.state.applier.currentRevision,
@@ -74,9 +75,9 @@ function writeSnapshot({ raft, state: { store } }: OpenMember, path: string): vo
   const { appliedIndex, appliedTerm } = store;
   const { voters, learners } = raft.confState;
   const head = { appliedIndex, appliedTerm, voters, learners, storageVersion: STORAGE_VERSION };
-  const file = new AtomicFile(path);
+  const descriptor = openSync(path, 'w+', 0o600);
   try {
-    const output = new SnapshotFileWriter(file.descriptor);
+    const output = new SnapshotFileWriter(descriptor);
     const exporter = new EtcdExporter(output.writer, head);
     for (const table of Object.keys(BUCKET_BY_TABLE) as StateTable[]) {
       for (const [key, value] of store.list(table)) exporter.putEntry(table, key, value);
@@ -88,9 +89,8 @@ function writeSnapshot({ raft, state: { store } }: OpenMember, path: string): vo
     exporter.finish();
     output.finish();
     output.appendDigest();
-    commitSnapshot(file);
-  } catch (error) {
-    file.abandon();
-    throw error;
+    verifyWritten(descriptor, path);
+  } finally {
+    closeSync(descriptor);
   }
 }

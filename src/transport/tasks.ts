@@ -185,7 +185,10 @@ export interface ExportTask {
   readonly member: StoredMember;
   /** Members with a more recent log and a damaged state, the most recent first. The first log that fits is used. */
   readonly newerLogs: readonly StoredMember[];
+  /** The final name of the file, for error messages. */
   readonly path: string;
+  /** The file to write. The caller renames it, if it accepts the result. */
+  readonly partPath: string;
 }
 
 /** The log from which a snapshot file was written, and the state in that file. */

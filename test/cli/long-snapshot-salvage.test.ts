@@ -100,9 +100,8 @@ test('snapshot save prefers the newer store of a member without a log to an inta
   await cluster.client().put('k', 'new');
   await cluster.close();
   damageFiles(dataDir, /^m[12]\/(log|wal-.)$/, DAMAGES.deleted);
-  const { text, read } = await saveStopped(t, dataDir);
-  assert.equal(await read('k'), 'new');
-  assert.match(text, /may lack the latest writes/);
+  const { code, read } = await saveStopped(t, dataDir);
+  assert.deepEqual([code, await read('k')], [INCOMPLETE, 'new']);
 });
 
 test('snapshot save replays logs that have every entry if all stores are damaged', async t => {

@@ -82,12 +82,11 @@ test('snapshot save reports a newer log that conflicts with the only intact memb
   assert.deepEqual([code, await read('k')], ['KVORUM_SNAPSHOT_INCOMPLETE', 'own']);
 });
 
-test('snapshot save warns without a majority of the logs, and fails without an intact member', async t => {
+test('snapshot save needs --allow-stale without a majority of the logs', async t => {
   const dataDir = await stoppedCluster();
   damage(dataDir, 'm1', 'm2');
-  const { code, text, read } = await saveStopped(t, dataDir);
-  assert.deepEqual([code, await read('k')], [undefined, 'v']);
-  assert.match(text, /may lack the latest writes/);
+  const { code, read } = await saveStopped(t, dataDir);
+  assert.deepEqual([code, await read('k')], ['KVORUM_SNAPSHOT_INCOMPLETE', 'v']);
   damage(dataDir, 'm3');
   const failed = await saveStopped(t, dataDir);
   assert.deepEqual([failed.code, existsSync(failed.path)], ['KVORUM_SNAPSHOT_INCOMPLETE', true]);
@@ -108,7 +107,7 @@ test('a member whose commits fail is exported, but does not pass the test of mem
   const verified = await verifyMember(member);
   assert.equal('value' in verified && verified.value?.message, 'MDB_PAGE_FULL');
   const path = join(newDirectory(), 'rescue.db');
-  await exportMember({ member, newerLogs: [], path });
+  await exportMember({ member, newerLogs: [], path, partPath: path });
   const restored = await startTestCluster(t, { members: 1, fromSnapshot: path });
   assert.equal((await restored.client().get('k'))?.value, 'new');
 });

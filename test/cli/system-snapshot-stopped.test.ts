@@ -30,5 +30,5 @@ test('with an entry that cannot be applied, member recover fails and snapshot sa
   );
   const { code, text, read } = await saveStopped(t, dataDir);
   assert.deepEqual([code, await read('k')], ['KVORUM_SNAPSHOT_INCOMPLETE', 'before']);
-  assert.match(text, /revision 3, because log entry \d+ cannot be applied/);
+  assert.match(text, /log entry \d+ cannot be applied.*revision 3/);
 });

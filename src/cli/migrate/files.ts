@@ -139,7 +139,7 @@ function staticPod(plan: Plan, member: PlannedMember, image: string): string {
 }
 
 function certificateDirectories(tls: CertificateFiles | undefined): string[] {
-  return [tls?.cert, tls?.key, tls?.ca].filter(path => path !== undefined).map(path => dirname(path));
+  return [tls?.cert, tls?.key, tls?.ca, tls?.crl].filter(path => path !== undefined).map(path => dirname(path));
 }
 
 function readme(plan: Plan, { source, revision }: Origin): string {
@@ -194,8 +194,9 @@ history, leases, users and roles.
    ${liveCommand(plan, source, revision)}
    \`\`\`
 ${accessNotes(plan, source)}
-   Stop the clients and press Ctrl-C. The command copies the rest and compares both clusters. When it has exited with
-   code 0, start the clients with the endpoints \`${clientUrls(plan)}\`.
+   Stop the clients and press Ctrl-C. The command copies the rest and compares both clusters. It fails if a client
+   still writes, or if their users or roles differ. When it has exited with code 0, start the clients with the endpoints
+   \`${clientUrls(plan)}\`.
 
 A snapshot contains no configuration. Set the quota, compaction, request limits and auth token type as flags in
 \`etcd.service\` or \`etcd.yaml\`. A certificate revocation list must be in DER: with one in PEM, etcd 3.7 rejects valid
@@ -215,7 +216,9 @@ function accessNotes({ clientTls }: Plan, { username }: SourceAccess): string {
 }
 
 function certificateStep({ clientTls, peerTls }: Plan): string {
-  const files = [clientTls, peerTls].flatMap(tls => [tls?.cert, tls?.key, tls?.ca]).filter(path => path !== undefined);
+  const files = [clientTls, peerTls]
+    .flatMap(tls => [tls?.cert, tls?.key, tls?.ca, tls?.crl])
+    .filter(path => path !== undefined);
   if (files.length === 0) return '';
   const named = [...new Set(files)].map(path => `\`${path}\``).join(', ');
   return `\n   Install the certificates, readable by the user etcd: ${named}.`;

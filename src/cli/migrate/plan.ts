@@ -12,7 +12,7 @@ export interface PlannedMember {
   readonly host: string;
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** The URL to bind. etcd cannot bind a host name, so a name is replaced by 0.0.0.0. */
+  /** The URL to bind. etcd binds no host name except localhost, so any other is replaced by 0.0.0.0. */
   readonly listenClientUrl: string;
   readonly listenPeerUrl: string;
   readonly dataDir: string;
@@ -23,6 +23,8 @@ export interface CertificateFiles {
   readonly cert: string;
   readonly key: string;
   readonly ca?: string | undefined;
+  /** The certificate revocation list. */
+  readonly crl?: string | undefined;
   /** Whether every client must present a certificate signed by `ca`. */
   readonly clientAuth: boolean;
 }
@@ -60,7 +62,7 @@ export function createPlan(settings: PlanSettings): Plan {
   if (clientPort === peerPort) throw invalidOption('--client-port and --peer-port must differ');
   const members = parseHosts(settings.hosts).map(({ name, host }) => {
     const formatUrl = (tls: unknown, port: number, at = host): string => `${tls ? 'https' : 'http'}://${at}:${port}`;
-    const address = isAddress(host) ? host : '0.0.0.0';
+    const address = canBind(host) ? host : '0.0.0.0';
     return {
       name,
       host,
@@ -101,6 +103,7 @@ function tlsFlags(prefix: string, clientAuthFlag: string, tls: CertificateFiles 
     `--${prefix}cert-file=${tls.cert}`,
     `--${prefix}key-file=${tls.key}`,
     ...(tls.ca === undefined ? [] : [`--${prefix}trusted-ca-file=${tls.ca}`]),
+    ...(tls.crl === undefined ? [] : [`--${prefix || 'client-'}crl-file=${tls.crl}`]),
     ...(tls.clientAuth ? [`--${clientAuthFlag}`] : []),
   ];
 }
@@ -130,6 +133,6 @@ function parseHosts(text: string): { name: string; host: string }[] {
   return hosts;
 }
 
-function isAddress(host: string): boolean {
-  return host.startsWith('[') || /^\d+(\.\d+){3}$/.test(host);
+function canBind(host: string): boolean {
+  return host === 'localhost' || host.startsWith('[') || /^\d+(\.\d+){3}$/.test(host);
 }

@@ -3,14 +3,13 @@
 import { readFile } from 'node:fs/promises';
 import { posixQuote } from '../../base/escape.js';
 import { decodePem } from '../../base/text-encoding.js';
-import { findRunningCluster } from '../connect/running-cluster.js';
 import { connectInternally, type Server } from '../connect/server.js';
 
 const STATUS_TIMEOUT_MS = 10_000;
 
-/** Returns one line for each problem, with its remedy. `dataDir` is the directory in which the source may run. */
-export async function findWarnings(server: Server, dataDir: string | undefined): Promise<string[]> {
-  return [...(await checkAlarms(server)), ...(await checkRevocationLists(server, dataDir))];
+/** Returns one line for each problem, with its remedy. `crlFiles` are the source's revocation lists. */
+export async function findWarnings(server: Server, crlFiles: readonly string[]): Promise<string[]> {
+  return [...(await checkAlarms(server)), ...(await checkRevocationLists(crlFiles))];
 }
 
 /** Unlike the list of alarms, a member's status needs no quorum. */
@@ -28,13 +27,9 @@ async function checkAlarms(server: Server): Promise<string[]> {
   }
 }
 
-/** No call returns a server's settings, so only a cluster on this machine can be checked. */
-async function checkRevocationLists({ endpoints }: Server, dataDir: string | undefined): Promise<string[]> {
-  const { members = [], crlFiles = [] } = (await findRunningCluster(dataDir).catch(() => undefined)) ?? {};
-  const urls = members.flatMap(({ clientUrls }) => clientUrls);
-  if (!endpoints.some(endpoint => urls.some(url => url.endsWith(endpoint)))) return [];
+async function checkRevocationLists(crlFiles: readonly string[]): Promise<string[]> {
   const warnings: string[] = [];
-  for (const path of new Set(crlFiles)) {
+  for (const path of crlFiles) {
     const text = await readFile(path)
       .then(bytes => decodePem(bytes, path))
       .catch(() => '');

@@ -22,13 +22,14 @@ interface OutputDirectory {
   readonly source: SourceAccess;
   readonly image: string;
   readonly mayOverwrite: boolean;
+  readonly allowStale: boolean;
 }
 
 const REMEDY = 'choose another --out, or replace the files with --overwrite';
 
 /** Resolves with the snapshot's revision. Rejects with StartError. */
 export async function writeDirectory(
-  { folder, plan, server, source, image, mayOverwrite }: OutputDirectory,
+  { folder, plan, server, source, image, mayOverwrite, allowStale }: OutputDirectory,
   print: Printer,
 ): Promise<number> {
   if (!mayOverwrite) checkEmpty(folder);
@@ -41,9 +42,10 @@ export async function writeDirectory(
   try {
     makeDirectories(folder);
     let revision = 0;
-    await saveSnapshot(join(folder, SNAPSHOT_NAME), server, print, path => {
+    const check = (path: string): void => {
       revision = checkSnapshot(path);
-    });
+    };
+    await saveSnapshot(server, { path: join(folder, SNAPSHOT_NAME), allowStale, print, check });
     await writeOutputFiles(folder, filesAt(revision), options);
     return revision;
   } catch (error) {

@@ -50,7 +50,7 @@ const help = {
 
 /** Runs a subcommand and returns its exit code. Rejects with StartError for invalid arguments or a failed operation. */
 export async function snapshotCommand(args: readonly string[], print: Printer): Promise<number> {
-  const anyFlags = { ...ETCDCTL_GLOBAL_FLAGS, ...restoreFlags, ...helpFlags };
+  const anyFlags = { ...ETCDCTL_GLOBAL_FLAGS, ...saveFlags, ...restoreFlags, ...helpFlags };
   if (printHelp(parseArguments(args, anyFlags).values, help, print)) return 0;
   const [first, ...rest] = moveSubcommandFirst(args, anyFlags);
   const subcommand = oneOf('snapshot', SUBCOMMANDS, first?.startsWith('-') ? undefined : first);

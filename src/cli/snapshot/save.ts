@@ -1,6 +1,6 @@
 /**
  * `kvorum snapshot save FILE`: atomically saves the snapshot of a running kvorum or etcd server, or of a stopped
- * cluster.
+ * cluster. The file appears only if it has every acknowledged write, or with `--allow-stale`.
  */
 
 import { invalidOption, StartError } from '../../base/start-error.js';
@@ -8,7 +8,7 @@ import { EtcdClient, EtcdError } from '../../client/client.js';
 import type { ConnectOptions } from '../../client/connect.js';
 import { checkReadable, listStores, peekDescription } from '../../host/data/description.js';
 import { DirectoryLock } from '../../host/data/lock.js';
-import { openSnapshotSource, type SnapshotSource } from '../../host/data/snapshot-source.js';
+import { describeStale, openSnapshotSource, type SnapshotSource } from '../../host/data/snapshot-source.js';
 import { checkSnapshotPath } from '../../host/output/snapshot-path.js';
 import { findErrorCode } from '../../runtime/file-errors.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
@@ -25,6 +25,10 @@ import { trackBytes } from '../terminal/progress.js';
 import { reportWait } from '../terminal/waiting.js';
 import { requireOneFile } from './file-argument.js';
 
+export const allowStaleFlag = {
+  'allow-stale': { kind: 'boolean', help: 'accept a snapshot that may lack the latest writes' },
+} as const satisfies FlagTable;
+
 export const saveFlags = {
   ...targetFlags,
   'data-dir': {
@@ -33,7 +37,20 @@ export const saveFlags = {
     placeholder: 'DIR',
     help: 'use the running or stopped cluster in DIR; repeat it for stopped kvorum-etcd processes',
   },
+  ...allowStaleFlag,
 } as const satisfies FlagTable;
+
+/** Where a snapshot is saved, and on which conditions. */
+interface Output {
+  readonly path: string;
+  readonly allowStale: boolean;
+  readonly print: Printer;
+  /** May reject the file before it gets its name. */
+  readonly check?: (partPath: string) => void;
+}
+
+const QUORUM_REMEDY =
+  'use a voter that has a quorum, or stop all members and run kvorum snapshot save with the --data-dir of each';
 
 /** Runs `snapshot save` and returns its exit code. */
 export async function saveCommand(args: readonly string[], print: Printer): Promise<number> {
@@ -46,12 +63,13 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
     'command-timeout': { kind: 'duration' },
   });
   const path = requireOneFile('save', words);
+  const output = { path, allowStale: given['allow-stale'] === true, print };
   const dataDirs = given['data-dir'];
   const isRemote =
     hasEndpoints({ ...given, 'data-dir': dataDirs.at(-1) }, process.env) || Boolean(given['discovery-srv']);
   const hasFiles = !isRemote && !dataDirs.includes('') && dataDirs.some(hasClusterFiles);
   const serving = hasFiles ? await findServing(dataDirs) : undefined;
-  if (hasFiles && serving === undefined && (await saveFromFiles(dataDirs, path, print))) return 0;
+  if (hasFiles && serving === undefined && (await saveFromFiles(dataDirs, output))) return 0;
   const values = { ...given, 'data-dir': serving ?? dataDirs.at(-1) };
   const server = await findEtcdctlServer(values, ETCDCTL_DEFAULTS.endpoints);
   // ETCDCTL_ENDPOINTS is shared by all commands and may list a whole cluster; a member with a quorum is preferred.
@@ -62,13 +80,14 @@ export async function saveCommand(args: readonly string[], print: Printer): Prom
     );
   }
   await checkSnapshotPath(path);
+  // An unwritable path is reported without waiting for the server.
+  newFile(path).abandon();
   const timeoutMs = values['command-timeout'];
-  const source = await openSource(path, { ...server, ...(timeoutMs && { timeoutMs }) });
-  using _client = source.client;
+  using source = await openSource(path, { ...server, ...(timeoutMs && { timeoutMs }) });
   // The other directories may have writes that the running member lacks.
-  const prefersFiles = source.warning !== undefined && hasFiles && dataDirs.length > 1;
-  if (prefersFiles && (await saveFromFiles(dataDirs, path, print))) return 0;
-  const version = await download(path, source, print);
+  const prefersFiles = source.staleReason !== undefined && hasFiles && dataDirs.length > 1;
+  if (prefersFiles && (await saveFromFiles(dataDirs, output))) return 0;
+  const version = await download(source, output);
   print.out(`Snapshot saved at ${path}\n${version === '' ? '' : `Server version ${version}\n`}`);
   return 0;
 }
@@ -81,23 +100,33 @@ function hasClusterFiles(dataDir: string): boolean {
 }
 
 /** Saves the snapshot from the members' files. Returns false if they have changed while they were read. */
-async function saveFromFiles(dataDirs: readonly string[], path: string, print: Printer): Promise<boolean> {
+async function saveFromFiles(dataDirs: readonly string[], output: Output): Promise<boolean> {
+  const { path, print } = output;
   await checkSnapshotPath(path);
-  const { saveOfflineSnapshot } = await import('../../host/data/offline-snapshot.js');
-  const saved = await reportWait("the members' files to be read", saveOfflineSnapshot(dataDirs, path)).catch(
-    (error: StartError) => {
-      if (error.code !== 'KVORUM_DATA_DIR_IN_USE') throw error;
-    },
-  );
-  if (saved === undefined) return false;
-  for (const warning of saved.warnings) print.error(`warning: ${warning}\n`);
-  if (saved.omission !== undefined) {
-    const message = `saved ${path} only up to revision ${saved.revision}, because ${saved.omission}`;
-    const remedy = 'the file can be restored, but keep the data directory, which may have more';
-    throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', `${message}; ${remedy}`);
+  const { writeOfflineSnapshot } = await import('../../host/data/offline-snapshot.js');
+  const file = newFile(path);
+  try {
+    const writing = writeOfflineSnapshot(dataDirs, { path, partPath: file.partPath });
+    const { revision, warnings, staleReason } = await reportWait("the members' files to be read", writing);
+    for (const warning of warnings) print.error(`warning: ${warning}\n`);
+    const remedy = `it would end at revision ${revision}; add the --data-dir of any other member`;
+    checkStale(staleReason, remedy, output);
+    file.commit();
+  } catch (error) {
+    file.abandon();
+    if (error instanceof StartError && error.code === 'KVORUM_DATA_DIR_IN_USE') return false;
+    throw explainFailure(path, error);
   }
   print.out(`Snapshot saved at ${path}\n`);
   return true;
+}
+
+/** Throws StartError if there is a `reason` why the snapshot may be stale. With `allowStale`, prints a warning. */
+function checkStale(reason: string | undefined, remedy: string, { path, allowStale, print }: Output): void {
+  if (reason === undefined) return;
+  if (allowStale) return print.error(`warning: ${describeStale(reason)}\n`);
+  const message = `cannot save ${path}: ${describeStale(reason)}; ${remedy}, or accept the loss with --allow-stale`;
+  throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', message);
 }
 
 /** Returns the last directory that a process uses, unless all members of that process are down. */
@@ -108,19 +137,10 @@ async function findServing(dataDirs: readonly string[]): Promise<string | undefi
   return undefined;
 }
 
-/**
- * Saves the server's snapshot at `path`, which the caller has checked. `check` may reject the file before it gets its
- * name. Rejects with StartError; then `path` is unchanged.
- */
-export async function saveSnapshot(
-  path: string,
-  server: ConnectOptions,
-  print: Printer,
-  check?: (partPath: string) => void,
-): Promise<void> {
-  const source = await openSource(path, server);
-  using _client = source.client;
-  await download(path, source, print, check);
+/** Saves the server's snapshot at a path that the caller has checked. Rejects with StartError; then it is unchanged. */
+export async function saveSnapshot(server: ConnectOptions, output: Output): Promise<void> {
+  using source = await openSource(output.path, server);
+  await download(source, output);
 }
 
 /** A member to download from, and the timeout of the download. */
@@ -136,18 +156,16 @@ async function openSource(path: string, server: ConnectOptions): Promise<Source>
 }
 
 /** Saves the snapshot like `saveSnapshot`, and returns its storage version. */
-async function download(
-  path: string,
-  { client, warning, timeoutMs }: Source,
-  print: Printer,
-  check?: (partPath: string) => void,
-): Promise<string> {
+async function download(source: Source, output: Output): Promise<string> {
+  const { staleReason, timeoutMs } = source;
+  const { path, print, check } = output;
+  checkStale(staleReason, QUORUM_REMEDY, output);
   const file = newFile(path);
   try {
     let version = '';
     let position = 0;
     const report = trackBytes('saving the snapshot', print);
-    for await (const chunk of client.snapshot(timeoutMs === undefined ? {} : { timeoutMs })) {
+    for await (const chunk of source.download(timeoutMs === undefined ? {} : { timeoutMs })) {
       file.write(chunk.bytes, position);
       position += chunk.bytes.length;
       version = chunk.version;
@@ -157,7 +175,6 @@ async function download(
     verifyDownload(file.partPath);
     check?.(file.partPath);
     file.commit();
-    if (warning !== undefined) print.error(`warning: ${warning}\n`);
     return version;
   } catch (error) {
     file.abandon();

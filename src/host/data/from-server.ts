@@ -4,36 +4,43 @@ import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { type ConnectOptions, connect } from '../../client/connect.js';
-import { openSnapshotSource } from './snapshot-source.js';
+import { nameOf } from '../config/option-names.js';
+import { describeStale, openSnapshotSource, type SnapshotSource } from './snapshot-source.js';
 
-/** Writes the snapshot of `server` to a new file. Rejects with StartError if the server does not provide it. */
-export async function downloadSnapshot(server: string | ConnectOptions, file: string, logger: Logger): Promise<void> {
+/**
+ * Writes the snapshot of `server` to a new file. Rejects with StartError if the server does not provide it, or, unless
+ * `allowStale` is set, cannot confirm that it has every acknowledged write.
+ */
+export async function downloadSnapshot(
+  server: string | ConnectOptions,
+  file: string,
+  { allowStale, logger }: { readonly allowStale: boolean; readonly logger: Logger },
+): Promise<void> {
   const options = typeof server === 'string' ? { endpoints: server.split(',') } : server;
+  const problem = `cannot start from ${[options.endpoints].flat().join(',')}`;
   try {
-    await download(options, file, logger);
+    using source = await openSnapshotSource(options, connect);
+    const stale = source.staleReason && describeStale(source.staleReason);
+    if (stale && !allowStale) {
+      const remedy = `use a voter that has a quorum, or accept the loss with ${nameOf('allowStale')}`;
+      throw new StartError('KVORUM_SNAPSHOT_INCOMPLETE', `${problem}: ${stale}; ${remedy}`);
+    }
+    await download(source, file);
+    if (stale) logger.warn(stale);
   } catch (error) {
     // A TypeError means that the endpoints are invalid.
     if (!(error instanceof EtcdError || error instanceof TypeError)) throw error;
-    throw new StartError(
-      'KVORUM_SNAPSHOT_FAILED',
-      `cannot start from ${[options.endpoints].flat().join(',')}: ${error.message}`,
-    );
+    throw new StartError('KVORUM_SNAPSHOT_FAILED', `${problem}: ${error.message}`);
   }
 }
 
-async function download(options: ConnectOptions, file: string, logger: Logger): Promise<void> {
-  const { client, warning } = await openSnapshotSource(options, connect);
+async function download(source: SnapshotSource, file: string): Promise<void> {
+  const descriptor = openSync(file, 'wx', 0o600);
   try {
-    const descriptor = openSync(file, 'wx', 0o600);
-    try {
-      for await (const { bytes } of client.snapshot()) {
-        for (let done = 0; done < bytes.length; ) done += writeSync(descriptor, bytes, done);
-      }
-    } finally {
-      closeSync(descriptor);
+    for await (const { bytes } of source.download()) {
+      for (let done = 0; done < bytes.length; ) done += writeSync(descriptor, bytes, done);
     }
-    if (warning !== undefined) logger.warn(warning);
   } finally {
-    client.close();
+    closeSync(descriptor);
   }
 }

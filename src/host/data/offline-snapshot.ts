@@ -1,5 +1,5 @@
 /**
- * Saves the snapshot of a stopped cluster, from temporary copies of its members.
+ * Writes the snapshot of a stopped cluster, from temporary copies of its members.
  *
  * An acknowledged write is in the logs of a majority, so the most recent log of any majority has it (I4, I6). That log
  * is applied to its own state, or to that of another member if its own is damaged.
@@ -14,7 +14,7 @@
 import { resolve } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { classifySystemError, relocateFailure } from '../../transport/failure.js';
-import type { ExportedMember, InspectedMember, LogEnd, StoredMember } from '../../transport/tasks.js';
+import type { ExportedMember, ExportTask, InspectedMember, LogEnd, StoredMember } from '../../transport/tasks.js';
 import { runTask } from '../tasks.js';
 import { DataDirectory } from './directory.js';
 import { copyMembers, type MemberCopy, rejectIfFull } from './offline-members.js';
@@ -22,13 +22,16 @@ import { checkAccess, describeDamage, RESTORE_REMEDY } from './remedies.js';
 import { compareLogs, hasEntriesBeyond, isCertain } from './stopped-cluster.js';
 import { temporaryPath } from './temporary.js';
 
-/** A snapshot that was saved. */
+/** A snapshot that was written. */
 interface OfflineSnapshot {
   readonly revision: number;
+  /** One line for each damaged member. */
   readonly warnings: readonly string[];
-  /** Why the file is incomplete; undefined if it is not. */
-  readonly omission: string | undefined;
+  /** Why the snapshot may lack acknowledged writes; undefined if it cannot. */
+  readonly staleReason: string | undefined;
 }
+
+type OutputPaths = Pick<ExportTask, 'path' | 'partPath'>;
 
 /** A log that opens, in a copy or in the member that was salvaged from it. */
 interface Source {
@@ -41,16 +44,19 @@ interface Source {
 }
 
 /**
- * Saves the data in `dataDirs` at `path`: the cluster's directory, or those of `kvorum-etcd` processes. Rejects with
- * StartError; then `path` is unchanged.
+ * Writes the data in `dataDirs` to `partPath`, which the caller may rename to `path`. `dataDirs` are the cluster's
+ * directory, or those of `kvorum-etcd` processes. Rejects with StartError.
  */
-export async function saveOfflineSnapshot(dataDirs: readonly string[], path: string): Promise<OfflineSnapshot> {
+export async function writeOfflineSnapshot(
+  dataDirs: readonly string[],
+  { path, partPath }: OutputPaths,
+): Promise<OfflineSnapshot> {
   const scratch = DataDirectory.lock(temporaryPath(), { ephemeral: true });
   try {
     const copies = await copyMembers(dataDirs, scratch.path);
     const sources: Source[] = [];
     for (const copy of copies) sources.push(...(await findSources(copy)));
-    const saved = await exportNewest(sources, resolve(path));
+    const saved = await exportNewest(sources, { path, partPath: resolve(partPath) });
     const damaged = copies.flatMap(({ original, member, damage }) =>
       damage === undefined
         ? []
@@ -62,15 +68,8 @@ export async function saveOfflineSnapshot(dataDirs: readonly string[], path: str
       const causes = [`cannot save ${path}: no member has a readable store`, ...warnings];
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...causes, RESTORE_REMEDY].join('; '));
     }
-    const { revision } = saved;
-    const omission = saved.failure ?? describeUnusedLog(saved, sources);
-    const minority = describeMinority(saved, sources);
-    if (minority === undefined) return { revision, warnings, omission };
-    const remedy = 'if other members have their own directories, add a --data-dir for each';
-    warnings.push(`the snapshot may lack the latest writes, because ${minority}; ${remedy}`);
-    // Scripts rely on a success for the directory of one intact member, as for a running member without a quorum.
-    const hasIntactMember = sources.some(({ copy, log }) => copy.damage === undefined && log.lastIndex > 0);
-    return { revision, warnings, omission: omission ?? (hasIntactMember ? undefined : minority) };
+    const staleReason = saved.failure ?? describeUnusedLog(saved, sources) ?? describeMinority(saved, sources);
+    return { revision: saved.revision, warnings, staleReason };
   } finally {
     scratch.close();
   }
@@ -109,7 +108,7 @@ async function salvage(copy: MemberCopy): Promise<Source[]> {
 }
 
 /** Writes the file from the best source. If the export finds damage, it adds the salvaged member to `sources`. */
-async function exportNewest(sources: Source[], path: string): Promise<ExportedMember | undefined> {
+async function exportNewest(sources: Source[], paths: OutputPaths): Promise<ExportedMember | undefined> {
   for (;;) {
     sources.sort((a, b) => compareLogs(b.log, a.log) || (b.appliedIndex ?? 0) - (a.appliedIndex ?? 0));
     const usable = sources.filter(({ appliedIndex, log }) => appliedIndex !== undefined && log.lastIndex > 0);
@@ -117,7 +116,7 @@ async function exportNewest(sources: Source[], path: string): Promise<ExportedMe
     const source = usable.find(({ isSalvaged, appliedIndex }) => !isSalvaged || appliedIndex !== 0) ?? usable[0];
     if (source === undefined) return undefined;
     const newerLogs = sources.filter(({ log }) => compareLogs(log, source.log) > 0).map(({ member }) => member);
-    const saved = await runTask('exportMember', { member: source.member, newerLogs, path });
+    const saved = await runTask('exportMember', { member: source.member, newerLogs, ...paths });
     if (!('damage' in saved)) return saved;
     source.appliedIndex = undefined;
     source.copy.damage ??= saved.damage;
@@ -130,7 +129,7 @@ function describeMinority(saved: ExportedMember, sources: readonly Source[]): st
   const complete = sources.filter(({ isSalvaged, log }) => !isSalvaged && isCertain(log, saved));
   const read = voterIds.filter(id => complete.some(({ member }) => member.id === id));
   if (read.length > voterIds.length / 2) return undefined;
-  return `only ${read.length} of ${voterIds.length} voters have a complete log here`;
+  return `only ${read.length} of ${voterIds.length} voters have a complete log in the given directories`;
 }
 
 function describeUnusedLog(saved: ExportedMember, sources: readonly Source[]): string | undefined {

@@ -1,37 +1,84 @@
-/**
- * Chooses the member of a running cluster from which a snapshot is downloaded.
- *
- * A member of kvorum or etcd sends its own state, however far it lags. A linearizable read just before the download
- * proves that this state has every write acknowledged so far.
- */
-import type { EtcdClient } from '../../client/client.js';
+/** Chooses the member of a running cluster from which a snapshot is downloaded. */
+import { confirmState, readSnapshot, type SnapshotChunk } from '../../client/admin/snapshot.js';
+import { type CallOptions, type EtcdClient, EtcdError, GrpcCode } from '../../client/client.js';
 import { type ConnectOptions, endpointsOf } from '../../client/connect-options.js';
 
 /** Long enough for an election. */
 const QUORUM_TIMEOUT_MS = 5_000;
+/** The download would fail for the same reason. */
+const ACCESS_CODES: readonly number[] = [GrpcCode.PermissionDenied, GrpcCode.Unauthenticated, GrpcCode.InvalidArgument];
 
-export interface SnapshotSource {
-  /** The client to download from. The caller closes it. */
-  readonly client: EtcdClient;
-  /** Why the snapshot may be stale; undefined if it cannot be. */
-  readonly warning: string | undefined;
+export interface SnapshotSource extends Disposable {
+  /** Why the snapshot may lack acknowledged writes; undefined if it cannot. */
+  readonly staleReason: string | undefined;
+  download(options?: CallOptions): AsyncIterable<SnapshotChunk>;
 }
 
-/** Connects to the endpoint that first completes a linearizable read, or else to any. Rejects if `connect` throws. */
+/** A member that responds. */
+interface Candidate {
+  readonly client: EtcdClient;
+  readonly revision: number;
+  readonly staleReason: string | undefined;
+}
+
+/**
+ * Connects to the endpoint that first completes a linearizable read, or else to the one with the highest revision.
+ * Rejects with EtcdError if none can be used, or if `connect` throws.
+ */
 export async function openSnapshotSource(
   server: ConnectOptions,
   connect: (options: ConnectOptions) => EtcdClient,
 ): Promise<SnapshotSource> {
-  const fallback = connect(server);
+  // Validates the options as a whole, before any client needs to be closed.
+  connect(server).close();
   const endpoints = endpointsOf(server);
   // A client with several endpoints could fail over between the read and the download.
   const clients = endpoints.map(endpoint => connect({ ...server, endpoints: [endpoint] }));
-  const timeoutMs = Math.min(server.timeoutMs ?? QUORUM_TIMEOUT_MS, QUORUM_TIMEOUT_MS);
-  const reads = clients.map(each => each.get('health', { timeoutMs }).then(() => each));
-  const client = await Promise.any(reads).catch(() => fallback);
-  for (const other of [fallback, ...clients]) if (other !== client) other.close();
-  const warning =
-    `the snapshot may lack the latest writes, because a linearizable read at ${endpoints.join(', ')} has failed; ` +
-    'use a voter that has a quorum, or stop all members and run kvorum snapshot save with the --data-dir of each';
-  return { client, warning: client === fallback ? warning : undefined };
+  const candidates = clients.map((each, at) => inspect(each, endpoints[at] as string, server));
+  const { client, staleReason } = await choose(candidates).catch(error => {
+    for (const each of clients) each.close();
+    throw error;
+  });
+  for (const other of clients) if (other !== client) other.close();
+  return {
+    staleReason,
+    download: options => readSnapshot(client.channel, { ...options, allowStale: true }),
+    [Symbol.dispose]: () => client.close(),
+  };
+}
+
+/** Returns the warning for a snapshot that is used although it may be stale. */
+export function describeStale(reason: string): string {
+  return `the snapshot may lack the latest writes, because ${reason}`;
+}
+
+async function inspect(client: EtcdClient, endpoint: string, server: ConnectOptions): Promise<Candidate> {
+  const { connectTimeoutMs = QUORUM_TIMEOUT_MS, timeoutMs = Number.POSITIVE_INFINITY } = server;
+  const within = (durationMs: number): CallOptions => ({ timeoutMs: Math.min(durationMs, timeoutMs) });
+  // A status needs no quorum, so its failure means that the member cannot be used at all.
+  const { revision } = await client.status(within(connectTimeoutMs + QUORUM_TIMEOUT_MS));
+  try {
+    await confirmState(client.channel, within(QUORUM_TIMEOUT_MS));
+    return { client, revision, staleReason: undefined };
+  } catch (error) {
+    if (!(error instanceof EtcdError) || ACCESS_CODES.includes(error.code)) throw error;
+    return { client, revision, staleReason: `a linearizable read at ${endpoint} has failed (${error.message})` };
+  }
+}
+
+async function choose(candidates: readonly Promise<Candidate>[]): Promise<Candidate> {
+  const stale: Candidate[] = [];
+  const confirmed = candidates.map(async pending => {
+    const candidate = await pending;
+    if (candidate.staleReason === undefined) return candidate;
+    stale.push(candidate);
+    throw new Error(candidate.staleReason);
+  });
+  try {
+    return await Promise.any(confirmed);
+  } catch (error) {
+    const [newest] = stale.sort((a, b) => b.revision - a.revision);
+    if (newest === undefined) throw (error as AggregateError).errors[0];
+    return newest;
+  }
 }

@@ -6,6 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { type ClusterMember, connect, startCluster } from 'kvorum';
 import { migrateCommand } from '../../../src/cli/migrate/command.js';
 import { listLeases } from '../../../src/cli/migrate/live/lease-list.js';
+import { Target } from '../../../src/cli/migrate/live/target.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { STABLE_ELECTIONS } from '../../lab/lab-fixture.js';
 import { certificates } from '../../support/certificates.js';
@@ -41,6 +42,36 @@ for (const version of ETCD_RELEASES) {
     await source.delete(longKey);
     await mirror.stop();
     await assertSameContent(source, target);
+  });
+
+  test(`etcd ${version} takes thousands of changes in one transaction, or none after a client's put`, async t => {
+    const target = await startTarget(t, version);
+    if (target === undefined) return;
+    const writer = new Target(target, 1n, false, () => {});
+    await writer.claim({ source: target, snapshotRevision: undefined });
+    const putAll = (value: string) =>
+      Array.from({ length: 4_000 }, (_, at) => ({
+        put: { keyBytes: Buffer.from(`key/${at}`), valueBytes: Buffer.from(value), lease: 0n },
+      }));
+    const readAll = async () => (await target.getAll({ prefix: 'key/' })).kvs;
+    await writer.write(putAll('first'), 1);
+    const written = await readAll();
+    assert.deepEqual([written.length, new Set(written.map(({ modRevision }) => modRevision)).size], [4_000, 1]);
+    await target.put('key/3000', 'moved');
+    await assert.rejects(writer.write(putAll('second'), 2), { code: 'KVORUM_COMMAND_FAILED' });
+    assert.deepEqual(new Set((await readAll()).map(({ value }) => value)), new Set(['first', 'moved']));
+  });
+
+  test(`etcd ${version} passes the comparison of users only while it has the source's changes`, async t => {
+    const target = await startTarget(t, version, '--bcrypt-cost=4');
+    if (target === undefined) return;
+    const { client: source } = await startSingle(t, { bcryptCost: 4 });
+    for (const client of [source, target]) await client.user.add('ann', 'old');
+    await mirrorOnce({ source, target });
+    await source.user.changePassword('ann', 'new');
+    await assert.rejects(mirrorOnce({ source, target }), { code: 'KVORUM_COMMAND_FAILED' });
+    await target.user.changePassword('ann', 'new');
+    await mirrorOnce({ source, target });
   });
 
   for (const flag of ['--max-txn-ops=1', '--max-txn-ops=10', '--max-request-bytes=8192']) {
@@ -133,6 +164,10 @@ test("the README's --live command runs unchanged with TLS and users, after the s
     keyFile,
     '--trusted-ca-file',
     ca.certFile,
+    '--peer-cert-file',
+    certFile,
+    '--peer-key-file',
+    keyFile,
   );
   const readme = readFileSync(join(out, 'README.md'), 'utf8');
   assert.ok(!readme.includes('top-secret'));

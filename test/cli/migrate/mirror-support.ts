@@ -28,6 +28,19 @@ export async function startSingle(t: TestContext, options: ClusterOptions = {}) 
   return { endpoint: cluster.endpoints[0] as string, client: connectFor(t, cluster.endpoints) };
 }
 
+/** Starts a source, fills it, and starts a target from its snapshot. */
+export async function restoredPair(t: TestContext, fill: (source: EtcdClient) => Promise<unknown>) {
+  const { client: source, endpoint } = await startSingle(t, { bcryptCost: 4 });
+  await fill(source);
+  const { client: target } = await startSingle(t, { bcryptCost: 4, token: 'target', from: endpoint });
+  return { source, target, snapshotRevision: (await source.status()).revision };
+}
+
+export async function emptyPair(t: TestContext, targetOptions: ClusterOptions = {}) {
+  const [source, target] = await Promise.all([startSingle(t), startSingle(t, { token: 'target', ...targetOptions })]);
+  return { source: source.client, target: target.client };
+}
+
 /** Returns a client whose unary calls go through `intercept`. */
 export function intercepted(
   { channel }: EtcdClient,
@@ -53,7 +66,8 @@ export function startMirror(options: Options) {
     lines.push(line);
     events.emit('line');
   };
-  const result = mirror({ mayOverwrite: false, snapshotRevision: undefined, stop: stop.signal, log, ...options });
+  const defaults = { mayOverwrite: false, comparesAuth: true, quietMs: 0, snapshotRevision: undefined };
+  const result = mirror({ ...defaults, stop: stop.signal, log, ...options });
   result.catch(() => {});
   return {
     lines,

@@ -22,6 +22,7 @@ test('migrate warns about a revocation list in PEM and about an active alarm, an
   const access = [`--cacert=${ca.certFile}`, `--cert=${of.client.certFile}`, `--key=${of.client.keyFile}`];
   const migrate = async (...more: string[]) => {
     const flags = ['--hosts=a=127.0.0.1', `--out=${temporaryDirectory(t)}`, `--from-data-dir=${dataDir}`];
+    flags.push('--plaintext');
     const { code, error } = await runSubcommand(migrateCommand, ...flags, ...access, ...more);
     assert.equal(code, 0);
     return error.match(/^warning: .*/gm)?.map(line => /PEM|NOSPACE/.exec(line)?.[0]) ?? [];

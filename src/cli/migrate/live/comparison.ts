@@ -1,4 +1,5 @@
 /** Compares the keys of two clusters. Both are read in key order, side by side, in constant memory. */
+import { cloneBytes } from '../../../base/bytes.js';
 import type { EtcdClient, KeyValue } from '../../../client/client.js';
 
 /** The key in which a running migration records its state at the target. It is never compared or copied. */
@@ -8,8 +9,11 @@ export const ALL_KEYS = { prefix: '' } as const;
 
 const BOOKMARK_BYTES = Buffer.from(BOOKMARK_KEY);
 
-/** A write to the target. */
-export type Change = { readonly put: KeyValue } | { readonly delete: Uint8Array };
+/** The part of a key that is copied. */
+export type Content = Pick<KeyValue, 'keyBytes' | 'valueBytes' | 'lease'>;
+
+/** A write to the target. `revision` is that of the source's event; a difference has none. */
+export type Change = ({ readonly put: Content } | { readonly delete: Uint8Array }) & { readonly revision?: number };
 
 /** A cluster at one revision. */
 export interface View {
@@ -35,8 +39,12 @@ export async function currentRevision(client: EtcdClient): Promise<number> {
 /** Yields the changes that give `target` the keys, values and lease attachments of `source`. */
 export async function* differences(source: View, target: View): AsyncGenerator<Change, void> {
   for await (const { source: wanted, target: found } of pairKeys(source, target)) {
-    if (wanted === undefined) yield { delete: (found as KeyValue).keyBytes };
-    else if (found === undefined || !hasSameContent(wanted, found)) yield { put: wanted };
+    // The bytes are cloned, because a view would retain its whole response until the change is written.
+    if (wanted === undefined) yield { delete: cloneBytes((found as KeyValue).keyBytes) };
+    else if (found === undefined || !hasSameContent(wanted, found)) {
+      const { keyBytes, valueBytes, lease } = wanted;
+      yield { put: { keyBytes: cloneBytes(keyBytes), valueBytes: cloneBytes(valueBytes), lease } };
+    }
   }
 }
 

@@ -6,16 +6,22 @@
  */
 import { type EtcdClient, EtcdError, GrpcCode } from '../../../client/client.js';
 import { LeaseKeeper } from '../../../client/lease/keep-alive.js';
+import { forEachConcurrently } from './concurrency.js';
 import { foreignWriteError } from './errors.js';
 import { listLeases } from './lease-list.js';
 
 /** A lease has expired at the target, and its keys with it, although the source still has it. */
 export class LeaseExpiredError extends Error {}
 
-/** The granted TTL in seconds of each lease, by id. */
-export type LeaseTtls = ReadonlyMap<bigint, number>;
+interface SourceLease {
+  /** The granted TTL. */
+  readonly ttlSeconds: number;
+  /** The `performance.now()` before which the lease cannot expire. */
+  readonly validUntilMs: number;
+}
 
-const CONCURRENT_REQUESTS = 64;
+export type SourceLeases = ReadonlyMap<bigint, SourceLease>;
+
 /** The TTL for a lease that has ended at the source, but has keys at the revision that is being copied. */
 const ENDED_LEASE_TTL_SECONDS = 10;
 
@@ -38,20 +44,23 @@ export class MirroredLeases {
   }
 
   /** Returns the leases that the source has now. */
-  async readSource(): Promise<LeaseTtls> {
-    const ttls = new Map<bigint, number>();
-    await forEachLease(await listLeases(this.#source), async id => {
-      const ttl = await grantedTtl(this.#source, id);
-      if (ttl !== undefined) ttls.set(id, ttl);
+  async readSource(): Promise<SourceLeases> {
+    const leases = new Map<bigint, SourceLease>();
+    await forEachConcurrently(await listLeases(this.#source), async id => {
+      const requestedMs = performance.now();
+      const lease = await this.#source.leaseTimeToLive(id);
+      if (lease === undefined) return;
+      // The server rounds the remaining time down.
+      leases.set(id, { ttlSeconds: lease.grantedTtlSeconds, validUntilMs: requestedMs + lease.ttlSeconds * 1000 });
     });
-    return ttls;
+    return leases;
   }
 
   /**
    * Compares the target's leases with `wanted`, and corrects them. Returns the number of corrections. Rejects with
    * StartError if a client has granted a lease at the target.
    */
-  async sync(wanted: LeaseTtls): Promise<number> {
+  async sync(wanted: SourceLeases): Promise<number> {
     this.#hasExpired = false;
     const found = await listLeases(this.#target);
     if (this.#isFirstSync) for (const id of found) this.#owned.add(id);
@@ -59,7 +68,7 @@ export class MirroredLeases {
     if ([...found].some(id => !this.#owned.has(id))) throw foreignWriteError();
     for (const id of [...this.#renewed]) if (!found.has(id)) this.#stopRenewing(id);
     let corrections = 0;
-    await forEachLease(wanted, async ([id, ttl]) => {
+    await forEachConcurrently(wanted, async ([id, { ttlSeconds: ttl }]) => {
       if (!found.has(id) || !(await this.#hasTtl(id, ttl))) {
         corrections += 1;
         // The source has reused the id. The caller's comparison of keys restores those that this deletes.
@@ -76,7 +85,7 @@ export class MirroredLeases {
     if (this.#hasExpired) throw new LeaseExpiredError('a lease ended at the target while it could not be renewed');
     const listed = await listLeases(this.#source);
     const added = [...listed].filter(id => !this.#renewed.has(id));
-    await forEachLease(added, async id => {
+    await forEachConcurrently(added, async id => {
       const ttl = await grantedTtl(this.#source, id);
       if (ttl !== undefined) await this.#grant(id, ttl);
     });
@@ -86,7 +95,7 @@ export class MirroredLeases {
   /** Makes sure that the target has the leases `ids`, so that keys can be attached to them. */
   async ensure(ids: ReadonlySet<bigint>): Promise<void> {
     const missing = [...ids].filter(id => !this.#renewed.has(id));
-    await forEachLease(missing, async id => {
+    await forEachConcurrently(missing, async id => {
       await this.#grant(id, (await grantedTtl(this.#source, id)) ?? ENDED_LEASE_TTL_SECONDS);
     });
   }
@@ -119,7 +128,7 @@ export class MirroredLeases {
   async #revokeEnded(listed: { has(id: bigint): boolean }): Promise<number> {
     let revoked = 0;
     const unlisted = [...this.#owned].filter(id => !listed.has(id));
-    await forEachLease(unlisted, async id => {
+    await forEachConcurrently(unlisted, async id => {
       if ((await grantedTtl(this.#source, id)) !== undefined) return;
       const lease = await this.#target.leaseTimeToLive(id, { keys: true });
       if (lease !== undefined && lease.keyBytes.length > 0) return;
@@ -145,15 +154,6 @@ export class MirroredLeases {
 /** Returns undefined if the lease has ended. The leader responds to this request. */
 async function grantedTtl(client: EtcdClient, id: bigint): Promise<number | undefined> {
   return (await client.leaseTimeToLive(id))?.grantedTtlSeconds;
-}
-
-/** Runs `action` concurrently in batches. After a failure it rejects only when no action is in progress. */
-async function forEachLease<T>(leases: Iterable<T>, action: (lease: T) => Promise<void>): Promise<void> {
-  const remaining = [...leases];
-  while (remaining.length > 0) {
-    const results = await Promise.allSettled(remaining.splice(0, CONCURRENT_REQUESTS).map(action));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
-  }
 }
 
 function ignoreCode(code: number): (error: unknown) => void {

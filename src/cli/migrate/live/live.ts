@@ -5,11 +5,14 @@ import type { Printer } from '../../terminal/printer.js';
 import { migrationError } from './errors.js';
 import { type MirrorOptions, mirror } from './mirror.js';
 
-/** Resolves after `options.stop` was aborted, when both clusters have been compared. */
+/** Long enough to notice a forgotten client that writes once per second. */
+const QUIET_MS = 2_000;
+
+/** Resolves after `options.stop` was aborted, if both clusters are equal. Rejects with StartError. */
 export async function keepUpToDate(
   from: Server,
   to: Server,
-  options: Pick<MirrorOptions, 'mayOverwrite' | 'snapshotRevision' | 'stop'>,
+  options: Pick<MirrorOptions, 'mayOverwrite' | 'comparesAuth' | 'snapshotRevision' | 'stop'>,
   print: Printer,
 ): Promise<void> {
   const source = connectTo(from);
@@ -19,13 +22,7 @@ export async function keepUpToDate(
     log('catching up, then comparing both clusters; a second signal exits immediately'),
   );
   try {
-    const { revision, sourceRevision } = await mirror({ ...options, source, target, log });
-    if (sourceRevision > revision) {
-      log(
-        `warning: the source has moved on to revision ${sourceRevision}, and changes after ${revision} were not ` +
-          'copied; if clients still write there, stop them and run this command again with --overwrite',
-      );
-    }
+    const revision = await mirror({ ...options, source, target, quietMs: QUIET_MS, log });
     print.out(`${to.endpoints.join(',')} has everything up to revision ${revision}; start the clients there\n`);
   } catch (error) {
     throw error instanceof EtcdError ? migrationError(`migrate --live: ${error.message}`) : error;

@@ -6,45 +6,52 @@
  *          +---- history compacted, a lease expired, a server down ---+
  *
  * The bookmark is the only persistent state: after any interruption, the comparison finds the missing changes.
+ *
+ * The target is released only if the users and roles are equal too, and if nothing but the expiry of a lease has changed
+ * the source since the stop. Otherwise the bookmark stays, so that the next run needs no `--overwrite`.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { invalidOption } from '../../../base/start-error.js';
-import { CompactedError, type EtcdClient, type WatchBatch } from '../../../client/client.js';
+import { CompactedError, type EtcdClient, type WatchEvent } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
 import { isTransient } from '../../../client/retry/failure.js';
 import { realClock } from '../../../runtime/real-clock.js';
 import { retry } from '../../../runtime/retry.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
-import { ALL_KEYS, type Change, currentRevision, differences, isBookmark } from './comparison.js';
+import { findAuthDifference } from './auth.js';
+import { sizeOf } from './batch.js';
+import { type Change, currentRevision, differences } from './comparison.js';
 import { migrationError } from './errors.js';
-import { LeaseExpiredError, type LeaseTtls, MirroredLeases } from './leases.js';
+import { ChangeFeed } from './feed.js';
+import { checkNoLateWrite } from './late-writes.js';
+import { LeaseExpiredError, MirroredLeases, type SourceLeases } from './leases.js';
 import type { Origin } from './origin.js';
 import { isSameCluster } from './same-cluster.js';
-import { type Log, Target, TXN_CHANGES_MAX } from './target.js';
+import { type Log, Target } from './target.js';
 
 export interface MirrorOptions extends Origin {
   readonly target: EtcdClient;
   /** Aborted to request the end: everything that the source has by then is copied and verified. */
   readonly stop: AbortSignal;
+  /** How long the source must have no write after the stop, however short the comparison is. */
+  readonly quietMs: number;
   readonly mayOverwrite: boolean;
+  readonly comparesAuth: boolean;
   readonly log: Log;
-}
-
-interface MirrorResult {
-  /** The source's revision at which both clusters were compared and found equal. */
-  readonly revision: number;
-  /** The source's revision after the comparison. It is higher if the source is still being written to. */
-  readonly sourceRevision: number;
 }
 
 /** The interval at which leases are copied and the lag is logged. */
 const POLL_INTERVAL_MS = 1_000;
-/** The longest time until a stop request is noticed. */
-const WAKE_INTERVAL_MS = 100;
+/** The size of the differences that are collected before they are written. */
+const DIFFERENCES_BYTES_MAX = 4 * 1024 * 1024;
 const VERIFICATIONS_MAX = 5;
+const AUTH_OPT_OUT = 'if a difference is intended, add --skip-auth-check';
 
-/** Resolves after `stop`, when a comparison has found both clusters equal. Rejects with StartError or EtcdError. */
-export async function mirror(options: MirrorOptions): Promise<MirrorResult> {
+/**
+ * Resolves after `stop` with the source's revision, at which both clusters are equal. Rejects with StartError or
+ * EtcdError.
+ */
+export async function mirror(options: MirrorOptions): Promise<number> {
   const { source, target, log } = options;
   const { clusterId } = await source.status();
   if ((await target.status()).clusterId === clusterId && (await isSameCluster(source, target))) {
@@ -85,18 +92,24 @@ class Migration {
   }
 
   /** Runs all steps. May be called again after a failure. */
-  async run(): Promise<MirrorResult> {
-    const { source, log } = this.#options;
+  async run(): Promise<number> {
+    const { source, stop, quietMs, log } = this.#options;
     await this.#target.claim(this.#options);
     await this.#leases.sync(await this.#leases.readSource());
     this.#position = await currentRevision(source);
     log(`comparing at revision ${this.#position}`);
     await this.#syncKeys(await this.#target.fence());
-    this.#lastProgress = '';
-    await this.#verify(await this.#follow());
-    const sourceRevision = await currentRevision(source);
+    // The operator can correct this while the clients still run.
+    const early = stop.aborted ? undefined : await this.#findAuthDifference();
+    if (early !== undefined) log(`before you stop the clients: ${early}`);
+    const leases = await this.#follow();
+    await delay(quietMs);
+    await this.#verify(leases);
+    const difference = await this.#findAuthDifference();
+    await this.#checkNoLateWrite(leases);
+    if (difference !== undefined) throw migrationError(`${difference}, and run this command again; ${AUTH_OPT_OUT}`);
     await this.#target.release();
-    return { revision: this.#position, sourceRevision };
+    return this.#position;
   }
 
   close(): void {
@@ -109,56 +122,46 @@ class Migration {
     const target = { client: this.#options.target, revision: targetRevision };
     const changes: Change[] = [];
     let count = 0;
+    let bytes = 0;
     for await (const change of differences(source, target)) {
       count += 1;
-      if (changes.push(change) === TXN_CHANGES_MAX) await this.#write(changes.splice(0), 0);
+      changes.push(change);
+      bytes += sizeOf(change);
+      if (bytes < DIFFERENCES_BYTES_MAX) continue;
+      await this.#write(changes.splice(0), 0);
+      bytes = 0;
     }
     await this.#write(changes, this.#position);
     return count;
   }
 
   /** Copies the source's changes until the stop is requested and the target has caught up. Returns the last leases. */
-  async #follow(): Promise<LeaseTtls> {
+  async #follow(): Promise<SourceLeases> {
     const { source, stop } = this.#options;
-    const watch = source.watch(ALL_KEYS, { startRevision: this.#position + 1, fragment: true });
-    const batches = watch.batches();
-    const nextBatch = (): ReturnType<typeof batches.next> => {
-      const next = batches.next();
-      // The rejection is handled when the batch is awaited.
-      next.catch(() => {});
-      return next;
+    using feed = this.#openFeed(false);
+    const copyWhile = async (condition: () => boolean): Promise<void> => {
+      while (condition()) await this.#apply(await feed.take(), feed.revision);
     };
-    let next = nextBatch();
-    const apply = async (batch: Awaited<typeof next>): Promise<void> => {
-      if (batch.done === true) throw new Error('the watch ended');
-      next = nextBatch();
-      await this.#apply(batch.value);
-    };
-    try {
-      let wake = delay(0, undefined);
-      let polledMs = Number.NEGATIVE_INFINITY;
-      while (!stop.aborted) {
-        const batch = await Promise.race([next, wake]);
-        if (batch === undefined) wake = delay(WAKE_INTERVAL_MS, undefined);
-        else await apply(batch);
-        // By the clock, because a busy source always has a next batch.
-        if (performance.now() - polledMs < POLL_INTERVAL_MS) continue;
-        await this.#leases.follow();
-        this.#logProgress(await currentRevision(source));
-        polledMs = performance.now();
-      }
-      // Leases have no revisions. They are read first, so that one that has ended has no keys at the last revision.
-      const leases = await this.#leases.readSource();
-      const lastRevision = await currentRevision(source);
-      while (this.#position < lastRevision) await apply(await next);
-      return leases;
-    } finally {
-      watch.cancel();
+    this.#lastProgress = '';
+    while (!stop.aborted) {
+      await this.#leases.follow();
+      const revision = await currentRevision(source);
+      const nextPollMs = performance.now() + POLL_INTERVAL_MS;
+      const hasTime = (): boolean => !stop.aborted && performance.now() < nextPollMs;
+      // A busy source is always a round trip ahead, so the target is up to date if it catches up within the interval.
+      await copyWhile(() => hasTime() && this.#position < revision);
+      this.#logProgress(revision);
+      await copyWhile(hasTime);
     }
+    // Leases have no revisions. They are read first, so that one that has ended has no keys at the last revision.
+    const leases = await this.#leases.readSource();
+    const lastRevision = await currentRevision(source);
+    await copyWhile(() => this.#position < lastRevision);
+    return leases;
   }
 
   /** Compares all keys and leases, and corrects the target, until one whole comparison finds no difference. */
-  async #verify(leases: LeaseTtls): Promise<void> {
+  async #verify(leases: SourceLeases): Promise<void> {
     const { log } = this.#options;
     await this.#target.fence();
     await this.#leases.sync(leases);
@@ -176,16 +179,26 @@ class Migration {
     );
   }
 
-  async #apply({ events, header }: WatchBatch): Promise<void> {
-    if (header.clusterId !== this.#sourceId) throw migrationError('a different cluster now responds at --endpoints');
-    const changes = new Map<string, Change>();
-    for (const { type, kv } of events) {
-      if (isBookmark(kv.keyBytes)) continue;
-      changes.set(Buffer.from(kv.keyBytes).toString('latin1'), type === 'put' ? { put: kv } : { delete: kv.keyBytes });
-    }
-    const position = events.at(-1)?.revision;
-    if (position === undefined) return;
-    await this.#write([...changes.values()], position);
+  async #checkNoLateWrite(copied: SourceLeases): Promise<void> {
+    const lastRevision = await currentRevision(this.#options.source);
+    using feed = this.#openFeed(true);
+    await checkNoLateWrite({ feed, lastRevision, copied, readLeases: () => this.#leases.readSource() });
+  }
+
+  async #findAuthDifference(): Promise<string | undefined> {
+    const { source, target, comparesAuth } = this.#options;
+    return comparesAuth ? await findAuthDifference(source, target) : undefined;
+  }
+
+  #openFeed(previous: boolean): ChangeFeed {
+    return new ChangeFeed(this.#options.source, { sourceId: this.#sourceId, revision: this.#position, previous });
+  }
+
+  async #apply(events: readonly WatchEvent[], position: number): Promise<void> {
+    const changes = events.map(
+      ({ type, kv, revision }): Change => (type === 'put' ? { put: kv, revision } : { delete: kv.keyBytes, revision }),
+    );
+    await this.#write(changes, position);
     this.#position = position;
   }
 

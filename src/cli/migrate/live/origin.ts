@@ -3,7 +3,8 @@
  *
  * A restored snapshot keeps the source's revisions. While the source has the history, each key of the target is compared
  * with it. After a compaction, the source's current keys must be a possible future of the target's: a key that has not
- * changed is identical, and one that has changed has the same create revision and a higher version.
+ * changed is identical, and one that has changed has the same create revision and a higher version. A client's put at
+ * the target can look the same, so only the revision of the snapshot allows a key that the source no longer has.
  */
 import type { EtcdClient, KeyValue } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
@@ -31,15 +32,15 @@ export async function checkOrigin({ source, snapshotRevision }: Origin, target: 
     return;
   }
   if (snapshotRevision !== undefined && newest > snapshotRevision) throw foreignWriteError();
-  let hasCommonKey = false;
+  let hasOutdatedKey = false;
   for await (const pair of pairKeys({ client: source, revision }, target)) {
     if (!isPossibleFuture(pair, newest)) throw overwriteError(FOREIGN_DATA);
-    hasCommonKey ||= pair.source?.createRevision === pair.target?.createRevision;
+    hasOutdatedKey ||= pair.target !== undefined && !isIdentical(pair.source, pair.target);
   }
-  if (hasCommonKey || snapshotRevision !== undefined) return;
+  if (!hasOutdatedKey || snapshotRevision !== undefined) return;
   throw overwriteError(
-    '--to has no key in common with this cluster, whose history is compacted; ' +
-      'if it was restored from a snapshot of this cluster, add --snapshot-revision',
+    "cannot tell whether a client has written to --to, because the source's history is compacted; " +
+      'if it was restored from a snapshot of the source, add --snapshot-revision, which kvorum snapshot status prints',
   );
 }
 

@@ -13,15 +13,16 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { clockOf } from '../../../client/channel.js';
-import { CompactedError, type EtcdClient, type KeyValue, type Operation } from '../../../client/client.js';
+import { CompactedError, type EtcdClient, type KeyValue } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
 import { isTransient } from '../../../client/retry/failure.js';
 import { retryTransient } from '../../../client/retry/steps.js';
 import { isTooLarge } from '../../../key-file/batches.js';
 import { EtcdErrorCode } from '../../../wire/errors.js';
 import { Method } from '../../../wire/methods.js';
-import { ALL_KEYS, BOOKMARK_KEY, type Change, currentRevision, isBookmark } from './comparison.js';
-import { foreignWriteError, migrationError, overwriteError } from './errors.js';
+import { DEFAULT_LIMITS, keyOf, nextBatch, sizeOf, toOperations } from './batch.js';
+import { ALL_KEYS, BOOKMARK_KEY, type Change, type Content, currentRevision, isBookmark } from './comparison.js';
+import { foreignWriteError, migrationError, overwriteError, quoteKey } from './errors.js';
 import { checkOrigin, type Origin } from './origin.js';
 
 /** Receives one line of progress. */
@@ -40,12 +41,6 @@ interface Bookmark {
   readonly pending?: string | undefined;
 }
 
-/** etcd's default `--max-txn-ops`, less one for the bookmark. */
-export const TXN_CHANGES_MAX = 127;
-const TXN_BYTES_MAX = 1024 * 1024;
-/** An upper bound of the encoding overhead of one comparison and one operation. */
-const CHANGE_OVERHEAD_BYTES = 64;
-
 export class Target {
   readonly #client: EtcdClient;
   readonly #sourceId: string;
@@ -58,8 +53,7 @@ export class Target {
   #position = 0;
   /** The `pending` of the current bookmark. */
   #pending: string | undefined;
-  #changesMax = TXN_CHANGES_MAX;
-  #bytesMax = TXN_BYTES_MAX;
+  #limits = DEFAULT_LIMITS;
 
   constructor(client: EtcdClient, sourceId: bigint, mayOverwrite: boolean, log: Log) {
     this.#client = client;
@@ -85,10 +79,10 @@ export class Target {
     this.#mayOverwrite = false;
   }
 
-  /** Writes changes of distinct keys, after which the target has the source's revision `position`. */
+  /** Writes changes in their order, after which the target has the source's revision `position`. */
   async write(changes: readonly Change[], position: number): Promise<void> {
     for (let start = 0; start < changes.length; ) {
-      const batch = this.#nextBatch(changes, start);
+      const batch = nextBatch(changes, start, this.#limits);
       const isLast = start + batch.length === changes.length;
       if (batch.length === 0) {
         await this.#writeAlone(changes[start] as Change);
@@ -126,27 +120,17 @@ export class Target {
     return retryTransient(clockOf(this.#client.channel), Method.KvTxn, { signal, onFailure }, step);
   }
 
-  /** Returns the changes from `start` on that fit into one transaction, which may be none. */
-  #nextBatch(changes: readonly Change[], start: number): Change[] {
-    const batch: Change[] = [];
-    let bytes = 0;
-    for (const change of changes.slice(start, start + this.#changesMax)) {
-      bytes += sizeOf(change);
-      if (bytes > this.#bytesMax) break;
-      batch.push(change);
-    }
-    return batch;
-  }
-
   /** Returns false, and halves the limit, if the target has rejected the transaction for its size. */
   async #tryCommit(batch: readonly Change[], position: number): Promise<boolean> {
     try {
       await this.#commit(batch, { revision: position });
       return true;
     } catch (error) {
-      if (hasEtcdMessage(error, EtcdErrorCode.TooManyOps)) this.#changesMax = Math.floor(batch.length / 2);
-      else if (isTooLarge(error)) this.#bytesMax = batch.reduce((sum, change) => sum + sizeOf(change), 0) / 2;
-      else throw error;
+      let { groupSize, bytes } = this.#limits;
+      if (hasEtcdMessage(error, EtcdErrorCode.TooManyOps)) groupSize /= 2;
+      else if (isTooLarge(error)) bytes = batch.reduce((sum, change) => sum + sizeOf(change), 0) / 2;
+      else throw hasEtcdMessage(error, EtcdErrorCode.FutureRev) ? foreignWriteError() : error;
+      this.#limits = { groupSize, bytes };
       return false;
     }
   }
@@ -165,10 +149,10 @@ export class Target {
       });
     } catch (error) {
       if (!isTooLarge(error)) throw error;
-      const key = Buffer.from(keyOf(change));
+      const key = keyOf(change);
       const bytes = key.length + ('put' in change ? change.put.valueBytes.length : 0);
       throw migrationError(
-        `--to rejects the key ${JSON.stringify(key.toString('utf8', 0, 200))} (${bytes} bytes with its value) as too ` +
+        `--to rejects the key ${quoteKey(key)} (${bytes} bytes with its value) as too ` +
           'large; raise --max-request-bytes of that etcd, and run this command again',
       );
     }
@@ -185,19 +169,16 @@ export class Target {
     };
     const value = JSON.stringify(bookmark);
     const transaction = {
-      compare: [
-        { key: BOOKMARK_KEY, modRevision: this.#bookmarkRevision },
-        ...changes.map(change => ({ key: keyOf(change), is: '<' as const, modRevision: this.#ownRevision + 1 })),
-      ],
-      success: [...changes.map(toOperation), { put: BOOKMARK_KEY, value }],
+      compare: [{ key: BOOKMARK_KEY, modRevision: this.#bookmarkRevision }],
+      success: [...toOperations(changes, this.#ownRevision, this.#limits), { put: BOOKMARK_KEY, value }],
     };
     const revision = await this.#retry(async () => {
       const result = await this.#client.txn(transaction);
       if (result.succeeded) return result.revision;
       const found = await this.#client.get(BOOKMARK_KEY);
       // An earlier attempt has succeeded, and its response was lost.
-      if (found?.value === value) return found.modRevision;
-      throw (found?.modRevision ?? 0) === this.#bookmarkRevision ? foreignWriteError() : concurrentMigrationError();
+      if (found !== undefined && Buffer.from(value).equals(found.valueBytes)) return found.modRevision;
+      throw concurrentMigrationError();
     });
     this.#bookmarkRevision = revision;
     await this.#retry(() => this.#advanceTo(revision));
@@ -236,7 +217,7 @@ export class Target {
   }
 
   async #checkBookmark(found: KeyValue, revision: number): Promise<void> {
-    const { cluster, pending, checked = found.modRevision } = parseBookmark(found.value);
+    const { cluster, pending, checked = found.modRevision } = parseBookmark(found.valueBytes);
     if (cluster === undefined) throw overwriteError(`--to has a key ${BOOKMARK_KEY} that migrate did not write`);
     if (cluster !== this.#sourceId) throw overwriteError(`--to is kept up to date from another cluster, ${cluster}`);
     this.#pending = pending;
@@ -251,9 +232,9 @@ export class Target {
   }
 }
 
-function parseBookmark(text: string): Partial<Bookmark> {
+function parseBookmark(bytes: Uint8Array): Partial<Bookmark> {
   try {
-    return JSON.parse(text) ?? {};
+    return JSON.parse(Buffer.from(bytes).toString()) ?? {};
   } catch {
     return {};
   }
@@ -263,21 +244,6 @@ function concurrentMigrationError(): Error {
   return migrationError('another migrate --live writes to --to; stop one of the two');
 }
 
-function digestOf({ keyBytes, valueBytes, lease }: KeyValue): string {
+function digestOf({ keyBytes, valueBytes, lease }: Content): string {
   return createHash('sha256').update(`${lease} ${keyBytes.length} `).update(keyBytes).update(valueBytes).digest('hex');
-}
-
-function keyOf(change: Change): Uint8Array {
-  return 'put' in change ? change.put.keyBytes : change.delete;
-}
-
-function toOperation(change: Change): Operation {
-  if ('delete' in change) return { delete: change.delete };
-  const { keyBytes, valueBytes, lease } = change.put;
-  return { put: keyBytes, value: valueBytes, lease };
-}
-
-/** A transaction has the key twice: in the comparison and in the operation. */
-function sizeOf(change: Change): number {
-  return CHANGE_OVERHEAD_BYTES + keyOf(change).length * 2 + ('put' in change ? change.put.valueBytes.length : 0);
 }

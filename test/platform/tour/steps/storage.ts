@@ -28,6 +28,7 @@ export const STORAGE_STEPS = {
     await withCluster({ dataDir: 'damaged', members: 1 }, async (_, client) => void (await client.put('key', 'saved')));
     for (const name of ['stamp', 'log']) rmSync(`damaged/m1/${name}`, { recursive: true });
     await kvorum(['snapshot', 'save', 'rescue.db', '--data-dir', 'damaged'], 1);
+    await kvorum(['snapshot', 'save', 'rescue.db', '--data-dir', 'damaged', '--allow-stale']);
     await withCluster({ fromSnapshot: 'rescue.db', members: 1 }, async (_, client) =>
       assert.equal((await client.get('key'))?.value, 'saved'),
     );
