@@ -63,11 +63,14 @@ test('recover names the newer logs that it discards, and its remedy brings their
   await assertIntact(await startTestCluster(t, { ...OPTIONS, dataDir }), 'newer');
 });
 
-test('recover reports the newer log of a member with a damaged state, and a log that it cannot read', async t => {
+test('recover discards the newer log of a member with a damaged state only if the kept members are named', async t => {
   const dataDir = await leaveBehind(t, putNewer);
   copyFileSync(join(dataDir, 'm1', 'state-1', 'data.mdb'), join(dataDir, 'm2', 'state-1', 'data.mdb'));
   damage(dataDir, 'm3');
-  assert.match(await recover(dataDir), /newer log of m2.*\n.*m3 is unreadable/);
+  const message = /kvorum snapshot save.*kvorum member recover m1 /;
+  await assert.rejects(recover(dataDir), { code: 'KVORUM_DATA_DIR_CORRUPT', message });
+  assert.deepEqual(previousFiles(dataDir, 'm2'), []);
+  assert.match(await recover(dataDir, 'm1'), /newer log of m2.*\n.*m3 is unreadable/);
 });
 
 test('recover warns of no loss if it keeps a majority', async () => {

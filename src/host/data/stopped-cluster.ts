@@ -114,7 +114,10 @@ export class StoppedCluster {
     if (retained.length > 0 || !haveQuorum(survivors)) checkAccess('no member was rebuilt', listDamaged(candidates));
     // Unless the operator has chosen the members, writes that a snapshot may still save are not discarded.
     const hasUnsavedWrites = candidates.some(
-      each => isFailing(each) && survivors.every(other => hasEntriesBeyond(each.log, other)),
+      each =>
+        hasReadableLog(each) &&
+        (isFailing(each) || !haveQuorum(survivors)) &&
+        survivors.every(other => hasEntriesBeyond(each.log, other)),
     );
     if (hasUnsavedWrites) {
       const causes = ['no member was rebuilt', ...damages, ...this.#listRemedies(candidates)];
@@ -188,11 +191,9 @@ export class StoppedCluster {
   #listRemedies(found: readonly Inspection[]): string[] {
     const dataDirs = this.#dataDirs;
     const intact = classify(found).survivors.map(({ member }) => member.name);
-    const remedies = found.some(isFailing) ? [saveRemedy(dataDirs)] : [];
-    if (intact.length > 0) {
-      remedies.push(`to keep only the data of ${formatList(intact)}, run: ${recoverCommand(intact, dataDirs)}`);
-    }
-    return remedies.length > 0 ? remedies : [rescueRemedy(dataDirs)];
+    if (intact.length === 0) return [found.some(isFailing) ? saveRemedy(dataDirs) : rescueRemedy(dataDirs)];
+    const recover = `to keep only the data of ${formatList(intact)}, run: ${recoverCommand(intact, dataDirs)}`;
+    return found.some(hasReadableLog) ? [saveRemedy(dataDirs), recover] : [recover];
   }
 
   /** Inspects members that the operator has chosen to rebuild. No error in their files prevents that. */
@@ -278,6 +279,11 @@ export function remoteReplacementError(description: Parameters<typeof currentMem
 
 function listDamaged(found: readonly Inspection[]): ReportedMember[] {
   return found.flatMap(each => ('damage' in each ? { name: each.member.name, damage: each.damage } : []));
+}
+
+/** Returns whether a member is damaged, but `snapshot save` can use its log. */
+function hasReadableLog(found: Inspection): found is Damaged & { readonly log: LogEnd } {
+  return 'damage' in found && found.log !== undefined;
 }
 
 function isFailing(found: Inspection): found is Failing {
