@@ -58,7 +58,7 @@ for (const [name, write] of Object.entries(LATE_WRITES)) {
 
 test('the mirror succeeds if a lease expires after the stop, and the target keeps it', async t => {
   const { source, target } = await emptyPair(t);
-  const lease = await source.lease({ ttlSeconds: 3 });
+  const lease = await source.lease({ ttlSeconds: 5 });
   await source.put('leased', 'x', { lease });
   await mirrorWithLateStep(source, target, async () => {
     lease.release();
