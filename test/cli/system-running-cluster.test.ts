@@ -205,7 +205,16 @@ test('commands reach a cluster with generated certificates without TLS flags', a
   await runSubcommand(snapshotCommand, 'save', `${dataDir}.db`, '--data-dir', dataDir);
   assert.ok(existsSync(`${dataDir}.db`));
   const out = `${dataDir}-out`;
-  await runSubcommand(migrateCommand, '--hosts', 'm1=127.0.0.1', '--out', out, '--from-data-dir', dataDir);
+  await runSubcommand(
+    migrateCommand,
+    '--hosts',
+    'm1=127.0.0.1',
+    '--out',
+    out,
+    '--from-data-dir',
+    dataDir,
+    '--plaintext',
+  );
   assert.ok(readFileSync(join(out, 'README.md'), 'utf8').includes(`--live --from-data-dir ${dataDir} `));
 });
 

@@ -6,7 +6,6 @@ import { type TestContext, test } from 'node:test';
 import { type ClusterOptions, connect, EtcdError } from 'kvorum';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
-import { readSnapshot } from '../../src/client/admin/snapshot.js';
 import { followersOf, leaderOf, startTestCluster, waitUntilSettled } from '../support/cluster.js';
 import { runKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -75,7 +74,7 @@ test('a snapshot of a partitioned member', { concurrency: true }, async t => {
       using client = connect({ endpoints: stale });
       await assert.rejects(client.snapshot({ timeoutMs: 2_000 }).next(), EtcdError);
       let length = 0;
-      for await (const { bytes } of readSnapshot(client.channel, { allowStale: true })) length += bytes.length;
+      for await (const { bytes } of client.snapshot({ allowStale: true })) length += bytes.length;
       assert.ok(length > 0);
     }),
   ]);

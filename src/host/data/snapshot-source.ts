@@ -1,5 +1,5 @@
 /** Chooses the member of a running cluster from which a snapshot is downloaded. */
-import { confirmState, readSnapshot, type SnapshotChunk } from '../../client/admin/snapshot.js';
+import { confirmState, type SnapshotChunk } from '../../client/admin/snapshot.js';
 import { type CallOptions, type EtcdClient, EtcdError, GrpcCode } from '../../client/client.js';
 import { type ConnectOptions, endpointsOf } from '../../client/connect-options.js';
 
@@ -42,7 +42,7 @@ export async function openSnapshotSource(
   for (const other of clients) if (other !== client) other.close();
   return {
     staleReason,
-    download: options => readSnapshot(client.channel, { ...options, allowStale: true }),
+    download: options => client.snapshot({ ...options, allowStale: true }),
     [Symbol.dispose]: () => client.close(),
   };
 }

@@ -78,7 +78,7 @@ test('a client snapshot is consistent or fails while its member installs a Raft 
   const previous = states();
 
   cluster.partition([lagging]);
-  const slow = remote.snapshot()[Symbol.asyncIterator]();
+  const slow = remote.snapshot({ allowStale: true })[Symbol.asyncIterator]();
   const chunks: Uint8Array[] = [(await slow.next()).value?.bytes as Uint8Array];
   for (let at = 60; at < 160; at += 1) await put(at);
   let replaced = false;
@@ -86,7 +86,7 @@ test('a client snapshot is consistent or fails while its member installs a Raft 
   const trySnapshot = async (round: number): Promise<void> => {
     const taken: Uint8Array[] = [];
     try {
-      for await (const { bytes } of remote.snapshot()) taken.push(bytes);
+      for await (const { bytes } of remote.snapshot({ allowStale: true })) taken.push(bytes);
     } catch (error) {
       outcomes.push((error as Error).message);
       return;
