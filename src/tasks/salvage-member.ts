@@ -1,9 +1,10 @@
 /**
- * Builds a member that opens from the remaining files of a damaged one, for `snapshot save`. Both are disposable copies.
+ * Builds a member that opens from the remaining files of a damaged one, for `snapshot save` and `member recover`.
+ * Both are disposable copies.
  *
  *     the newest intact state + the entries that verifiably follow it (log-suffix.ts) ──> a state and a new log
  *
- * Invariant: the result never runs as a member, because it may lack votes and acknowledged entries.
+ * Invariant: the result never runs next to other members, because it may lack votes and acknowledged entries.
  */
 import { join } from 'node:path';
 import { FORMAT_VERSION, isStateFolder } from '../base/format.js';

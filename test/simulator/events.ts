@@ -45,6 +45,7 @@ export const EVENTS = [
   'last records with damaged bytes',
   'starts with an uncertain log',
   'starts refused after damage',
+  'starts of a sole member refused',
   'kills during a write',
   'idle ticks',
   ...TRIGGERS.map(trigger => `faults at ${trigger}` as const),

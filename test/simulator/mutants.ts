@@ -487,6 +487,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     plan: repeated('damaged last holder'),
     seed: 3,
   },
+  'a sole voter does not seal its records': {
+    file: 'log/raft-log',
+    from: 'this.#wal.seal();',
+    to: ';',
+    by: LOST_WRITE,
+    plan: { ...repeated('damaged last record'), members: 1 },
+    seed: 1,
+  },
   'an uncertain member stays in its term': {
     file: 'raft/uncertain-log',
     from: 'if (core.term <= term)',

@@ -16,6 +16,20 @@ test('a leader whose last WAL record has a flipped bit loses no acknowledged wri
   assert.deepEqual([events['last records with a flipped bit'], events['starts with an uncertain log']], [1, 1]);
 });
 
+test('a sole member starts after every power cut, and loses no acknowledged write to a damaged last record', t => {
+  const reached = requireEvents(t, ['starts of a sole member refused', 'starts with an uncertain log']);
+  const kinds = ['damaged last record', 'torn blackout', 'power', 'blackout'] as const;
+  for (const seed of seeds(4, 40)) {
+    const faults = Array.from({ length: 12 }, (_, at) => ({
+      kind: kinds[at % kinds.length]!,
+      after: 10 + 15 * at,
+      seed: 100 * seed + at,
+    }));
+    const plan = { ...generatePlan(seed, 200), members: 1, syncMs: [], faults, limits: { walFileBytes: 16 << 10 } };
+    reached.countAll(Object.entries(runWorkload(plan).events));
+  }
+});
+
 test('a defragmentation that ends after the heal cuts no power, which would drop the calls of the checks', () => {
   // With this seed, the fault chooses the power cut.
   const faults = [{ kind: 'defragmentation', after: 20, seed: 3 }] as const;

@@ -1,6 +1,6 @@
 /**
  * Faults that make the last WAL record unreadable. The damaged member keeps its place in the cluster, and no
- * acknowledged write may be lost (src/member/raft/uncertain-log.ts).
+ * acknowledged write may be lost (src/member/raft/uncertain-log.ts). A sole member must refuse to start instead.
  */
 
 import { join } from 'node:path';
@@ -28,7 +28,9 @@ export class WalDamage {
   /** Damages the last record of any member. */
   anyMember(prng: Prng): void {
     const member = this.#context.pickMember();
-    if (member !== undefined && this.#replacements.mayLoseMember) this.#restartDamaged(member, prng);
+    if (member === undefined) return;
+    if (this.#replacements.mayLoseMember) this.#restartDamaged(member, prng);
+    else if (this.#context.cluster.members.length === 1) this.#restartSoleMember(member, prng);
   }
 
   /**
@@ -96,7 +98,7 @@ export class WalDamage {
     cluster.kill(member);
     // Only the damage may keep the member from starting.
     disk.heal();
-    disk.isCorrupted = this.#damageLastRecord(member, prng);
+    disk.isCorrupted = this.#damageLastRecord(member, prng) !== undefined;
     if (cluster.start(member)) {
       disk.isCorrupted = false;
       return;
@@ -108,24 +110,43 @@ export class WalDamage {
     this.#replacements.replace(member);
   }
 
-  /** Flips one bit or changes several bytes. Returns false if the newer file has no record. */
-  #damageLastRecord(member: SimulatedMember, prng: Prng): boolean {
+  /** If the member refuses to start, the damage is undone. If it starts, the checkers find any write that it lacks. */
+  #restartSoleMember(member: SimulatedMember, prng: Prng): void {
+    const { cluster, events } = this.#context;
+    const { disk } = member;
+    if (disk.isCorrupted || disk.ignoresSyncs) return;
+    cluster.kill(member);
+    disk.heal();
+    const undo = this.#damageLastRecord(member, prng);
+    disk.isCorrupted = undo !== undefined;
+    const hasStarted = cluster.start(member);
+    disk.isCorrupted = false;
+    if (hasStarted) return;
+    events.count('starts of a sole member refused');
+    undo?.();
+    cluster.start(member);
+  }
+
+  /** Flips one bit or changes several bytes. Returns a function that undoes it; undefined if the file has no record. */
+  #damageLastRecord(member: SimulatedMember, prng: Prng): (() => void) | undefined {
     const { disk } = member;
     const { file, records, last } = readNewerFile(member);
     const record = records.at(-1);
-    if (record === undefined) return false;
+    if (record === undefined) return undefined;
     const length = WAL_RECORD_HEADER_BYTES + record.payload.length;
     const start = prng.nextBelow(prng.nextBelow(2) === 0 ? WAL_RECORD_HEADER_BYTES : length);
     const isOneBit = prng.nextBelow(2) === 0;
     // A record without any of the fields that identify it cannot be told from unwritten space.
     const endMax = start < LINK_END ? GENERATION_START : length;
     const end = isOneBit ? start + 1 : Math.min(start + 2 + prng.nextBelow(64), endMax);
-    for (let at = start; at < end; at += 1) {
-      disk.flipBits(file, last.position + at, isOneBit ? 1 << prng.nextBelow(8) : 1 + prng.nextBelow(255));
-    }
+    const masks = Array.from({ length: end - start }, () =>
+      isOneBit ? 1 << prng.nextBelow(8) : 1 + prng.nextBelow(255),
+    );
+    const flip = (): void => masks.forEach((mask, at) => void disk.flipBits(file, last.position + start + at, mask));
+    flip();
     this.#context.cluster.log(`bytes ${start} to ${end - 1} of the last record of ${file} are damaged`);
     this.#context.events.count(isOneBit ? 'last records with a flipped bit' : 'last records with damaged bytes');
-    return true;
+    return flip;
   }
 }
 

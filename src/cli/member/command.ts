@@ -66,7 +66,8 @@ const help = {
   about:
     'Lists and changes the members of a running cluster. add starts the member, or prints what it needs to start. ' +
     'replace rebuilds a damaged member from the others, in a running or stopped cluster. ' +
-    'recover is for a stopped cluster that has lost its quorum: it keeps the named members, by default the intact ones, and rebuilds the rest from them.',
+    'recover is for a stopped cluster that has lost its quorum: it keeps the named members, by default the intact ones, and rebuilds the rest from them. ' +
+    'If you name the only member of a cluster, it is rebuilt from its own readable files.',
   examples: ['kvorum member list', 'kvorum member remove 9e737febb6b99eee', 'kvorum member replace m2'],
   groups: { Flags: flags },
   rest: { Connection: etcdctlConnectionFlags, 'TLS and authentication': accessFlags },

@@ -79,7 +79,9 @@ async function migrateCluster(directory: DataDirectory, description: ClusterDesc
       checkAccess('the cluster has no quorum', damaged);
       const causes = damaged.map(describeDamage).join('; ');
       const recover = `to keep only the data of the other members, run: ${recoverCommand([], [directory.path])}`;
-      const remedy = intact === 0 ? rescueRemedy([directory.path]) : `${saveRemedy([directory.path])}; ${recover}`;
+      const names = members.map(({ name }) => name);
+      const remedy =
+        intact === 0 ? rescueRemedy([directory.path], names) : `${saveRemedy([directory.path])}; ${recover}`;
       throw new StartError(
         'KVORUM_DATA_DIR_CORRUPT',
         `the cluster has no quorum: ${causes}; ${NOT_MIGRATED}; ${remedy}`,

@@ -103,7 +103,10 @@ export class DamageReport {
     const recover = `to keep only the data of the other members, stop kvorum and run: ${command}`;
     const remedy =
       damaged.length === members.length
-        ? rescueRemedy([this.#dataDir])
+        ? rescueRemedy(
+            [this.#dataDir],
+            members.map(({ storedName }) => storedName),
+          )
         : `put the files back; ${saveRemedy([this.#dataDir])}; ${recover}`;
     return new StartError('KVORUM_DATA_DIR_CORRUPT', `the cluster has no quorum: ${causes}${stuck}; ${remedy}`);
   }

@@ -39,9 +39,11 @@ export function checkAccess(problem: string, damaged: readonly ReportedMember[])
 export const RESTORE_REMEDY =
   'put the files back, or restore a backup into a new directory with: kvorum snapshot restore FILE --data-dir DIR';
 
-/** Returns the remedies when no member is intact. */
-export function rescueRemedy(dataDirs: readonly string[]): string {
-  return `${RESTORE_REMEDY}; ${saveRemedy(dataDirs)}`;
+/** Returns the remedies when no member is intact. With `names` of only one member, they include its recovery. */
+export function rescueRemedy(dataDirs: readonly string[], names: readonly string[] = []): string {
+  const remedies = `${RESTORE_REMEDY}; ${saveRemedy(dataDirs)}`;
+  if (names.length !== 1) return remedies;
+  return `${remedies}; to continue without the writes that are unreadable, run: ${recoverCommand(names, dataDirs)}`;
 }
 
 /** Returns the remedies for a damaged member in its own process, which does not know the state of the others. */

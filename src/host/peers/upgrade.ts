@@ -31,7 +31,7 @@ export async function upgradeMember({ directory, member, peerUrls, port, log }: 
       checkAccess(`cannot migrate ${directory.path}`, damaged);
       const problem = `member ${member.name} is damaged: ${damaged[0]?.damage.message}; ${NOT_MIGRATED}`;
       if (peerUrls.length === 0)
-        throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${problem}; ${rescueRemedy([directory.path])}`);
+        throw new StartError('KVORUM_DATA_DIR_CORRUPT', `${problem}; ${rescueRemedy([directory.path], [member.name])}`);
       throw new StartError(
         'KVORUM_MEMBER_DAMAGED',
         `${problem}; ${remoteDamageRemedy(member.id.toString(16), directory.path)}`,

@@ -20,6 +20,8 @@
  *
  * A new term, vote or configuration is followed by another record before the call returns. An unreadable last record
  * can therefore only cost entries of a term that is on disk, and a leader replaces those (raft/uncertain-log.ts).
+ * The only voter has no leader that could, so it seals every record (wal-file.ts), and does not open without a sealed
+ * one. On a disk that is not synced it seals nothing, because a seal could reach the disk before its record.
  *
  * Invariants: the entries from firstIndex() to lastIndex() have no gaps, and each is in memory or in LMDB
  * (log-tail.ts). Nothing at or below the commit index is ever replaced. After an error in a write, the log rejects all
@@ -40,7 +42,7 @@ import {
 } from '../raft/types.js';
 import type { RequiredFile } from '../store/disk.js';
 import { STAMP_FILE, type Stamp } from '../store/stamp.js';
-import { asStorageError, isOutOfSpace, StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { asStorageError, damagedFile, isOutOfSpace, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { ConfStateHistory } from './conf-state-history.js';
 import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './conf-state-history.js';
 import { FreeSpaceTracker } from './free-space.js';
@@ -103,6 +105,7 @@ export class RaftLog implements LogStorage {
   /** Whether this open has created the log. */
   readonly isNew: boolean;
   readonly #directory: string;
+  readonly #isDurable: boolean;
   readonly #uncertainTerm: UncertainTermFile;
   readonly #environment: LogEnvironment;
   readonly #wal: WriteAheadLog;
@@ -153,6 +156,7 @@ export class RaftLog implements LogStorage {
     this.stamp = meta.stamp;
     this.uncertainFile = recovered.uncertainFile;
     this.#directory = options.directory;
+    this.#isDurable = options.disk.durable;
     this.#environment = environment;
     this.#wal = wal;
     this.#freeSpace = new FreeSpaceTracker(environment);
@@ -171,6 +175,9 @@ export class RaftLog implements LogStorage {
     this.#confStates = confStatesFrom(this.#confStates, compaction.index);
     const { term, commit } = this.#hardState;
     if (commit > this.lastIndex()) throw lostEntriesError(options.directory, commit, this.lastIndex());
+    if (recovered.uncertainFile !== undefined && recovered.isTruncated && this.#isSoleVoter) {
+      throw damagedFile(recovered.uncertainFile, 'it is truncated, and its last records may be missing');
+    }
     // Later records and moves build on the last record, and must not outlive it.
     wal.rewriteLastRecord(recovered);
     this.#uncertainTerm = new UncertainTermFile(options.disk.files, options.directory, term);
@@ -606,7 +613,14 @@ export class RaftLog implements LogStorage {
   #writeRecord(type: number, entries: readonly Entry[]): void {
     this.#freeSpace.recordWrite(this.#scratch.length);
     const sequence = this.#wal.append(this.#scratch, type);
+    if (this.#isDurable && this.#isSoleVoter) this.#wal.seal();
     this.#tail.accept(entries, sequence);
+  }
+
+  /** Whether this member commits entries without any other, in the configuration that it has applied last. */
+  get #isSoleVoter(): boolean {
+    const { voters, votersOutgoing } = this.#confStates.at(-1)!.confState;
+    return voters.length === 1 && voters[0] === this.stamp.memberId && votersOutgoing.length === 0;
   }
 
   #replay({ sequence, hardState, entries, confState }: LogRecord): void {

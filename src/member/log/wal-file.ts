@@ -4,6 +4,7 @@
  *   0      header, first copy   (own sector)      magic, format, generation, seed, first sequence, stamp, crc32c
  *   4096   header, second copy  (own sector)      the same bytes
  *   8192   record, record, record, ...            each starts at a multiple of 8
+ *          a seal, if the member is the only voter
  *          zeros, or the bytes of a previous use
  *
  *   record:  0 u32 crc32c of bytes 4..end, seeded with the header's seed
@@ -19,14 +20,23 @@
  *
  *   corrupt    if a later record of the same generation exists: the invalid record was acknowledged. Reading reports an
  *              error, and nothing is dropped;
- *   unreadable if none does, but a part of its header is right. It was torn and never acknowledged, or acknowledged and
- *              damaged later. It is dropped, and the member's log is uncertain (raft/uncertain-log.ts);
+ *   lost       if its seal exists: it was complete, and was damaged later. That is an error too, unless LMDB has the
+ *              record (write-ahead-log.ts);
+ *   unreadable if neither exists, but a part of its header is right. It was torn and never acknowledged, or acknowledged
+ *              and damaged later. It is dropped, and the member's log is uncertain (raft/uncertain-log.ts);
  *   unwritten  otherwise.
  *
  * SIGKILL can end a write between two pages. A record that spans pages therefore gets its header last, so that a killed
  * process leaves it unwritten and the log certain. The exception is one position in 256, where a page ends inside the
  * header, after the predecessor's crc: a kill can leave that record unreadable. A power cut keeps no such order.
  * Writing the header last costs a second write, but no second fsync.
+ *
+ * A seal is a record header without a payload, type or link, and with the sequence of the record before it. It is
+ * written after that record's fsync has returned and before the record is acknowledged, and the next record overwrites
+ * it. A seal is never synced: it survives a kill, and a power cut may lose or tear it, which only loses the evidence.
+ * No order of sectors can put a seal on disk before its record, and the seals of a previous use are invalid like its
+ * records. Neither a kill nor a power cut can therefore make a record count as lost (S10). Releases that write no seals
+ * read one as unwritten space.
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
@@ -40,6 +50,8 @@ import type { Scratch } from './log-codec.js';
 
 export const WAL_RECORDS_START = 8192;
 export const WAL_RECORD_HEADER_BYTES = 32;
+/** The bytes of a file that cannot hold records: its header, and the seal of the last record. */
+export const WAL_OVERHEAD_BYTES = WAL_RECORDS_START + WAL_RECORD_HEADER_BYTES;
 const HEADER_BYTES = 64;
 const HEADER_SECOND_COPY = 4096;
 const MAGIC = 0x6c776b76;
@@ -68,6 +80,8 @@ export interface WalContent {
   /** The last record as stored in the file; no bytes if there is none. */
   readonly last: WalSpan;
   readonly tail: WalTail;
+  /** The sequence of a record that is invalid although it has a seal; 0 for none. */
+  readonly lostSequence: number;
 }
 
 /**
@@ -126,12 +140,12 @@ export function readWalFile(files: Files, file: string, stamp: Stamp): WalConten
   if (bytes.length <= WAL_RECORDS_START) {
     throw new StorageError(StorageErrorKind.Corrupt, `the log file ${file} is truncated to ${bytes.length} bytes`);
   }
-  const { records, tail } = readRecords(bytes, header, file);
+  const { records, tail, lostSequence } = readRecords(bytes, header, file);
   const sizes = records.map(({ payload }) => walRecordBytes(payload.length));
   const end = sizes.reduce((sum, size) => sum + size, WAL_RECORDS_START);
   const position = end - (sizes.at(-1) ?? 0);
   const last = { position, bytes: bytes.slice(position, end) };
-  return { header, records, capacityBytes: bytes.length, last, tail };
+  return { header, records, capacityBytes: bytes.length, last, tail, lostSequence };
 }
 
 /** Returns the records before the first invalid one, also if later ones are valid. Throws if the header is invalid. */
@@ -147,6 +161,9 @@ export class WalFile {
   readonly #handle: number;
   readonly #stamp: Stamp;
   readonly #wrote: WalObserver | undefined;
+  readonly #seal = new Uint8Array(WAL_RECORD_HEADER_BYTES);
+  readonly #sealView = viewOf(this.#seal);
+  readonly #sealContent = this.#seal.subarray(4);
   #capacityBytes: number;
   #generation = 0;
   #seed = 0;
@@ -164,7 +181,7 @@ export class WalFile {
 
   /** The bytes that are left for records. */
   get freeBytes(): number {
-    return this.#capacityBytes - this.#position;
+    return Math.max(0, this.#capacityBytes - this.#position - this.#seal.length);
   }
 
   /** Bytes of the whole file. */
@@ -252,6 +269,15 @@ export class WalFile {
     this.#wrote?.(total, writtenMs - beganMs, performance.now() - writtenMs);
     this.#previousCrc = crc;
     this.#position += total;
+  }
+
+  /** Marks the record that append() has just made durable as complete. The mark is not synced. */
+  seal(sequence: number): void {
+    const view = this.#sealView;
+    view.setUint32(16, this.#generation, true);
+    setUint64(view, 24, sequence);
+    view.setUint32(0, crc32c(this.#sealContent, this.#seed), true);
+    writeFully(this.#files, this.#handle, this.#seal, this.#seal.length, this.#position);
   }
 
   close(): void {
@@ -378,19 +404,24 @@ function readChain(bytes: Uint8Array, header: WalHeader) {
   return { records, at, sequence, previousCrc };
 }
 
-function readRecords(bytes: Uint8Array, header: WalHeader, file: string): Pick<WalContent, 'records' | 'tail'> {
+function readRecords(bytes: Uint8Array, header: WalHeader, file: string) {
   const view = viewOf(bytes);
   const { records, at, sequence, previousCrc } = readChain(bytes, header);
+  let lostSequence = 0;
   for (const later of findCandidateOffsets(bytes, at, header.generation)) {
     const record = readRecord(bytes, view, later, header);
     if (record === undefined || record.sequence < sequence) continue;
+    if (record.payload.length === 0) {
+      lostSequence = record.sequence;
+      continue;
+    }
     throw new StorageError(
       StorageErrorKind.Corrupt,
       `the log file ${file} is damaged: record ${sequence} at byte ${at} is invalid, but record ` +
         `${record.sequence} at byte ${later} is valid`,
     );
   }
-  return { records, tail: classifyTail(bytes.subarray(at), header.generation, sequence, previousCrc) };
+  return { records, tail: classifyTail(bytes.subarray(at), header.generation, sequence, previousCrc), lostSequence };
 }
 
 function classifyTail(tail: Uint8Array, generation: number, sequence: number, previousCrc: number): WalTail {
@@ -414,13 +445,13 @@ function* findCandidateOffsets(bytes: Uint8Array, from: number, generation: numb
   }
 }
 
-/** The record at `at`, if its length, generation and checksum are valid. */
+/** The record or seal at `at`, if its length, generation and checksum are valid. */
 function readRecord(bytes: Uint8Array, view: DataView, at: number, header: WalHeader): WalRecord | undefined {
   if (at + WAL_RECORD_HEADER_BYTES > bytes.length) return undefined;
   if (view.getUint32(at + 16, true) !== header.generation) return undefined;
   const payloadBytes = view.getUint32(at + 4, true);
   const end = at + WAL_RECORD_HEADER_BYTES + payloadBytes;
-  if (payloadBytes === 0 || end > bytes.length) return undefined;
+  if (end > bytes.length) return undefined;
   if (view.getUint32(at, true) !== crc32c(bytes.subarray(at + 4, end), header.seed)) return undefined;
   return {
     type: view.getUint32(at + 12, true),

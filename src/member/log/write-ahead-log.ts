@@ -9,7 +9,8 @@
  * count the uses of files. `flushed`, which LMDB stores, is the first sequence that LMDB does not have.
  *
  * Invariants, checked at open: the records from `flushed` on have no gaps across both files, and the older file reaches
- * up to the newer one's first sequence. Anything else means that acknowledged records are damaged, and is reported.
+ * up to the newer one's first sequence. No record that has a seal is missing after them. Anything else means that
+ * acknowledged records are damaged, and is reported.
  */
 import { join } from 'node:path';
 import { assert } from '../../base/assert.js';
@@ -17,13 +18,13 @@ import type { SyncMode } from '../../runtime/file-sync.js';
 import type { RequiredFile } from '../store/disk.js';
 import type { Files } from '../store/files.js';
 import type { Stamp } from '../store/stamp.js';
-import { StorageError, StorageErrorKind } from '../store/storage-error.js';
+import { damagedFile, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { Scratch } from './log-codec.js';
 import {
   createWalFile,
   readWalFile,
+  WAL_OVERHEAD_BYTES,
   WAL_RECORD_HEADER_BYTES,
-  WAL_RECORDS_START,
   type WalContent,
   WalFile,
   type WalHeader,
@@ -85,6 +86,8 @@ export interface Recovered {
   readonly last: WalSpan;
   /** The path of that file, if acknowledged records may be missing from its end. */
   readonly uncertainFile: string | undefined;
+  /** Whether that file is shorter than any that kvorum writes, which no crash can cause. */
+  readonly isTruncated: boolean;
   /** The size of each file, and the last sequence in it. */
   readonly files: readonly { readonly fileBytes: number; readonly lastSequence: number }[];
 }
@@ -105,23 +108,28 @@ export function recoverWriteAheadLog(options: WriteAheadLogOptions, flushed: num
   }
   const { firstSequence, generation } = contents[newest]!.header;
   if (firstSequence > next) throw missingRecordError(options.directory, next, firstSequence);
+  const { lostSequence, last, capacityBytes } = contents[newest]!;
+  const newestFile = join(options.directory, WAL_NAMES[newest]);
+  if (lostSequence >= next) {
+    throw damagedFile(newestFile, `its last record, number ${lostSequence}, was written completely and is invalid now`);
+  }
   const files = contents.map(content => ({
     fileBytes: content.capacityBytes,
     lastSequence: content.records[content.records.length - 1]?.sequence ?? NO_RECORDS,
   }));
-  const isUncertain = mayHaveLostRecords(contents[newest]!, flushed, options.fileBytesMax);
-  const uncertainFile = isUncertain ? join(options.directory, WAL_NAMES[newest]) : undefined;
-  return { records, nextSequence: next, generation, newest, last: contents[newest]!.last, uncertainFile, files };
+  const isTruncated = capacityBytes < Math.min(FILE_BYTES_INITIAL, options.fileBytesMax);
+  const uncertainFile = mayHaveLostRecords(contents[newest]!, flushed, isTruncated) ? newestFile : undefined;
+  return { records, nextSequence: next, generation, newest, last, uncertainFile, isTruncated, files };
 }
 
-function mayHaveLostRecords(newest: WalContent, flushed: number, fileBytesMax: number): boolean {
+function mayHaveLostRecords(newest: WalContent, flushed: number, isTruncated: boolean): boolean {
   const { header, records, tail, capacityBytes } = newest;
   const lacksFlushedRecords = header.firstSequence + records.length < flushed;
   if (tail === 'unwritten') return lacksFlushedRecords;
   if (tail === 'unreadable') return true;
   // shrink() cuts off records that LMDB already has.
   if (lacksFlushedRecords) return capacityBytes !== FILE_BYTES_INITIAL;
-  return tail === 'cut' || capacityBytes < Math.min(FILE_BYTES_INITIAL, fileBytesMax);
+  return tail === 'cut' || isTruncated;
 }
 
 export class WriteAheadLog {
@@ -190,7 +198,7 @@ export class WriteAheadLog {
   /** The used share of the current file, from 0 to 1. */
   get fillRatio(): number {
     const wal = this.#wals[this.#current]!;
-    return 1 - wal.freeBytes / (wal.capacityBytes - WAL_RECORDS_START);
+    return 1 - wal.freeBytes / (wal.capacityBytes - WAL_OVERHEAD_BYTES);
   }
 
   /**
@@ -247,6 +255,11 @@ export class WriteAheadLog {
     return sequence;
   }
 
+  /** Marks the last record as complete, so that its loss prevents the next open. Throws like append(). */
+  seal(): void {
+    this.#wals[this.#current]!.seal(this.#nextSequence - 1);
+  }
+
   /** Records that LMDB durably has everything before `sequence`. */
   setFlushed(sequence: number): void {
     assert(sequence >= this.#flushed && sequence <= this.#nextSequence, 'flushed sequence out of order', {
@@ -272,7 +285,7 @@ export class WriteAheadLog {
   }
 
   get #otherCapacityBytes(): number {
-    return this.#wals[1 - this.#current]!.capacityBytes - WAL_RECORDS_START;
+    return this.#wals[1 - this.#current]!.capacityBytes - WAL_OVERHEAD_BYTES;
   }
 
   #begin(at: number): void {

@@ -96,9 +96,10 @@ export class SimulatedDisk implements Disk {
     },
     write: (handle, bytes, length, position) => {
       this.#write(handle, bytes, length, position);
-      // The last write of a WAL record begins with its header.
-      if (this.#tearsNextRecord && this.mayTear && this.#isWalRecord(handle, bytes, position)) {
-        const payloadBytes = viewOf(bytes).getUint32(4, true);
+      // The last write of a WAL record begins with its header. A seal has no payload.
+      const isTorn = this.#tearsNextRecord && this.mayTear && this.#isWalRecord(handle, bytes, position);
+      const payloadBytes = isTorn ? viewOf(bytes).getUint32(4, true) : 0;
+      if (payloadBytes > 0) {
         this.#fileOf(handle).syncOnly(position, WAL_RECORD_HEADER_BYTES + this.#prng.nextBelow(payloadBytes));
         throw new PowerCut('in the middle of a WAL record');
       }

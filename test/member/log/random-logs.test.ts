@@ -11,7 +11,7 @@ import { test } from 'node:test';
 import { crc32c } from '../../../src/base/crc32c.js';
 import { Prng } from '../../../src/base/prng.js';
 import { RaftLog } from '../../../src/member/log/raft-log.js';
-import type { Entry, HardState } from '../../../src/member/raft/types.js';
+import type { ConfState, Entry, HardState } from '../../../src/member/raft/types.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { type EventCounts, requireEvents } from '../../support/required-events.js';
@@ -28,9 +28,9 @@ interface Model {
   readonly compactedTerm: number;
   readonly entries: readonly Entry[];
   readonly hardState: HardState;
-  /** The configuration, and the entry that created it. */
-  readonly voters: bigint;
-  readonly votersIndex: number;
+  /** The learner of the configuration, and the entry that created it. */
+  readonly learner: bigint;
+  readonly confIndex: number;
   readonly generation: number;
 }
 
@@ -54,7 +54,7 @@ function runSeed(seed: number, directory: string, events: EventCounts): void {
     if (writesUntilCut < 0) throw new PowerCut();
   };
   files.beforeSync = countdown;
-  const disk = { ...watchedDisk(lmdbDiskUnsynced, countdown), files };
+  const disk = { ...watchedDisk(lmdbDiskUnsynced, countdown), durable: true, files };
   const open = () =>
     RaftLog.open({
       directory,
@@ -70,11 +70,11 @@ function runSeed(seed: number, directory: string, events: EventCounts): void {
     compactedTerm: 0,
     entries: [],
     hardState: { term: 1, vote: 0n, commit: 0 },
-    voters: 1n,
-    votersIndex: 0,
+    learner: 1n,
+    confIndex: 0,
     generation: 1,
   };
-  log.bootstrap([], model.hardState, confStateOf(1n));
+  log.bootstrap([], model.hardState, confStateFor(1n));
   for (let step = 0; step < STEPS; step += 1) {
     if (prng.nextBelow(8) === 0) writesUntilCut = prng.nextBelow(4);
     const after = nextModel(model, prng);
@@ -96,6 +96,11 @@ function runSeed(seed: number, directory: string, events: EventCounts): void {
     }
   }
   void log.abandon();
+}
+
+/** The member is the only voter, so it seals its records, and no power cut may make one count as lost. */
+function confStateFor(learner: bigint): ConfState {
+  return { ...confStateOf(STAMP.memberId), learners: [learner] };
 }
 
 function hasPowerCut(error: unknown): boolean {
@@ -139,14 +144,14 @@ function nextModel(model: Model, prng: Prng): Model {
           compactedTerm: term,
           entries: [],
           hardState: { ...model.hardState, commit: index },
-          voters: model.voters + 1n,
-          votersIndex: index,
+          learner: model.learner + 1n,
+          confIndex: index,
           generation: model.generation + 1,
         };
       }
       return model;
     case 4: // a configuration
-      return commit > model.votersIndex ? { ...model, voters: model.voters + 1n, votersIndex: commit } : model;
+      return commit > model.confIndex ? { ...model, learner: model.learner + 1n, confIndex: commit } : model;
     default: {
       const added = entries(last + 1, last + 1 + prng.nextBelow(20), term, prng.nextBelow(400));
       const committed = commit + prng.nextBelow(last - commit + 1);
@@ -158,12 +163,12 @@ function nextModel(model: Model, prng: Prng): Model {
 /** Applies the change from `before` to `after` to the log, and runs some maintenance. */
 function perform(log: RaftLog, before: Model, after: Model, prng: Prng): void {
   if (after.generation !== before.generation) {
-    const metadata = { index: after.compacted, term: after.compactedTerm, confState: confStateOf(after.voters) };
+    const metadata = { index: after.compacted, term: after.compactedTerm, confState: confStateFor(after.learner) };
     log.installSnapshot(metadata, after.generation, after.hardState);
   } else if (after.compacted !== before.compacted) {
     log.compact(after.compacted);
-  } else if (after.voters !== before.voters) {
-    log.setConfState(confStateOf(after.voters), before.hardState.commit);
+  } else if (after.learner !== before.learner) {
+    log.setConfState(confStateFor(after.learner), before.hardState.commit);
   } else if (after !== before) {
     const common = after.entries.findIndex((entry, at) => entry !== before.entries[at]);
     log.append(common < 0 ? [] : after.entries.slice(common).map(addChecksum), after.hardState, true);
@@ -185,7 +190,7 @@ function compare(log: RaftLog, candidates: readonly Model[], seed: number, step:
     generation: log.stateGeneration,
     term: log.initialState().hardState.term,
     vote: log.initialState().hardState.vote,
-    voters: log.initialState().confState.voters[0]!,
+    learner: log.initialState().confState.learners[0]!,
   };
   for (const model of candidates) {
     const sameCompaction = candidates.length === 1 ? found.compacted === model.compacted : true;
@@ -196,7 +201,7 @@ function compare(log: RaftLog, candidates: readonly Model[], seed: number, step:
       found.generation === model.generation &&
       found.term === term &&
       found.vote === vote &&
-      found.voters === model.voters;
+      found.learner === model.learner;
     if (!matches) continue;
     // A compaction alone is not durable, so after a crash the log may begin earlier.
     const from = Math.max(found.compacted, model.compacted);

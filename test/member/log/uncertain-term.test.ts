@@ -8,9 +8,10 @@ import { readWalFile, WAL_RECORD_HEADER_BYTES, WAL_RECORDS_START } from '../../.
 import { nodeFiles } from '../../../src/member/store/files.js';
 import { lmdbDiskUnsynced } from '../../../src/member/store/lmdb-disk.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { CONF_STATE, confStateOf, entries, hardState, openLog, STAMP } from './support.js';
+import { confStateOf, entries, hardState, openLog, STAMP } from './support.js';
 
 const TERM = 3;
+const CONF_STATE = confStateOf(0xa1n, 0xb2n);
 
 function open(directory: string): RaftLog {
   return openLog(directory, { disk: lmdbDiskUnsynced, walFileBytes: 4 << 20 });
@@ -99,7 +100,7 @@ test('a damaged last record loses no term and no vote', async t => {
 });
 
 test('a damaged last record loses no configuration', async t => {
-  const grown = confStateOf(0xa1n, 0xb2n);
+  const grown = confStateOf(0xa1n, 0xb2n, 0xc3n);
   const { directory, file, start } = await crashAfter(t, log => log.setConfState(grown, 2));
   flipBit(file, start);
   assert.deepEqual((await reopen(directory)).confState, grown);
