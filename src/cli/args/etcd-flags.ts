@@ -158,7 +158,7 @@ export const ETCD_FLAG_GROUPS: Readonly<Record<string, readonly EtcdFlag[]>> = {
     shared('cipher-suites'),
     shared('tls-min-version'),
     shared('tls-max-version'),
-    shared('cors', { defaultText: '*', help: 'web origins that may use the HTTP API' }),
+    shared('cors'),
     shared('host-whitelist'),
     ...ignore(
       ['client-cert-file', 'text', '', 'the server opens no client connections'],

@@ -174,9 +174,7 @@ function clientUrls(port: string | undefined, listen: string[], advertise: strin
 /** Returns the values of the flags that `kvorum start` has, with etcd's defaults and without empty values. */
 function kvorumValues(values: FlagTexts): FlagTexts {
   const own: FlagTexts = new Map([...values].filter(([name, value]) => name in START_FLAGS && value !== ''));
-  for (const name of ['cors', 'log-format']) {
-    if (!own.has(name)) own.set(name, findFlag(name)?.defaultText ?? '');
-  }
+  if (!own.has('log-format')) own.set('log-format', findFlag('log-format')?.defaultText ?? '');
   if (own.get('snapshot-count') === '0') own.delete('snapshot-count');
   const outputs = own.get('log-outputs');
   // journald captures stderr.

@@ -20,7 +20,7 @@ import { Cell } from '../../transport/control.js';
 import { type AccessRules, admit, isHostAllowed, isOriginAllowed } from '../gateway/access.js';
 import { discardBody, type Exchange, type HeaderPair, respondText } from '../gateway/exchange.js';
 import type { GatewayContext } from '../gateway/gateway.js';
-import { createHttp1 } from '../gateway/http1.js';
+import { createHttp1, peerOf } from '../gateway/http1.js';
 import { Http2Exchange } from '../gateway/http2.js';
 import type { Peer } from '../grpc/call.js';
 import type { EndpointRegistry, Scrape } from '../metrics/registry.js';
@@ -155,7 +155,7 @@ export class PlainHttp {
     const { origin, host = '', upgrade } = request.headers;
     const wanted = upgrade?.toLowerCase() === 'websocket' && pathOf(request.url ?? '').startsWith('/v3/');
     if (!wanted || gateway === undefined || !isHostAllowed(access, host)) return false;
-    if (!isOriginAllowed(access, origin, host)) {
+    if (!isOriginAllowed(access, origin, host, peerOf(socket).address)) {
       socket.end('HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n');
       return true;
     }

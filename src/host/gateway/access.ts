@@ -15,7 +15,7 @@ export interface AccessRules {
   readonly cors: readonly string[];
   /** Host names, or `*`. */
   readonly hostWhitelist: readonly string[];
-  /** The hosts in the client URLs. */
+  /** The hosts in the client URLs, in lower case. */
   readonly ownHosts: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export function admit(rules: AccessRules, exchange: Exchange): boolean {
     exchange.respond(200, [], '');
     return false;
   }
-  if (isOriginAllowed(rules, origin, exchange.host)) return true;
+  if (isOriginAllowed(rules, origin, exchange.host, exchange.peer.address)) return true;
   respondText(exchange, 403, `Origin ${origin} is not allowed; add it to ${nameOf('cors')}.`);
   return false;
 }
@@ -49,16 +49,18 @@ export function isHostAllowed({ hostWhitelist }: AccessRules, host: string): boo
  * its visitor's local cluster.
  *
  * A page on a loopback address comes from a program on that machine, which could also connect without a browser. An
- * origin equal to the request's host is trusted only if a third party cannot point that name at our address.
+ * origin equal to the request's host is trusted only if a third party cannot point that name at our address. Any machine
+ * on the network can claim a private name. It gains nothing if it can reach the address itself, but it would gain access
+ * to loopback. `client` is the address from which the request has come.
  */
-export function isOriginAllowed(rules: AccessRules, origin: string | undefined, host: string): boolean {
+export function isOriginAllowed(rules: AccessRules, origin: string | undefined, host: string, client: string): boolean {
   if (origin === undefined || rules.cors.includes('*') || rules.cors.includes(origin)) return true;
   const page = /^https?:\/\//.test(origin) ? urlOf(origin) : undefined;
   if (page === undefined) return false; // also for `null`, which hides the origin
   const name = hostName(page.host);
   if (isLoopbackName(name) || rules.hostWhitelist.includes(name)) return true;
-  const isSame = page.host === urlOf(`${page.protocol}//${host}`)?.host;
-  return isSame && (isUnregistrable(name) || rules.ownHosts.includes(name));
+  if (page.host !== urlOf(`${page.protocol}//${host}`)?.host) return false;
+  return isIP(name) !== 0 || rules.ownHosts.includes(name) || (isPrivateName(name) && !isLoopback(client));
 }
 
 function urlOf(text: string): URL | undefined {
@@ -69,11 +71,9 @@ function isLoopbackName(name: string): boolean {
   return isIP(name) === 0 ? /(^|\.)localhost$/.test(name) : isLoopback(name);
 }
 
-/**
- * Whether the name cannot be registered on the internet: an address, a name without a dot, or one in a reserved domain.
- */
-function isUnregistrable(name: string): boolean {
-  return isIP(name) !== 0 || !name.includes('.') || /\.(local|internal|test|svc)$/.test(name);
+/** Whether the name cannot be registered on the internet, because it has no dot or is in a reserved domain. */
+function isPrivateName(name: string): boolean {
+  return !name.includes('.') || /\.(local|internal|test|svc)$/.test(name);
 }
 
 function corsHeaders({ cors }: AccessRules, origin: string | undefined): HeaderPair[] {

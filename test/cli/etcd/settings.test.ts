@@ -21,7 +21,7 @@ test("without flags, kvorum-etcd has etcd's default member", () => {
     },
   ]);
   assert.equal(options.dataDir, 'default.etcd');
-  assert.deepEqual(options.cors, ['*']);
+  assert.deepEqual(resolveOptions(options).http.cors, []);
   assert.equal(options.logFormat, 'json');
   assert.deepEqual(warnings, []);
 });

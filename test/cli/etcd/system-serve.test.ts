@@ -133,6 +133,12 @@ describe('a running kvorum-etcd', () => {
     assert.equal(error, `listen tcp ${new URL(urls[0] as string).host}: bind: address already in use`);
   });
 
+  test('rejects the requests of a web page, and serves other clients', async () => {
+    const put = (headers = {}) => fetch(`${urls[0]}/v3/kv/put`, { method: 'POST', body: '{"key":"YQ=="}', headers });
+    assert.equal((await put({ origin: 'https://example.com' })).status, 403);
+    assert.equal((await put()).status, 200);
+  });
+
   test('serves metrics on several addresses and has set its process name', async () => {
     for (const url of urls) assert.equal((await fetch(`${url}/metrics`)).status, 200);
     if (process.platform === 'linux') assert.equal(await readFile(`/proc/${server.pid}/comm`, 'utf8'), 'kvorum-etcd\n');

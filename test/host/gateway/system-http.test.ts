@@ -523,9 +523,10 @@ describe('plain HTTP', () => {
       ['http://[::1]:3000', undefined, 200],
       // Websocket clients other than browsers send the server itself as the origin.
       [...own('etcd.example'), 200],
-      [...own('etcd'), 200],
-      [...own('etcd.default.svc'), 200],
       [...own('10.1.2.3'), 200],
+      // Any machine on the network can point these names at loopback.
+      [...own('neighbor'), 403],
+      [...own('neighbor.local'), 403],
       ['http://etcd:80', 'other:80', 403],
     ];
     await begin({ cors: ['https://named.example'] });

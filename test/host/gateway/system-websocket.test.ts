@@ -141,6 +141,8 @@ it('a cross-origin websocket is rejected unless --cors lists the origin', async 
     new Client('/v3/kv/put', origin === undefined ? {} : { origin }).handshake();
   assert.equal(await status('http://evil.example'), 403);
   assert.equal(await status('null'), 403);
+  const rebound = { origin: 'http://neighbor.local', headers: { Host: 'neighbor.local' } };
+  assert.equal(await new Client('/v3/kv/put', rebound).handshake(), 403);
   assert.equal(await status('http://friend.example'), 101);
   assert.equal(await status(fixture.origin), 101);
   assert.equal(await status(), 101);
