@@ -70,8 +70,8 @@ export async function issue(authority: CredentialsPem, request: CertificateReque
   return { cert: `${certificate.toString('pem')}\n`, key: await exportKeyPem(x509, keys.privateKey) };
 }
 
-/** Issues a certificate revocation list (CRL) in PEM format. */
-export async function issueRevocationList(authority: CredentialsPem, revoked: readonly string[]): Promise<string> {
+/** Issues a certificate revocation list (CRL) in DER format. */
+export async function issueRevocationList(authority: CredentialsPem, revoked: readonly string[]): Promise<Buffer> {
   const x509 = await load();
   const entries = revoked.map(pem => ({
     serialNumber: new x509.X509Certificate(pem).serialNumber,
@@ -85,7 +85,7 @@ export async function issueRevocationList(authority: CredentialsPem, revoked: re
     signingAlgorithm: ALGORITHM,
     signingKey: await importSigningKey(x509, authority),
   });
-  return `${x509.PemConverter.encode(list.rawData, 'X509 CRL')}\n`;
+  return Buffer.from(list.rawData);
 }
 
 async function buildCommonParameters(x509: typeof X509, request: CertificateRequest, publicKey: webcrypto.CryptoKey) {

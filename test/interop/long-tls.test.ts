@@ -17,7 +17,6 @@ import {
   type CertificateName,
   type Certificates,
   certificates,
-  toDer,
   withServerName,
 } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
@@ -101,9 +100,7 @@ test('kvorum accepts and rejects the same client certificates as etcd', async t 
   const { ca, otherCa, directory, of } = certs;
   // Serial numbers are unique only per issuer, so the CA's may equal that of a revoked client.
   const crlFile = join(directory, 'revoked-and-authority.der');
-  const pem = await issueRevocationList(ca, [of.other.cert, ca.cert]);
-  // etcd reads only DER.
-  writeFileSync(crlFile, toDer(pem));
+  writeFileSync(crlFile, await issueRevocationList(ca, [of.other.cert, ca.cert]));
   const clientAuthFlags = ['--client-cert-auth', '--trusted-ca-file', ca.certFile, '--client-crl-file', crlFile];
   const subjects = await startAll(t, [...serverFlags(certs), ...clientAuthFlags]);
   const trustFlags = ['--cacert', ca.certFile];

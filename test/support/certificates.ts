@@ -75,13 +75,14 @@ async function make(): Promise<Certificates> {
     stranger: keep('stranger', await issue(otherCa, { ...user, commonName: 'mallory' })),
     intermediateClient: keep('intermediate-client', await issue(intermediate, user)),
   } as Record<CertificateName, Credentials>;
-  const crlFile = join(directory, 'revoked.pem');
+  const crlFile = join(directory, 'revoked.der');
   writeFileSync(crlFile, await issueRevocationList(ca, [of.other.cert]));
   return { directory, ca, otherCa, intermediate, crlFile, of };
 }
 
-export function toDer(pem: string): Buffer {
-  return Buffer.from(pem.replace(/-----.*-----/g, ''), 'base64');
+/** Returns a revocation list in PEM. */
+export function toPem(list: Buffer): string {
+  return `-----BEGIN X509 CRL-----\n${list.toString('base64')}\n-----END X509 CRL-----\n`;
 }
 
 /** grpc-js sends an IP address as the TLS server name, which Node.js 26 rejects. The certificate also has `localhost`. */

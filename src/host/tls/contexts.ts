@@ -9,6 +9,9 @@
  * which has the same effect and takes a few microseconds. A certificate and its key are two files that change one after
  * the other. While they do not match, the old pair is used.
  *
+ * The revocation list is reloaded independently of the other files, and its previous version is never kept, because the
+ * new one may revoke more. While it is invalid, every certificate is rejected and every connection reads it again.
+ *
  * Invariant: with the context, the keys of session tickets change too. No session therefore outlives the files under
  * which it was created: neither the authorities that verified a client's certificate, nor the revocation list.
  */
@@ -43,6 +46,7 @@ export interface TlsFiles {
 }
 
 type FileOption = 'certFile' | 'keyFile' | 'trustedCaFile' | 'clientCrlFile';
+type Revocations = Pick<ClientRules, 'revoked' | 'revocationError'>;
 
 /** Everything that a handshake needs. */
 export interface TlsContext {
@@ -79,7 +83,7 @@ export class TlsContexts implements TlsSource {
     this.#paths = [certFile, keyFile, trustedCaFile, clientCrlFile].filter(path => path !== undefined);
     // Taken before the files are read, so that a later write counts as a change.
     this.#signature = fileSignature(this.#paths);
-    this.#current = load(files, protocol, logger);
+    this.#current = withRevocations(load(files, protocol, logger), { revoked: readRevoked(files) });
   }
 
   get requiresCertificate(): boolean {
@@ -89,19 +93,39 @@ export class TlsContexts implements TlsSource {
   /** The context for a new connection: the same object until the files change. */
   get current(): TlsContext {
     const signature = fileSignature(this.#paths);
-    if (signature === this.#signature) return this.#current;
+    const hasChanged = signature !== this.#signature;
+    if (!hasChanged && this.#current.rules.revocationError === undefined) return this.#current;
     this.#signature = signature;
+    const loaded = withRevocations(hasChanged ? this.#reloadCertificates() : this.#current, this.#reloadRevoked());
+    // New times alone, as after their renewal against cleaners, must not end the clients' sessions.
+    if (isDeepStrictEqual(loaded, this.#current)) return this.#current;
+    this.#current = loaded;
+    const { revocationError: error } = loaded.rules;
+    if (error === undefined) this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
+    else this.#logger.error({ error }, 'failed to reload the revocation list; rejecting new connections until it is valid');
+    return loaded;
+  }
+
+  #reloadCertificates(): TlsContext {
     try {
-      const loaded = load(this.files, this.#protocol, this.#logger);
-      // New times alone, as after their renewal against cleaners, must not end the clients' sessions.
-      if (isDeepStrictEqual(loaded, this.#current)) return this.#current;
-      this.#current = loaded;
-      this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
+      return load(this.files, this.#protocol, this.#logger);
     } catch (error) {
       this.#logger.error({ err: error }, 'failed to reload TLS files; keeping the previous ones');
+      return this.#current;
     }
-    return this.#current;
   }
+
+  #reloadRevoked(): Revocations {
+    try {
+      return { revoked: readRevoked(this.files) };
+    } catch (error) {
+      return { revoked: undefined, revocationError: (error as Error).message };
+    }
+  }
+}
+
+function withRevocations({ options, rules }: TlsContext, { revoked, revocationError }: Revocations): TlsContext {
+  return { options, rules: { ...rules, revoked, revocationError } };
 }
 
 /** Returns a value that changes whenever one of the files does. */
@@ -117,6 +141,7 @@ function fileSignature(paths: readonly string[]): string {
   return signatures.join('|');
 }
 
+/** Reads all files except the revocation list. */
 function load(files: TlsFiles, protocol: ProtocolSettings, logger: Logger): TlsContext {
   const { certFile, keyFile, trustedCaFile, allowedHostnames, allowedCommonNames = [] } = files;
   const cert = readPem(fileName(files, 'certFile'), certFile);
@@ -136,7 +161,7 @@ function load(files: TlsFiles, protocol: ProtocolSettings, logger: Logger): TlsC
     );
   }
   const authorities = ca === undefined ? undefined : fingerprintsOf(ca);
-  return { options, rules: { revoked: readRevoked(files), authorities, allowedHostnames, allowedCommonNames } };
+  return { options, rules: { revoked: undefined, authorities, allowedHostnames, allowedCommonNames } };
 }
 
 /** The fingerprint of every certificate in a PEM file. Other content is ignored. */

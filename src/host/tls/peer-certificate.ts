@@ -12,6 +12,8 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 export interface ClientRules {
   /** The revoked serial numbers in --client-crl-file (`normalizeSerial`); undefined if nothing is revoked. */
   readonly revoked: ReadonlySet<string> | undefined;
+  /** Why the revocation list cannot be read now. Every certificate is then rejected, because it may be revoked. */
+  readonly revocationError?: string | undefined;
   /** The SHA-256 fingerprints of the authorities in --trusted-ca-file; undefined if the system's are trusted. */
   readonly authorities: ReadonlySet<string> | undefined;
   /** --client-cert-allowed-hostname; empty for any. */
@@ -40,7 +42,8 @@ export function peerCommonName(socket: Socket): string | undefined {
  */
 export function checkClientCertificate(socket: TLSSocket, rules: ClientRules, now: number): string | undefined {
   if (!socket.authorized) return undefined; // no certificate was required
-  const { allowedHostnames, allowedCommonNames = [] } = rules;
+  const { revocationError, allowedHostnames, allowedCommonNames = [] } = rules;
+  if (revocationError !== undefined) return revocationError;
   const leaf = socket.getPeerCertificate(true);
   // A resumed session is not verified again.
   if (Date.parse(leaf.valid_to) < now) return 'certificate has expired';

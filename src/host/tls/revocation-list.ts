@@ -1,11 +1,12 @@
 /**
- * The serial numbers in a certificate revocation list (RFC 5280 §5.1), DER or PEM.
+ * The serial numbers in a certificate revocation list (RFC 5280 §5.1) in DER.
  *
  *     CertificateList ::= SEQUENCE { tbsCertList, signatureAlgorithm, signature }
  *     tbsCertList     ::= SEQUENCE { [INTEGER version], SEQUENCE algorithm, SEQUENCE issuer, Time, [Time],
  *                                    [SEQUENCE OF SEQUENCE { INTEGER serial, Time, … }], [[0] extensions] }
  *
- * As in etcd, neither the signature nor the dates of the list are checked, because the file is the operator's own.
+ * As in etcd, neither the signature nor the dates of the list are checked, because the file is the operator's own. PEM
+ * is rejected, because a setup that works with it would stop working when it moves to etcd.
  */
 import { decodePem } from '../../base/text-encoding.js';
 import { normalizeSerial } from './peer-certificate.js';
@@ -13,6 +14,9 @@ import { normalizeSerial } from './peer-certificate.js';
 const Tag = { Integer: 0x02, Sequence: 0x30, UtcTime: 0x17, GeneralizedTime: 0x18 } as const;
 
 const INVALID_LIST_MESSAGE = 'invalid or truncated certificate revocation list';
+const PEM_MESSAGE =
+  'the revocation list must be in DER, because etcd rejects every client if it is in PEM; ' +
+  'convert it with: openssl crl -in FILE -outform DER -out crl.der';
 
 interface Element {
   readonly tag: number;
@@ -21,7 +25,8 @@ interface Element {
 
 /** The revoked serial numbers in the form of `normalizeSerial`. Throws an Error if the file is not a revocation list. */
 export function revokedSerials(file: Buffer): Set<string> {
-  const [list] = parseElements(derOf(file));
+  if (decodePem(file, 'the file').includes('-----BEGIN X509 CRL-----')) throw new Error(PEM_MESSAGE);
+  const [list] = parseElements(file);
   const [toBeSigned] = parseElements(contentOf(list, Tag.Sequence));
   const fields = parseElements(contentOf(toBeSigned, Tag.Sequence));
   if (fields[0]?.tag === Tag.Integer) fields.shift();
@@ -36,11 +41,6 @@ export function revokedSerials(file: Buffer): Set<string> {
     return normalizeSerial(contentOf(serial, Tag.Integer).toString('hex'));
   });
   return new Set(serials);
-}
-
-function derOf(file: Buffer): Buffer {
-  const pem = /-----BEGIN X509 CRL-----([\s\S]*?)-----END X509 CRL-----/.exec(decodePem(file, 'the file'));
-  return pem === null ? file : Buffer.from(pem[1] as string, 'base64');
 }
 
 function isTime(element: Element | undefined): boolean {

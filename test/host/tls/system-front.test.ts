@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { copyFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -14,7 +14,7 @@ import { TlsContexts, type TlsFiles } from '../../../src/host/tls/contexts.js';
 import { type Protocol, TlsFront } from '../../../src/host/tls/front.js';
 import { protocolSettings } from '../../../src/host/tls/settings.js';
 import { issueRevocationList } from '../../../src/tasks/certificates.js';
-import { type CertificateName, certificates } from '../../support/certificates.js';
+import { type CertificateName, certificates, toPem } from '../../support/certificates.js';
 import { removeDirectory, temporaryDirectory } from '../../support/directory.js';
 import { eventually } from '../../support/wait.js';
 
@@ -164,7 +164,7 @@ test('unix socket clients are verified although they have no address', async t =
 
 test('only certificates that the client sends are checked against the CRL', async t => {
   const { ca, intermediate, of, directory } = await certificates();
-  const [trustedCaFile, clientCrlFile] = [join(directory, 'both.pem'), join(directory, 'revoked-authorities.pem')];
+  const [trustedCaFile, clientCrlFile] = [join(directory, 'both.pem'), join(directory, 'revoked-authorities.der')];
   writeFileSync(trustedCaFile, ca.cert + intermediate.cert);
   // Serial numbers are unique only per issuer, so a CA's may equal a revoked client's.
   writeFileSync(clientCrlFile, await issueRevocationList(ca, [ca.cert, intermediate.cert]));
@@ -345,7 +345,7 @@ test('changed certificate files are reloaded for the next connection, unless inv
 test('a session cannot be resumed after the TLS files change', async t => {
   const { ca, crlFile, of } = await certificates();
   const directory = temporaryDirectory(t);
-  const list = join(directory, 'revoked.pem');
+  const list = join(directory, 'revoked.der');
   // Start with an empty revocation list.
 
   writeFileSync(list, await issueRevocationList(ca, []));
@@ -366,4 +366,43 @@ test('a session cannot be resumed after the TLS files change', async t => {
   const revoked = await visit(port, { cert, key, session });
   assert.notEqual(revoked.received, 'hello');
   assert.equal(revoked.isReused, false);
+});
+
+/** Starts a front whose files can be replaced, and whose revocation list is empty. */
+async function startRevokingFront(t: TestContext) {
+  const { ca, of } = await certificates();
+  const directory = temporaryDirectory(t);
+  const [clientCrlFile, keyFile] = [join(directory, 'revoked.der'), join(directory, 'key.pem')];
+  writeFileSync(clientCrlFile, await issueRevocationList(ca, []));
+  copyFileSync(of.server.keyFile, keyFile);
+  const { port } = await startFront(t, { keyFile, trustedCaFile: ca.certFile, clientCertAuth: true, clientCrlFile });
+  const listServed = async (): Promise<string[]> => {
+    const served: string[] = [];
+    for (const name of ['client', 'other'] as const) {
+      const { cert, key } = of[name];
+      if ((await visit(port, { cert, key })).received === 'hello') served.push(name);
+    }
+    return served;
+  };
+  assert.deepEqual(await listServed(), ['client', 'other']);
+  return { clientCrlFile, keyFile, listServed };
+}
+
+test('every client is rejected while the revocation list is truncated, empty, in PEM or missing', async t => {
+  const { clientCrlFile, listServed } = await startRevokingFront(t);
+  const list = readFileSync((await certificates()).crlFile);
+  for (const content of [list.subarray(0, -9), '', toPem(list), undefined]) {
+    if (content === undefined) rmSync(clientCrlFile);
+    else writeFileSync(clientCrlFile, content);
+    assert.deepEqual(await listServed(), []);
+    writeFileSync(clientCrlFile, list);
+    assert.deepEqual(await listServed(), ['client']);
+  }
+});
+
+test('a new revocation list applies while the previous certificate is kept', async t => {
+  const { clientCrlFile, keyFile, listServed } = await startRevokingFront(t);
+  writeFileSync(keyFile, 'no key');
+  copyFileSync((await certificates()).crlFile, clientCrlFile);
+  assert.deepEqual(await listServed(), ['client']);
 });

@@ -20,7 +20,7 @@ import { revokedSerials } from '../../../src/host/tls/revocation-list.js';
 import { issue } from '../../../src/tasks/certificates.js';
 import { Method } from '../../../src/wire/methods.js';
 import { encode } from '../../../src/wire/schema.js';
-import { type CertificateName, certificates } from '../../support/certificates.js';
+import { type CertificateName, certificates, toPem } from '../../support/certificates.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { assertMode } from '../../support/platform.js';
 
@@ -61,6 +61,24 @@ test('the URL scheme and the tls option determine which endpoints use TLS', asyn
   );
   assert.match(optionsError({ members: 3, advertiseClientUrls: ['http://a:1'] }), /names 1 URLs for 3 members/);
   assert.match(optionsError({ members: 1, advertiseClientUrls: ['a:1'] }), /is not a client URL/);
+});
+
+test('an option that restricts clients is rejected if it would apply to none', () => {
+  const pair = { certFile: of.server.certFile, keyFile: of.server.keyFile };
+  const [http, https] = ['http://127.0.0.1:1', 'https://127.0.0.1:2'];
+  const assertRejects = (options: ClusterOptions) =>
+    assert.throws(() => resolveOptions(options), { code: 'KVORUM_INVALID_OPTION', message: /cannot be enforced/ });
+  const filters = [{ clientCrlFile: crlFile }, { clientCertAllowedHostname: ['a'] }];
+  for (const restriction of [{ clientCertAuth: true }, { trustedCaFile: ca.certFile }, ...filters]) {
+    assertRejects({ listenClientUrls: [http, 'unix://socket'], tls: { ...pair, ...restriction } });
+    assertRejects({ listenClientUrls: [http], tls: restriction });
+    assertRejects({ tls: { autoTls: false, ...restriction } });
+    const tls = { ...pair, clientCertAuth: true, ...restriction };
+    resolveOptions({ listenClientUrls: [http, https], tls });
+    resolveOptions({ listenClientUrls: [http], listenMetricsUrls: [https], tls });
+  }
+  for (const filter of filters) assertRejects({ listenClientUrls: [https], tls: { ...pair, ...filter } });
+  resolveOptions({ listenClientUrls: [http], tls: { ...pair, clientCertAuth: false, clientCertAllowedHostname: [] } });
 });
 
 test('openTls rejects invalid options and files with one-line errors', async t => {
@@ -130,11 +148,10 @@ test('a failed TLS start releases the data directory', async t => {
   assert.match(cluster.endpoints[0] ?? '', /^https:/);
 });
 
-test('revokedSerials parses DER and PEM and rejects anything else', async () => {
-  const pem = readFileSync(crlFile);
+test('revokedSerials parses DER and rejects anything else, including PEM', async () => {
+  const der = readFileSync(crlFile);
   const serial = new X509Certificate(of.other.cert).serialNumber.toLowerCase();
-  assert.deepEqual([...revokedSerials(pem)], [serial]);
-  const der = Buffer.from(pem.toString().replace(/-----.*-----/g, ''), 'base64');
+  assert.throws(() => revokedSerials(Buffer.from(toPem(der))), /-outform DER/);
   assert.deepEqual([...revokedSerials(der)], [serial]);
   for (let length = 0; length < der.length; length++) {
     assert.throws(() => revokedSerials(der.subarray(0, length)), /revocation list/);

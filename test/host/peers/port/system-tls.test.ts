@@ -32,7 +32,7 @@ const remote = await issuePeer('remote', ['192.0.2.1']);
 const mixed = await issuePeer('mixed', ['192.0.2.1', '::2']);
 const wildcard = await issuePeer('wildcard', ['*.a.test', '*.b.test']);
 const foreign = await issuePeer('foreign', ['127.0.0.1'], otherCa);
-const crlFile = join(directory, 'revoked-peers.pem');
+const crlFile = join(directory, 'revoked-peers.der');
 writeFileSync(crlFile, await issueRevocationList(ca, [plain.cert]));
 
 const base: PeerTlsOptions = { certFile: good.certFile, keyFile: good.keyFile, trustedCaFile: ca.certFile };
