@@ -13,12 +13,7 @@ import { type TestContext, test } from 'node:test';
 import { Etcd3 } from 'etcd3';
 import { connect } from 'kvorum';
 import { issueRevocationList } from '../../src/tasks/certificates.js';
-import {
-  type CertificateName,
-  type Certificates,
-  certificates,
-  withServerName,
-} from '../support/certificates.js';
+import { type CertificateName, type Certificates, certificates, withServerName } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runCommand } from '../support/command.js';
 import type { Family } from '../support/differential.js';

@@ -101,8 +101,13 @@ export class TlsContexts implements TlsSource {
     if (isDeepStrictEqual(loaded, this.#current)) return this.#current;
     this.#current = loaded;
     const { revocationError: error } = loaded.rules;
-    if (error === undefined) this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
-    else this.#logger.error({ error }, 'failed to reload the revocation list; rejecting new connections until it is valid');
+    if (error === undefined)
+      this.#logger.info({ certFile: this.files.certFile }, 'reloaded TLS files for new connections');
+    else
+      this.#logger.error(
+        { error },
+        'failed to reload the revocation list; rejecting new connections until it is valid',
+      );
     return loaded;
   }
 
