@@ -40,6 +40,9 @@ const RENAMED_KEYS = new Map([
   ['experimental-snapshot-catch-up-entries', 'snapshot-catchup-entries'],
 ]);
 
+/** The common names that etcd allows in client certificates. It has no flag, and kvorum no option, for them. */
+const CLIENT_COMMON_NAMES = 'client-transport-security.allowed-cn';
+
 /** Flags whose text is separated by commas. */
 const LISTS_IN_TEXT = ['initial-cluster', 'feature-gates', 'auth-token'];
 
@@ -81,6 +84,11 @@ export function parseConfig(text: string, name: string): ConfigFile {
         else if (!isNull(value)) throw invalidOption(`${location}: ${written} must be a section of indented keys`);
         continue;
       }
+      if (section === CLIENT_COMMON_NAMES && !isEmpty(value)) {
+        throw invalidOption(
+          `${location}: ${written} cannot be enforced for clients; use allowed-hostname, or remove it`,
+        );
+      }
       const flagName = RENAMED_KEYS.get(prefix + key) ?? prefix + key;
       const flag = findFlag(flagName);
       if (flag === undefined) {
@@ -97,6 +105,10 @@ export function parseConfig(text: string, name: string): ConfigFile {
   const values: FlagTexts = new Map();
   for (const [flagName, setting] of settings) if (setting.text !== '') setFlag(values, flagName, setting.text);
   return { values, warnings };
+}
+
+function isEmpty(value: YamlEntry['value']): boolean {
+  return isNull(value) || (isSeq(value) && value.items.length === 0) || (isScalar(value) && value.value === '');
 }
 
 /** Returns the value as a command line would have it; empty for none. Throws StartError. */

@@ -8,7 +8,7 @@ import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import { type Log, openLog } from '../../host/logger.js';
-import { MemberThreads } from '../../host/member/thread.js';
+import type { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
 import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
 import type { TrapSignals } from '../interruption.js';
@@ -21,7 +21,7 @@ import { notifySystemd } from './systemd.js';
 
 /** Runs until it receives a signal or its member ends. On failure, sets the exit code. `threads` are already loading. */
 export async function serve(settings: Settings, threads: MemberThreads, trapSignals: TrapSignals): Promise<void> {
-  const { options, warnings, servesLab, peers, fallback, memberName } = settings;
+  const { options, warnings, servesLab, peers, foreignVariables = [], memberName } = settings;
   announceServer(options.dataDir);
   let cluster: Cluster;
   let remote: MemberProcess | undefined;
@@ -32,8 +32,7 @@ export async function serve(settings: Settings, threads: MemberThreads, trapSign
     cluster = await reportWait(describeStart(options), Cluster.start(all, threads, variant));
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
-    const retry = error.code === 'KVORUM_ADDRESS_IN_USE' ? undefined : tryFallback(fallback, error);
-    if (retry !== undefined) return await serve(retry, new MemberThreads(retry.options), trapSignals);
+    error.message = [error.message, ...foreignVariables].join('; ');
     return logEnd('failed to start etcd', error, options);
   }
   registerShutdown(cluster, trapSignals(), exitWithSignal);
@@ -57,16 +56,6 @@ export async function serve(settings: Settings, threads: MemberThreads, trapSign
     logReady(logger, [endpoint]);
   }
   notifySystemd(logger);
-}
-
-/** Returns undefined if there are no other settings to start with. */
-function tryFallback(fallback: Settings['fallback'], cause: StartError): Settings | undefined {
-  try {
-    return fallback?.(cause);
-  } catch (error) {
-    if (!(error instanceof StartError)) throw error;
-    return undefined;
-  }
 }
 
 /** Logs why the server does not run. As in etcd, the removal of its member is not a failure. */

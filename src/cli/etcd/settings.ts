@@ -2,7 +2,7 @@
  * Converts etcd's flags to the options of a cluster, by default with one member. Errors that etcd has use its text.
  */
 
-import { invalidOption, type StartError } from '../../base/start-error.js';
+import { invalidOption } from '../../base/start-error.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import { OPTIONS } from '../../host/config/schema.js';
 import {
@@ -36,8 +36,8 @@ export interface Settings {
   readonly peers?: PeerOptions;
   /** The cluster that etcd's restore has written to the data directory, which must be imported before the start. */
   readonly restored?: EtcdIdentity;
-  /** Returns the settings without the variables that etcd does not have, for a start that has failed with them. */
-  readonly fallback?: (error: StartError) => Settings;
+  /** One clause for each variable that takes effect although etcd does not have it, to explain a failed start. */
+  readonly foreignVariables?: readonly string[];
 }
 
 /** Throws StartError. */
@@ -75,13 +75,17 @@ export function resolveSettings(given: FlagTexts): Settings {
   const advertise = splitUrls(
     get(values.has('advertise-client-urls') ? 'advertise-client-urls' : 'listen-client-urls'),
   );
+  // These URLs serve no gRPC in etcd, so without the gateway they must not give access to keys.
+  const httpUrls = splitUrls(get('listen-client-http-urls'));
+  const servesKeys = options.enableGrpcGateway !== false;
+  const metricsUrls = [...(listenMetricsUrls ?? []), ...(servesKeys ? [] : httpUrls)];
   const member = {
     name: self.name,
     peerUrls: self.peerUrls,
-    ...(listenMetricsUrls && { listenMetricsUrls }),
+    ...(metricsUrls.length > 0 && { listenMetricsUrls: metricsUrls }),
     ...clientUrls(own.get('port'), splitUrls(get('listen-client-urls')), advertise),
   };
-  member.listenClientUrls.push(...splitUrls(get('listen-client-http-urls')));
+  if (servesKeys) member.listenClientUrls.push(...httpUrls);
   const renamed = name === self.name ? {} : { memberName: name };
   const single = { options: { ...others, token, initialMembers: [member] }, ...common, ...renamed };
   const isAlone = known?.standsFor === undefined ? initialCluster.length === 1 : !hasRemoteMembers(known);

@@ -1,6 +1,7 @@
 /**
  * Reads the ETCD_* variables. Those of etcd's flags follow etcd's rules. The others may belong to some script that
- * happens to use the prefix, so they never prevent a start, and each one that takes effect is logged.
+ * happens to use the prefix, so a value that is invalid for kvorum is ignored. A valid one is logged, and is never
+ * dropped: a start without it could create an empty cluster in place of a copy, or run without its backups.
  */
 
 import { invalidOption, StartError } from '../../base/start-error.js';
@@ -54,11 +55,8 @@ export function resolveWithVariables(given: FlagTexts, environment: NodeJS.Proce
     return { ...settings, warnings: [...settings.warnings, ...unknown, ...warnings] };
   };
   const { usable, warnings } = selectUsable(foreign, assignments => resolveOptions(resolve(assignments, []).options));
-  const settings = resolve(usable, [...warnings, ...usable.map(describeEffect)]);
-  if (usable.length === 0) return settings;
-  const fallback = (error: StartError) =>
-    resolve([], [...warnings, ...usable.map(each => describeFailure(each, error))]);
-  return { ...settings, fallback };
+  const foreignVariables = usable.map(describeEffect);
+  return { ...resolve(usable, [...warnings, ...foreignVariables]), foreignVariables };
 }
 
 /** Throws StartError if the variable conflicts with a flag in `given` or has an invalid value. */

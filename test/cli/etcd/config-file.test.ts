@@ -136,3 +136,9 @@ test('the error for a pasted config file names the text that came along, with it
   for (const [text, message] of cases) assert.throws(() => read(text), { code: 'KVORUM_INVALID_OPTION', message });
   assert.match(warnings('client-transport-security:\n\u00a0\u00a0cert-file: a\n').join(), /:2: .*U\+00A0/);
 });
+
+test('allowed common names of clients are rejected, because etcd enforces them and kvorum cannot', () => {
+  const withNames = (names: string) => `client-transport-security:\n  allowed-cn: ${names}\n`;
+  assert.throws(() => read(withNames('[a]')), { code: 'KVORUM_INVALID_OPTION', message: /^etcd.yaml:2/ });
+  for (const none of ['', '[]']) assert.deepEqual(read(withNames(none)), {});
+});

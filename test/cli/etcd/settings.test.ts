@@ -75,6 +75,13 @@ test('without --listen-peer-urls, a member listens only on loopback and only onc
   assert.deepEqual(listening('--listen-peer-urls http://0.0.0.0:7'), [['http://0.0.0.0:7'], false]);
 });
 
+test('without the gateway, --listen-client-http-urls serve only metrics and health checks', () => {
+  const flags = '--listen-client-http-urls=http://h:1 --listen-metrics-urls=http://h:2 --enable-grpc-gateway=false';
+  const [member] = settings(flags).options.initialMembers ?? [];
+  assert.deepEqual(member?.listenClientUrls, ['http://localhost:2379']);
+  assert.deepEqual(member?.listenMetricsUrls, ['http://h:2', 'http://h:1']);
+});
+
 test('kvorum-etcd accepts the flags that only kvorum has', () => {
   const { options } = settings('--members 3 --port 0 --enable-v2');
   assert.equal(options.members, 3);

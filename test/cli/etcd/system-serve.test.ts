@@ -114,7 +114,6 @@ describe('a running kvorum-etcd', () => {
       ...NO_ELECTIONS_FLAGS,
     ];
     const env = {
-      ETCD_FROM: 'neither a file nor a server',
       NOTIFY_SOCKET: socket === undefined ? undefined : `@${socketName}`,
     };
     server = await start(undefined, flags, { cwd, env });
@@ -142,10 +141,6 @@ describe('a running kvorum-etcd', () => {
   test('serves metrics on several addresses and has set its process name', async () => {
     for (const url of urls) assert.equal((await fetch(`${url}/metrics`)).status, 200);
     if (process.platform === 'linux') assert.equal(await readFile(`/proc/${server.pid}/comm`, 'utf8'), 'kvorum-etcd\n');
-  });
-
-  test('has ignored a variable that etcd does not have, because the start failed with it', async () => {
-    await server.waitForLine('ignoring ETCD_FROM');
   });
 
   test('sends READY=1 to the socket of systemd', needsLinux('systemd'), async () => {
@@ -182,4 +177,18 @@ test('kvorum-etcd warns about expired certificates and serves them', async t => 
   await assert.rejects(once(connectTls({ host: '127.0.0.1', port, ca: ca.cert }), 'secureConnect'), {
     code: 'CERT_HAS_EXPIRED',
   });
+});
+
+test('kvorum-etcd fails and names a variable that it cannot follow, instead of starting empty', async t => {
+  const env = { ...process.env, ETCD_FROM: 'neither a file nor a server' };
+  const options = { cwd: temporaryDirectory(t), env };
+  const { code, stderr } = await runCommand(process.execPath, [KVORUM_ETCD, ...LOOPBACK_FLAGS], options);
+  assert.equal(code, 1);
+  assert.match(stderr, /"fatal".*ETCD_FROM/);
+});
+
+test('kvorum-etcd does not start with --client-cert-auth and only http URLs', async t => {
+  const { code, stderr } = await run([...LOOPBACK_FLAGS, '--client-cert-auth'], temporaryDirectory(t));
+  assert.equal(code, 1);
+  assert.match(stderr, /"fatal".*--client-cert-auth cannot be enforced/);
 });
