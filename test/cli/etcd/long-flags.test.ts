@@ -35,7 +35,8 @@ test('kvorum-etcd knows every flag of a real etcd, with the same default', async
     const flag = findFlag(name);
     assert.ok(flag, `--${name}`);
     if (initial === undefined || RESPELLED_DEFAULTS.includes(name)) continue;
-    assert.equal(flag.defaultText, initial, `--${name}`);
+    // etcd's default for --cors would let any web page use the server.
+    assert.equal(flag.defaultText, name === 'cors' ? '' : initial, `--${name}`);
   }
 });
 

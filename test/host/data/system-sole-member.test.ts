@@ -8,9 +8,10 @@ import { snapshotCommand } from '../../../src/cli/snapshot/command.js';
 import { fingerprintMemberFiles } from '../../../src/host/data/member-copy.js';
 import { recoverCommand } from '../../../src/host/data/remedies.js';
 import { member } from '../../cli/member-support.js';
-import { startTestCluster } from '../../support/cluster.js';
+import { startTestCluster, waitUntilSettled } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
 import { runSubcommand } from '../../support/subcommand.js';
+import { FAST_ELECTIONS } from '../../support/timeouts.js';
 import { assertIntact, newDirectory, previousFiles, stoppedCluster } from '../cluster/damage.js';
 import { ONE_THREAD } from '../threads.js';
 
@@ -26,13 +27,18 @@ async function crashAfterPut(t: TestContext, hasState: boolean) {
   const cluster = await startTestCluster(t, { ...OPTIONS, dataDir });
   const directory = join(dataDir, 'm1');
   await cluster.client().put('k', 'v');
+  return { dataDir, directory, ...(await crashAfterLatestPut(t, cluster, directory, hasState)) };
+}
+
+/** Closes the cluster, and returns the place of the value `latest` in the WAL of m1. */
+async function crashAfterLatestPut(t: TestContext, cluster: Cluster, directory: string, hasState: boolean) {
   await cluster.member('m1').stop();
   // The member may move its log or commit its state before the kill, so both are restored afterwards.
   const saved = temporaryDirectory(t);
   const folders = hasState ? ['log', 'state-1'] : ['log'];
   for (const folder of folders) cpSync(join(directory, folder), join(saved, folder), { recursive: true });
   await cluster.member('m1').start();
-  await cluster.client().put('k', 'latest');
+  await cluster.client({ member: 'm1' }).put('k', 'latest');
   await cluster.member('m1').kill();
   await cluster.close();
   for (const folder of ['log', 'state-1']) rmSync(join(directory, folder), { recursive: true });
@@ -40,7 +46,7 @@ async function crashAfterPut(t: TestContext, hasState: boolean) {
   const wal = join(directory, 'wal-1');
   const position = readFileSync(wal).indexOf('latest');
   assert.ok(position > 0);
-  return { dataDir, directory, wal, position };
+  return { wal, position };
 }
 
 function flipBit(file: string, position: number): void {
@@ -51,10 +57,10 @@ function flipBit(file: string, position: number): void {
 
 const start = (t: TestContext, dataDir: string): Promise<Cluster> => startTestCluster(t, { ...OPTIONS, dataDir });
 
-async function assertRefusesStart(t: TestContext, dataDir: string): Promise<void> {
+async function assertRefusesStart(t: TestContext, dataDir: string, kept = 'm1'): Promise<void> {
   await assert.rejects(start(t, dataDir), (error: Error & { code: string }) => {
     assert.equal(error.code, CORRUPT.code);
-    return error.message.endsWith(recoverCommand(['m1'], [dataDir]));
+    return error.message.endsWith(recoverCommand([kept], [dataDir]));
   });
 }
 
@@ -110,4 +116,19 @@ test('recover does not replace a sole member that has no readable file by an emp
   for (const name of ['log', 'wal-0', 'wal-1', 'state-1']) rmSync(join(dataDir, 'm1', name), { recursive: true });
   await assert.rejects(member('recover', 'm1', '--data-dir', dataDir), CORRUPT);
   assert.deepEqual(previousFiles(dataDir, 'm1'), []);
+});
+
+test('a sole voter with a learner stays down with a damaged last record, and is recovered from the learner', async t => {
+  const dataDir = newDirectory();
+  const cluster = await startTestCluster(t, { ...OPTIONS, dataDir });
+  const learner = await cluster.addMember({ learner: true });
+  await cluster.client().put('k', 'v');
+  await waitUntilSettled(cluster);
+  await learner.stop();
+  const directory = join(dataDir, 'm1');
+  const { wal, position } = await crashAfterLatestPut(t, cluster, directory, true);
+  flipBit(wal, position);
+  await assertRefusesStart(t, dataDir, learner.name);
+  await member('recover', learner.name, '--data-dir', dataDir);
+  await assertIntact(await startTestCluster(t, { ...OPTIONS, ...FAST_ELECTIONS, dataDir }), 'v');
 });
