@@ -489,8 +489,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   'a sole voter does not seal its records': {
     file: 'log/raft-log',
-    from: 'this.#wal.seal();',
-    to: ';',
+    from: 'this.#wal.seal()',
+    to: 'undefined',
     by: LOST_WRITE,
     plan: { ...repeated('damaged last record'), members: 1 },
     seed: 1,

@@ -32,11 +32,10 @@
  * Writing the header last costs a second write, but no second fsync.
  *
  * A seal is a record header without a payload, type or link, and with the sequence of the record before it. It is
- * written after that record's fsync has returned and before the record is acknowledged, and the next record overwrites
- * it. A seal is never synced: it survives a kill, and a power cut may lose or tear it, which only loses the evidence.
- * No order of sectors can put a seal on disk before its record, and the seals of a previous use are invalid like its
- * records. Neither a kill nor a power cut can therefore make a record count as lost (S10). Releases that write no seals
- * read one as unwritten space.
+ * written after that record's fsync has returned, and the next record overwrites it. A seal is never synced: it
+ * survives a kill, and a power cut may lose or tear it, which only loses the evidence. No order of sectors can put a
+ * seal on disk before its record, and the seals of a previous use are invalid like its records. Neither a kill nor a
+ * power cut can therefore make a record count as lost (S10). Releases that write no seals read one as unwritten space.
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
@@ -271,8 +270,10 @@ export class WalFile {
     this.#position += total;
   }
 
-  /** Marks the record that append() has just made durable as complete. The mark is not synced. */
+  /** Marks the last record, which append() has made durable, as complete. The mark is not synced. */
   seal(sequence: number): void {
+    // After shrink(), no record is needed.
+    if (this.#position === this.#capacityBytes) return;
     const view = this.#sealView;
     view.setUint32(16, this.#generation, true);
     setUint64(view, 24, sequence);

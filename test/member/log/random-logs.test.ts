@@ -173,6 +173,7 @@ function perform(log: RaftLog, before: Model, after: Model, prng: Prng): void {
     const common = after.entries.findIndex((entry, at) => entry !== before.entries[at]);
     log.append(common < 0 ? [] : after.entries.slice(common).map(addChecksum), after.hardState, true);
   }
+  log.seal();
   const nowMs = prng.nextBelow(3) === 0 ? prng.nextBelow(100_000_000) : 0;
   log.flushIfDue(nowMs);
 }

@@ -1,5 +1,6 @@
 /** The log of a sole voter does not open without a record that was complete, and opens after every crash. */
 import assert from 'node:assert/strict';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
@@ -44,6 +45,7 @@ function createLog(t: TestContext, { confState = CONF_STATE, durable = true } = 
 function append(log: RaftLog, dataBytes = 40): void {
   const index = log.lastIndex() + 1;
   log.append(entries(index, index, 1, dataBytes), undefined, true);
+  log.seal();
 }
 
 test('a flipped bit in any byte of the last record prevents every open, until it is undone', async t => {
@@ -108,6 +110,23 @@ test('a damaged last record that LMDB has does not prevent the open', async t =>
   await log.close();
   createFlipper()(WAL_RECORD_HEADER_BYTES);
   assert.equal((await reopen()).lastIndex, 2);
+});
+
+test('a seal does not extend a file that has shrunk since its record', async t => {
+  const directory = temporaryDirectory(t);
+  const log = openLog(directory, { disk: { ...lmdbDiskUnsynced, durable: true }, walFileBytes: 4 << 20 });
+  log.bootstrap([], hardState(1, 0), CONF_STATE);
+  const readSizes = () => WAL_NAMES.map(name => statSync(join(directory, name)).size);
+  const initialSizes = readSizes();
+  for (let index = 1; index <= 40; index += 1) {
+    log.flushIfDue(0);
+    log.append(entries(index, index, 1, 9_000), undefined, true);
+  }
+  assert.notDeepEqual(readSizes(), initialSizes);
+  log.flush();
+  log.seal();
+  await log.abandon();
+  assert.deepEqual(readSizes(), initialSizes);
 });
 
 for (const [title, options] of [
