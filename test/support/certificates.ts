@@ -80,10 +80,6 @@ async function make(): Promise<Certificates> {
   return { directory, ca, otherCa, intermediate, crlFile, of };
 }
 
-export function toDer(pem: string): Buffer {
-  return Buffer.from(pem.replace(/-----.*-----/g, ''), 'base64');
-}
-
 /** Returns a revocation list in PEM. */
 export function toPem(list: Buffer): string {
   return `-----BEGIN X509 CRL-----\n${list.toString('base64')}\n-----END X509 CRL-----\n`;

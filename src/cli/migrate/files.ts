@@ -199,8 +199,7 @@ ${accessNotes(plan, source)}
    \`${clientUrls(plan)}\`.
 
 A snapshot contains no configuration. Set the quota, compaction, request limits and auth token type as flags in
-\`etcd.service\` or \`etcd.yaml\`. A certificate revocation list must be in DER: with one in PEM, etcd 3.7 rejects valid
-certificates too. Alarms come with the snapshot, so check \`etcdctl alarm list\`.
+\`etcd.service\` or \`etcd.yaml\`. Alarms come with the snapshot, so check \`etcdctl alarm list\`.
 `;
 }
 

@@ -33,8 +33,8 @@ export async function checkProtection({ clientTls, peerTls }: Plan, source: Serv
 export function checkRevocations({ clientTls, peerTls }: Plan, crlFiles: readonly string[]): void {
   if (crlFiles.length === 0 || (clientTls?.ca ?? peerTls?.ca) === undefined) return;
   throw invalidOption(
-    `the new cluster would accept the certificates that the source revokes in ${formatList(crlFiles)}; name a copy in ` +
-      'DER on the new hosts with --client-crl-file or --peer-crl-file, or pass an empty path if it has another CA',
+    `the new cluster would accept the certificates that the source revokes in ${formatList(crlFiles)}; name a copy ` +
+      'on the new hosts with --client-crl-file or --peer-crl-file, or pass an empty path if it has another CA',
   );
 }
 

@@ -25,6 +25,7 @@ import {
   rescueRemedy,
   saveRemedy,
 } from './remedies.js';
+import { withSalvagedCopy } from './salvaged-copy.js';
 
 /** A member and the path of its files. */
 interface LocatedMember {
@@ -106,12 +107,15 @@ export class StoppedCluster {
 
   /**
    * Rebuilds every member except `retained`; if that is empty, every damaged member. Writes that only the rebuilt
-   * members had are lost, but the cluster keeps its members. Rejects with StartError.
+   * members had are lost, but the cluster keeps its members. If the only member is retained and damaged, it is rebuilt
+   * from its readable files. Rejects with StartError.
    */
   async recover(retained: readonly LocatedMember[]): Promise<RebuildResult> {
     const candidates = await this.#verify(retained.length > 0 ? retained : this.members);
     const { survivors, damages } = classify(candidates);
     if (retained.length > 0 || !haveQuorum(survivors)) checkAccess('no member was rebuilt', listDamaged(candidates));
+    const [only] = this.members.length === 1 && retained.length === 1 ? candidates : [];
+    if (only !== undefined && 'damage' in only) return await this.#salvage(only);
     // Unless the operator has chosen the members, writes that a snapshot may still save are not discarded.
     const hasUnsavedWrites = candidates.some(
       each =>
@@ -124,7 +128,7 @@ export class StoppedCluster {
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', causes.join('; '));
     }
     if (survivors.length < Math.max(1, retained.length)) {
-      const remedy = retained.length > 0 ? 'name only intact members, or none' : rescueRemedy(this.#dataDirs);
+      const remedy = retained.length > 0 ? 'name only intact members, or none' : this.#rescueRemedy;
       throw new StartError('KVORUM_DATA_DIR_CORRUPT', [...damages, remedy].join('; '));
     }
     const targets = this.members.filter(member => !survivors.some(each => each.member === member));
@@ -151,6 +155,35 @@ export class StoppedCluster {
 
   get #dataDirs(): string[] {
     return this.#directories.map(({ path }) => path);
+  }
+
+  get #rescueRemedy(): string {
+    return rescueRemedy(
+      this.#dataDirs,
+      this.members.map(({ name }) => name),
+    );
+  }
+
+  /** Rebuilds the only member from its own readable files. */
+  async #salvage({ member, damage }: Damaged): Promise<RebuildResult> {
+    const cause = describeDamage({ name: member.name, damage });
+    const result = await withSalvagedCopy(member.directory.path, async (files, content) => {
+      const source = { ...content, member };
+      const changes = findLostChanges(this.#description, member.id, source, []);
+      this.#recordMembership(source, changes);
+      member.directory.upgradeFormatVersion();
+      const rebuilt = await this.#rebuild([member], [source], changes, files);
+      return {
+        rebuilt: rebuilt.map(each => ({ ...each, source: 'its readable files' })),
+        warnings: [
+          `${cause}; any writes after log index ${content.lastIndex} are lost`,
+          ...changes.map(change => describeLostChange(change, member.name)),
+        ],
+      };
+    });
+    if (result !== undefined) return result;
+    const causes = ['no member was rebuilt', cause, rescueRemedy(this.#dataDirs)];
+    throw new StartError('KVORUM_DATA_DIR_CORRUPT', causes.join('; '));
   }
 
   async #inspect(members: readonly LocatedMember[]): Promise<Inspection[]> {
@@ -191,7 +224,7 @@ export class StoppedCluster {
   #listRemedies(found: readonly Inspection[]): string[] {
     const dataDirs = this.#dataDirs;
     const intact = classify(found).survivors.map(({ member }) => member.name);
-    if (intact.length === 0) return [found.some(isFailing) ? saveRemedy(dataDirs) : rescueRemedy(dataDirs)];
+    if (intact.length === 0) return [found.some(isFailing) ? saveRemedy(dataDirs) : this.#rescueRemedy];
     const recover = `to keep only the data of ${formatList(intact)}, run: ${recoverCommand(intact, dataDirs)}`;
     return found.some(hasReadableLog) ? [saveRemedy(dataDirs), recover] : [recover];
   }
@@ -230,6 +263,7 @@ export class StoppedCluster {
     members: readonly LocatedMember[],
     survivors: readonly Survivor[],
     changes: readonly MembershipChange[] = [],
+    sourceFiles = this.#toStoredMember((survivors[0] as Survivor).member),
   ): Promise<RebuiltMember[]> {
     const source = (survivors[0] as Survivor).member;
     const term = Math.max(1, ...survivors.map(each => each.term)) + (changes.length > 0 ? 1 : 0);
@@ -244,7 +278,7 @@ export class StoppedCluster {
     this.#checkOwned();
     try {
       const targets = stored.map(({ id, directory }) => ({ id, directory: clearStaging(directory) }));
-      await runTask('rebuildMembers', { source: this.#toStoredMember(source), targets, changes, term });
+      await runTask('rebuildMembers', { source: sourceFiles, targets, changes, term });
       this.#checkOwned();
       return stored.map(({ name, directory }) => ({
         name,
