@@ -79,7 +79,6 @@ function main(directory: string, seed: number): void {
     print(operation);
     perform(log, operation);
     print({ done: true });
-    log.seal();
     // On this simulated clock, the log appears idle for a second every few operations.
     log.flushIfDue(nowMs);
   }

@@ -487,9 +487,9 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     plan: repeated('damaged last holder'),
     seed: 3,
   },
-  'a sole voter does not seal its records': {
+  'a sole voter does not mark its records as complete': {
     file: 'log/raft-log',
-    from: 'this.#wal.seal()',
+    from: 'this.#wal.markComplete()',
     to: 'undefined',
     by: LOST_WRITE,
     plan: { ...repeated('damaged last record'), members: 1 },

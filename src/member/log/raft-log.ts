@@ -20,8 +20,8 @@
  *
  * A new term, vote or configuration is followed by another record before the call returns. An unreadable last record
  * can therefore only cost entries of a term that is on disk, and a leader replaces those (raft/uncertain-log.ts).
- * The only voter has no leader that could, so it seals its last record (wal-file.ts), and does not open without a
- * sealed one. On a disk that is not synced it seals nothing, because a seal could reach the disk before its record.
+ * The only voter has no leader that could, so it marks each record as complete (wal-file.ts), and does not open
+ * without a marked one. On a disk that is not synced it marks none, because a mark could reach the disk first.
  *
  * Invariants: the entries from firstIndex() to lastIndex() have no gaps, and each is in memory or in LMDB
  * (log-tail.ts). Nothing at or below the commit index is ever replaced. After an error in a write, the log rejects all
@@ -134,8 +134,6 @@ export class RaftLog implements LogStorage {
   #isSwitchReserved = false;
   #activitySequence = 0;
   #activityMs = 0;
-  /** Whether the last record waits for seal(). */
-  #needsSeal = false;
   #state: 'open' | 'failed' | 'closed' = 'open';
 
   /**
@@ -322,16 +320,6 @@ export class RaftLog implements LogStorage {
       this.#write([], { ...hardState, commit: this.#hardState.commit });
     }
     this.#write(entries, hardState);
-  }
-
-  /**
-   * Marks the last record as complete, if this member is the only voter. To be called as soon as the record's responses
-   * are sent, so that no client waits for it. A StorageError is fatal.
-   */
-  seal(): void {
-    if (!this.#needsSeal) return;
-    this.#needsSeal = false;
-    this.#guard(() => this.#wal.seal());
   }
 
   /** Stores {@link uncertainTerm}. Durable on return. A StorageError is fatal. */
@@ -625,7 +613,7 @@ export class RaftLog implements LogStorage {
   #writeRecord(type: number, entries: readonly Entry[]): void {
     this.#freeSpace.recordWrite(this.#scratch.length);
     const sequence = this.#wal.append(this.#scratch, type);
-    this.#needsSeal = this.#isDurable && this.#isSoleVoter;
+    if (this.#isDurable && this.#isSoleVoter) this.#wal.markComplete();
     this.#tail.accept(entries, sequence);
   }
 

@@ -4,7 +4,7 @@
  *   0      header, first copy   (own sector)      magic, format, generation, seed, first sequence, stamp, crc32c
  *   4096   header, second copy  (own sector)      the same bytes
  *   8192   record, record, record, ...            each starts at a multiple of 8
- *          a seal, if the member is the only voter
+ *          a completion mark, if the member is the only voter
  *          zeros, or the bytes of a previous use
  *
  *   record:  0 u32 crc32c of bytes 4..end, seeded with the header's seed
@@ -20,7 +20,7 @@
  *
  *   corrupt    if a later record of the same generation exists: the invalid record was acknowledged. Reading reports an
  *              error, and nothing is dropped;
- *   lost       if its seal exists: it was complete, and was damaged later. That is an error too, unless LMDB has the
+ *   lost       if its mark exists: it was complete, and was damaged later. That is an error too, unless LMDB has the
  *              record (write-ahead-log.ts);
  *   unreadable if neither exists, but a part of its header is right. It was torn and never acknowledged, or acknowledged
  *              and damaged later. It is dropped, and the member's log is uncertain (raft/uncertain-log.ts);
@@ -31,11 +31,11 @@
  * header, after the predecessor's crc: a kill can leave that record unreadable. A power cut keeps no such order.
  * Writing the header last costs a second write, but no second fsync.
  *
- * A seal is a record header without a payload, type or link, and with the sequence of the record before it. It is
- * written after that record's fsync has returned, and the next record overwrites it. A seal is never synced: it
+ * A completion mark is a record header without a payload, type or link, and with the last record's sequence. It is
+ * written after that record's fsync has returned, and the next record overwrites it. A mark is never synced: it
  * survives a kill, and a power cut may lose or tear it, which only loses the evidence. No order of sectors can put a
- * seal on disk before its record, and the seals of a previous use are invalid like its records. Neither a kill nor a
- * power cut can therefore make a record count as lost (S10). Releases that write no seals read one as unwritten space.
+ * mark on disk before its record, and the marks of a previous use are invalid like its records. Neither a kill nor a
+ * power cut can therefore make a record count as lost (S10). Releases that write no marks read one as unwritten space.
  */
 import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
@@ -49,7 +49,7 @@ import type { Scratch } from './log-codec.js';
 
 export const WAL_RECORDS_START = 8192;
 export const WAL_RECORD_HEADER_BYTES = 32;
-/** The bytes of a file that cannot hold records: its header, and the seal of the last record. */
+/** The bytes of a file that cannot hold records: its header, and the mark of the last record. */
 export const WAL_OVERHEAD_BYTES = WAL_RECORDS_START + WAL_RECORD_HEADER_BYTES;
 const HEADER_BYTES = 64;
 const HEADER_SECOND_COPY = 4096;
@@ -79,7 +79,7 @@ export interface WalContent {
   /** The last record as stored in the file; no bytes if there is none. */
   readonly last: WalSpan;
   readonly tail: WalTail;
-  /** The sequence of a record that is invalid although it has a seal; 0 for none. */
+  /** The sequence of a record that is invalid although it has a mark; 0 for none. */
   readonly lostSequence: number;
 }
 
@@ -160,9 +160,9 @@ export class WalFile {
   readonly #handle: number;
   readonly #stamp: Stamp;
   readonly #wrote: WalObserver | undefined;
-  readonly #seal = new Uint8Array(WAL_RECORD_HEADER_BYTES);
-  readonly #sealView = viewOf(this.#seal);
-  readonly #sealContent = this.#seal.subarray(4);
+  readonly #mark = new Uint8Array(WAL_RECORD_HEADER_BYTES);
+  readonly #markView = viewOf(this.#mark);
+  readonly #markContent = this.#mark.subarray(4);
   #capacityBytes: number;
   #generation = 0;
   #seed = 0;
@@ -180,7 +180,7 @@ export class WalFile {
 
   /** The bytes that are left for records. */
   get freeBytes(): number {
-    return Math.max(0, this.#capacityBytes - this.#position - this.#seal.length);
+    return Math.max(0, this.#capacityBytes - this.#position - this.#mark.length);
   }
 
   /** Bytes of the whole file. */
@@ -271,14 +271,12 @@ export class WalFile {
   }
 
   /** Marks the last record, which append() has made durable, as complete. The mark is not synced. */
-  seal(sequence: number): void {
-    // After shrink(), no record is needed.
-    if (this.#position === this.#capacityBytes) return;
-    const view = this.#sealView;
+  markComplete(sequence: number): void {
+    const view = this.#markView;
     view.setUint32(16, this.#generation, true);
     setUint64(view, 24, sequence);
-    view.setUint32(0, crc32c(this.#sealContent, this.#seed), true);
-    writeFully(this.#files, this.#handle, this.#seal, this.#seal.length, this.#position);
+    view.setUint32(0, crc32c(this.#markContent, this.#seed), true);
+    writeFully(this.#files, this.#handle, this.#mark, this.#mark.length, this.#position);
   }
 
   close(): void {
@@ -446,7 +444,7 @@ function* findCandidateOffsets(bytes: Uint8Array, from: number, generation: numb
   }
 }
 
-/** The record or seal at `at`, if its length, generation and checksum are valid. */
+/** The record or mark at `at`, if its length, generation and checksum are valid. */
 function readRecord(bytes: Uint8Array, view: DataView, at: number, header: WalHeader): WalRecord | undefined {
   if (at + WAL_RECORD_HEADER_BYTES > bytes.length) return undefined;
   if (view.getUint32(at + 16, true) !== header.generation) return undefined;

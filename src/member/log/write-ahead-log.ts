@@ -9,8 +9,8 @@
  * count the uses of files. `flushed`, which LMDB stores, is the first sequence that LMDB does not have.
  *
  * Invariants, checked at open: the records from `flushed` on have no gaps across both files, and the older file reaches
- * up to the newer one's first sequence. No record that has a seal is missing after them. Anything else means that
- * acknowledged records are damaged, and is reported.
+ * up to the newer one's first sequence. No record that has a completion mark is missing after them. Anything else
+ * means that acknowledged records are damaged, and is reported.
  */
 import { join } from 'node:path';
 import { assert } from '../../base/assert.js';
@@ -256,8 +256,8 @@ export class WriteAheadLog {
   }
 
   /** Marks the last record as complete, so that its loss prevents the next open. Throws like append(). */
-  seal(): void {
-    this.#wals[this.#current]!.seal(this.#nextSequence - 1);
+  markComplete(): void {
+    this.#wals[this.#current]!.markComplete(this.#nextSequence - 1);
   }
 
   /** Records that LMDB durably has everything before `sequence`. */

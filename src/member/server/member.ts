@@ -150,7 +150,6 @@ export class Member implements LoopMember, PeerHandler {
     // Responses are sent before watch events and background tasks, which may take milliseconds.
     host.flush();
     this.metrics.published();
-    this.#open.log.seal();
     peers.flush(ticked);
     this.#batcher.standby.wakeIfDue(nowMs);
     const more = hasClients && watches.step(nowMs, this.#background.recordsPerTurn);

@@ -96,7 +96,7 @@ export class SimulatedDisk implements Disk {
     },
     write: (handle, bytes, length, position) => {
       this.#write(handle, bytes, length, position);
-      // The last write of a WAL record begins with its header. A seal has no payload.
+      // The last write of a WAL record begins with its header. A completion mark has no payload.
       const isTorn = this.#tearsNextRecord && this.mayTear && this.#isWalRecord(handle, bytes, position);
       const payloadBytes = isTorn ? viewOf(bytes).getUint32(4, true) : 0;
       if (payloadBytes > 0) {

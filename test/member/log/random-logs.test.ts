@@ -98,7 +98,7 @@ function runSeed(seed: number, directory: string, events: EventCounts): void {
   void log.abandon();
 }
 
-/** The member is the only voter, so it seals its records, and no power cut may make one count as lost. */
+/** The member is the only voter, so it marks its records, and no power cut may make one count as lost. */
 function confStateFor(learner: bigint): ConfState {
   return { ...confStateOf(STAMP.memberId), learners: [learner] };
 }
@@ -173,7 +173,6 @@ function perform(log: RaftLog, before: Model, after: Model, prng: Prng): void {
     const common = after.entries.findIndex((entry, at) => entry !== before.entries[at]);
     log.append(common < 0 ? [] : after.entries.slice(common).map(addChecksum), after.hardState, true);
   }
-  log.seal();
   const nowMs = prng.nextBelow(3) === 0 ? prng.nextBelow(100_000_000) : 0;
   log.flushIfDue(nowMs);
 }

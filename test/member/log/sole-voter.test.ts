@@ -1,6 +1,5 @@
 /** The log of a sole voter does not open without a record that was complete, and opens after every crash. */
 import assert from 'node:assert/strict';
-import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { RaftLog } from '../../../src/member/log/raft-log.js';
@@ -45,7 +44,6 @@ function createLog(t: TestContext, { confState = CONF_STATE, durable = true } = 
 function append(log: RaftLog, dataBytes = 40): void {
   const index = log.lastIndex() + 1;
   log.append(entries(index, index, 1, dataBytes), undefined, true);
-  log.seal();
 }
 
 test('a flipped bit in any byte of the last record prevents every open, until it is undone', async t => {
@@ -96,7 +94,7 @@ test('a file that is truncated before or within the last record prevents the ope
   }
 });
 
-test('a damaged seal loses nothing', async t => {
+test('a damaged completion mark loses nothing', async t => {
   for (let at = 0; at < WAL_RECORD_HEADER_BYTES; at += 4) {
     const { log, reopen, readNewerFile, createFlipper } = createLog(t);
     await log.abandon();
@@ -112,29 +110,12 @@ test('a damaged last record that LMDB has does not prevent the open', async t =>
   assert.equal((await reopen()).lastIndex, 2);
 });
 
-test('a seal does not extend a file that has shrunk since its record', async t => {
-  const directory = temporaryDirectory(t);
-  const log = openLog(directory, { disk: { ...lmdbDiskUnsynced, durable: true }, walFileBytes: 4 << 20 });
-  log.bootstrap([], hardState(1, 0), CONF_STATE);
-  const readSizes = () => WAL_NAMES.map(name => statSync(join(directory, name)).size);
-  const initialSizes = readSizes();
-  for (let index = 1; index <= 40; index += 1) {
-    log.flushIfDue(0);
-    log.append(entries(index, index, 1, 9_000), undefined, true);
-  }
-  assert.notDeepEqual(readSizes(), initialSizes);
-  log.flush();
-  log.seal();
-  await log.abandon();
-  assert.deepEqual(readSizes(), initialSizes);
-});
-
 for (const [title, options] of [
   ['with another voter', { confState: confStateOf(STAMP.memberId, 0xb2n) }],
   ['of a learner', { confState: { ...confStateOf(0xb2n), learners: [STAMP.memberId] } }],
   ['on a disk that is not synced', { durable: false }],
 ] as const) {
-  test(`a log ${title} has no seals, like those of earlier releases, and drops a damaged last record`, async t => {
+  test(`a log ${title} has no marks, like those of earlier releases, and drops a damaged last record`, async t => {
     const { log, reopen, createFlipper } = createLog(t, options);
     await log.abandon();
     createFlipper()(WAL_RECORD_HEADER_BYTES);
@@ -142,7 +123,7 @@ for (const [title, options] of [
   });
 }
 
-test('a log seals its records once the other voter is removed', async t => {
+test('a log marks its records once the other voter is removed', async t => {
   const { log, open, createFlipper } = createLog(t, { confState: confStateOf(STAMP.memberId, 0xb2n) });
   log.setConfState(CONF_STATE, 2);
   append(log);
