@@ -33,7 +33,10 @@ export interface TlsOptions {
 export interface ConnectOptions {
   /** `host:port`, `http://host:port`, `https://host:port` or `unix:///path`. The first reachable one is used. */
   readonly endpoints: string | readonly string[];
-  /** Enables TLS for all endpoints except those with `http://`. Without it, `https://` uses the default settings. */
+  /**
+   * Enables TLS for all endpoints except those with `http://` or `unix://`. If an endpoint has `https://` or `unixs://`,
+   * the default is `{}`.
+   */
   readonly tls?: TlsOptions;
   /** The user to log in as, if authentication is enabled. */
   readonly username?: string;

@@ -34,6 +34,13 @@ test('the first proxy variable that is set names the proxy, with or without a sc
   assert.equal(findProxy(address, { https_proxy: 'https://tunnel.test' })?.port, 443);
 });
 
+test('a proxy with an unknown scheme is an error unless the address bypasses it', () => {
+  const env = { HTTPS_PROXY: 'socks5://ann:secret@proxy.test', NO_PROXY: 'inside.test' };
+  const namesOnlyVariable = ({ message }: Error) => message.includes('HTTPS_PROXY') && !message.includes('secret');
+  assert.throws(() => findProxy(parseAddress('etcd.test'), env), namesOnlyVariable);
+  for (const direct of ['inside.test', '127.0.0.1']) assert.equal(findProxy(parseAddress(direct), env), undefined);
+});
+
 test('no_proxy matches domains, addresses, subnets and ports as Go does', () => {
   const endpoints = ['inside.test', 'A.Inside.test:1', 'notinside.test', '10.1.2.3', '[fd00::1]:1'];
   const excluded = {

@@ -16,6 +16,7 @@ import { startTestCluster } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.js';
+import { eventually } from '../support/wait.js';
 import { type Handler, serve, succeed } from './scripted-server.js';
 import { assertConnectionFails } from './servers.js';
 import { createVirtualClock } from './virtual-clock.js';
@@ -38,6 +39,21 @@ for (const [title, [code, fail]] of Object.entries(FAILURES)) {
     await client.put('a', 'b');
   });
 }
+
+test('an endpoint without a scheme uses TLS if another endpoint has https://', async t => {
+  const [closedPort] = await freePorts(1);
+  const firstBytes: number[] = [];
+  const server = createTcpServer(socket =>
+    socket.on('error', () => {}).once('data', data => firstBytes.push(data[0] as number)),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => void server.close());
+  const endpoints = `https://127.0.0.1:${closedPort},127.0.0.1:${(server.address() as AddressInfo).port}`;
+  using client = connect({ endpoints, connectTimeoutMs: HANG_TIMEOUT_MS });
+  client.get('a').catch(() => {});
+  await eventually(() => firstBytes.length > 0);
+  assert.equal(firstBytes[0], 0x16, 'a TLS handshake record');
+});
 
 test('a refused write is retried, and a call in flight survives a GOAWAY', async t => {
   const refuse: Handler = stream => stream.close(constants.NGHTTP2_REFUSED_STREAM);

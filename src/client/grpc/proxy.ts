@@ -19,7 +19,6 @@ interface HttpProxy extends HostAndPort {
   readonly credentials: string | undefined;
 }
 
-let hasWarned = false;
 const directAuthorities = new Set<string>();
 
 /** Exempts `http(s)://host:port` from proxies in this process, because kvorum itself serves it on this machine. */
@@ -27,7 +26,10 @@ export function bypassProxy(url: string): void {
   directAuthorities.add(url.replace(/^https?:\/\//, ''));
 }
 
-/** Returns the proxy for an address, or undefined for a direct connection. As in Go, loopback is always direct. */
+/**
+ * Returns the proxy for an address, or undefined for a direct connection. As in Go, loopback is always direct. Throws
+ * for a proxy that the client cannot use, because a direct connection would take a route that the user has ruled out.
+ */
 export function findProxy({ target, authority, isLoopback }: Address, env: NodeJS.ProcessEnv): HttpProxy | undefined {
   const variable = PROXY_VARIABLES.find(name => env[name]);
   if (variable === undefined || isLoopback || 'path' in target || directAuthorities.has(authority)) return undefined;
@@ -38,9 +40,7 @@ export function findProxy({ target, authority, isLoopback }: Address, env: NodeJ
   const text = value.includes('://') ? value : `http://${value}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:') {
-    if (!hasWarned) process.emitWarning(`kvorum connects without a proxy: ${variable} must be http(s)://host:port`);
-    hasWarned = true;
-    return undefined;
+    throw new Error(`${variable} must be http(s)://host:port; correct it, or add ${target.host} to NO_PROXY`);
   }
   const { hostname, port, username, password } = url;
   const credentials = percentDecode(password === '' ? username : `${username}:${password}`);

@@ -14,6 +14,7 @@ import { assert } from '../../base/assert.js';
 import { type Clock, sleep } from '../../runtime/clock.js';
 import { endpointsOf, type InternalConnectOptions } from '../connect-options.js';
 import { publish } from '../diagnostics.js';
+import { parseAddress } from '../grpc/address.js';
 import type { Connection } from '../grpc/connection.js';
 import type { Network } from '../grpc/network.js';
 import { type FailureReason, NoConnectionError } from '../retry/failure.js';
@@ -41,7 +42,11 @@ export class Balancer {
   constructor(options: InternalConnectOptions, network: Network) {
     this.connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
     this.#clock = network.clock;
-    this.#endpoints = endpointsOf(options).map(address => new Endpoint(address, options, network));
+    const addresses = endpointsOf(options);
+    // In `https://a:2379,b:2379`, a failover must not send the password and the keys in plain text.
+    const impliesTls = options.tls === undefined && addresses.some(address => parseAddress(address).isSecure);
+    const shared = impliesTls ? { ...options, tls: {} } : options;
+    this.#endpoints = addresses.map(address => new Endpoint(address, shared, network));
   }
 
   get endpointCount(): number {
