@@ -2,9 +2,9 @@
  * Gives the same generated arguments and input to `kvorum` and to a real etcdctl, and compares exit status, output and
  * the resulting store. Each has a cluster of its own, with the same keys and revisions.
  *
- * There are two intended differences. etcdctl ignores surplus words of `put`, `get` and a comparison, and kvorum rejects
- * them without changing the store. And only kvorum reads a byte order mark at the start of a line of `txn` as such, which
- * system-encodings.test.ts covers.
+ * These differences are intended. etcdctl ignores surplus words of `put`, `get` and a comparison, and replaces invalid
+ * UTF-8 in double quotes; kvorum rejects both without changing the store. And only kvorum reads a byte order mark at the
+ * start of a line of `txn` as such, which system-encodings.test.ts covers.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -22,7 +22,8 @@ import { CommandGenerator, KEYS } from './etcdctl-generator.js';
 
 const COMMANDS_PER_SEED = 100;
 const LEASE_ID = 0xabcn;
-const SURPLUS_WORDS = /put command needs 1 argument|get command needs one argument|surplus text/;
+const REJECTED_ONLY_BY_KVORUM =
+  /put command needs 1 argument|get command needs one argument|surplus text|UTF-8; in double quotes/;
 
 async function readStore(client: EtcdClient) {
   const { kvs, revision } = await client.getAll({ prefix: '' });
@@ -62,7 +63,7 @@ test('kvorum and etcdctl do the same with generated arguments and transactions',
       const label = `SEEDS=${seed}, step ${step}: ${JSON.stringify(args)} with the input ${quote(input)}`;
       const run = () => runSubcommand(controlCommand(verb as ControlName), ...ours.flags, ...rest);
       const actual = await withStandardInput(input, run);
-      if (actual.code === 0 || !SURPLUS_WORDS.test(actual.error)) {
+      if (actual.code === 0 || !REJECTED_ONLY_BY_KVORUM.test(actual.error)) {
         const etcdctl = startCommand(undefined, etcd.control, [verb, ...theirs.flags, ...rest], { input });
         const { code, stderr } = await etcdctl.waitForExit();
         assert.equal(actual.code, code, `${label}\nkvorum: ${actual.error}\netcdctl: ${stderr.slice(0, 500)}`);

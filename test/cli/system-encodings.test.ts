@@ -4,13 +4,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { readEarlierReport } from '../../src/cli/bench/baseline/read.js';
+import { ExitCode } from '../../src/cli/control/errors.js';
 import { controlCommand } from '../../src/cli/control/subcommands.js';
 import { readConfigFile } from '../../src/cli/etcd/config-file.js';
 import { readText } from '../../src/kubernetes/manifests/documents.js';
 import { signingKeys } from '../auth/signing-keys.js';
 import { certificates } from '../support/certificates.js';
 import { startTestCluster } from '../support/cluster.js';
+import { KVORUM, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
+import { needsPosix } from '../support/platform.js';
 import { runSubcommand, withStandardInput } from '../support/subcommand.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../support/timeouts.js';
 import { enableAuth } from './member-support.js';
@@ -120,6 +123,45 @@ test('a password or a transaction with bytes that its encoding does not allow is
   }
   assert.equal(await cluster.client().get('k'), undefined);
 });
+
+test('txn stores bytes that are not UTF-8 unchanged, and rejects them in double quotes', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const put = (words: string) =>
+    withStandardInput(Buffer.from(`\nput ${words}\n\n\n`, 'latin1'), () => run('txn', cluster.endpoints));
+  for (const words of ['a \xff', "b '\xff'", 'c "\\xff"']) assert.equal((await put(words)).code, 0);
+  assert.equal((await put('d "\xff"')).code, ExitCode.InvalidInput);
+  const { kvs } = await cluster.client().getAll({ prefix: '' });
+  assert.deepEqual(
+    kvs.map(({ valueBytes }) => [...valueBytes]),
+    [[0xff], [0xff], [0xff]],
+  );
+});
+
+test(
+  'a command rejects an argument or a variable that is not UTF-8, and changes nothing',
+  needsPosix('a shell'),
+  async t => {
+    const cluster = await startTestCluster(t, { members: 1 });
+    const { revision } = await cluster.client().put('\ufffd', 'kept');
+    const commands = [
+      'put $B a',
+      'put a $B',
+      'get $B',
+      'del $B',
+      'lock $B true',
+      'export $B',
+      'import - --replace --prefix=$B',
+      'watch',
+    ];
+    for (const command of commands) {
+      // Node.js cannot pass such bytes to a child.
+      const script = `B=$(printf '\\377'); ETCDCTL_WATCH_KEY=$B exec "$0" "$1" ${command} --endpoints=${cluster.endpoints}`;
+      const { code, stderr } = await runCommand('sh', ['-c', script, process.execPath, KVORUM], { input: '{}' });
+      assert.deepEqual([code, /^.*UTF-8.*\n$/.test(stderr)], [1, true], `${command}: ${stderr}`);
+    }
+    assert.equal((await cluster.client().getAll('a')).revision, revision);
+  },
+);
 
 test('a configuration file, a manifest or a baseline with invalid bytes is rejected with its path', t => {
   for (const bytes of [Buffer.from('name: café\n', 'latin1'), Buffer.from('\ufeffname: \ud800a\n', 'utf16le')]) {

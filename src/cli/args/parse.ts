@@ -89,8 +89,21 @@ export function requireValue<F extends Flag>(source: string, flag: F, text: stri
   return value;
 }
 
+/**
+ * Throws StartError for an argument or a variable that may not be UTF-8. Node.js has replaced such bytes with U+FFFD,
+ * possibly already in `npx`, so that character cannot be told from them. The text may be a password, and is not shown.
+ */
+export function checkEncoding(source: string, text: string): void {
+  if (!text.includes('\ufffd')) return;
+  throw invalidOption(
+    `${source} is not valid UTF-8, or contains U+FFFD; pass a binary value to put on standard input, and a binary ` +
+      'key to txn with an escape such as "\\xff"',
+  );
+}
+
 /** Returns an environment variable. As in etcd, an empty one counts as unset; Compose files often have them. */
 export function readVariable(environment: NodeJS.ProcessEnv, variable: string): string | undefined {
+  checkEncoding(variable, environment[variable] ?? '');
   return environment[variable] || undefined;
 }
 

@@ -2,8 +2,8 @@
  * The lines of `txn` and `watch -i`, which are split and unquoted as etcdctl does it. Keys and values are bytes, so
  * every string here has one character per byte (latin1).
  */
-import { isUtf8 } from 'node:buffer';
-import { unquote } from '../../base/escape.js';
+import { utf8Decode } from '../../base/bytes.js';
+import { escapeBytes, unquote } from '../../base/escape.js';
 import { readInputLine } from '../terminal/input.js';
 import { ControlError, ExitCode } from './errors.js';
 
@@ -16,8 +16,6 @@ export const DOUBLE_QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"`;
 const SURROUNDING_SPACE = new RegExp(`^${SPACE}+|(?<!${SPACE})${SPACE}+$`, 'g');
 /** A quote is special only at the start of a word, and only ASCII white space ends a word. */
 const WORD = new RegExp(String.raw`${DOUBLE_QUOTED}|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*`, 'g');
-/** A byte that is not ASCII, with the continuation bytes that its value announces. */
-const SEQUENCE = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
 
 /** Returns the next line without the white space around it. Returns undefined if the input ends before a newline. */
 export async function readLine(): Promise<string | undefined> {
@@ -32,17 +30,25 @@ export function splitWords(line: string): string[] {
 
 /** Removes the quotes of a word in double quotes, single quotes or backquotes. Throws ControlError. */
 export function unquoteWord(word: string): string {
-  if (word.startsWith("'")) return word.slice(1, -1);
-  // Go reads the word as characters, so each byte that is not UTF-8 becomes U+FFFD. An escape yields any byte.
-  const valid = word.replace(SEQUENCE, bytes => (isUtf8(toBytes(bytes)) ? bytes : '\xef\xbf\xbd'.repeat(bytes.length)));
-  if (word.startsWith('`')) return valid.slice(1, -1);
-  const bytes = unquote(toText(valid));
+  if (!word.startsWith('"')) return word.slice(1, -1);
+  const bytes = unquote(decodeWord(word));
   if (bytes !== undefined) return Buffer.from(bytes).toString('latin1');
   throw new ControlError(ExitCode.InvalidInput, `invalid syntax: ${toText(word)} has an escape that Go does not have`);
 }
 
 export function toBytes(word: string): Buffer {
   return Buffer.from(word, 'latin1');
+}
+
+/** Returns a word as text. Throws ControlError for bytes that are not UTF-8, which etcdctl replaces with U+FFFD. */
+export function decodeWord(word: string): string {
+  const text = utf8Decode(toBytes(word));
+  if (text !== undefined) return text;
+  const problem = `${escapeBytes(toBytes(word))} is not valid UTF-8`;
+  throw new ControlError(
+    ExitCode.InvalidInput,
+    `${problem}; in double quotes, write a byte as an escape such as \\xff`,
+  );
 }
 
 /** Converts a word or a line for a message. */

@@ -15,7 +15,7 @@ import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { ETCDCTL_DIALECT, type Invocation, type Subcommand } from './command.js';
 import { printEvents } from './decoded-output.js';
 import { ControlError, ExitCode } from './errors.js';
-import { readLine, splitWords, toBytes, toText } from './lines.js';
+import { decodeWord, readLine, splitWords, toBytes, toText } from './lines.js';
 import { encodeWords, toRange } from './requests.js';
 
 const flags = {
@@ -75,7 +75,10 @@ async function readLines(client: EtcdClient, invocation: Invocation, fail: (erro
         const { values, words, command } = parseLine(args);
         try {
           const open = prepareWatch(values, words.map(toBytes));
-          show(client, open, invocation, command.map(toText), watches).then((reason = '') => print.error(reason), fail);
+          show(client, open, invocation, command.map(decodeWord), watches).then(
+            (reason = '') => print.error(reason),
+            fail,
+          );
         } catch (error) {
           if (!(error instanceof ControlError)) throw error;
           reportInvalid(error.message);
