@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { utf8Decode } from '../base/bytes.js';
 import { listenAt } from '../host/endpoint/listening.js';
 import { toListenOptions } from '../runtime/listen-options.js';
 import { checkHost } from './access.js';
@@ -76,8 +77,13 @@ export async function readBytes(request: IncomingMessage, bytesMax: number, reme
   return Buffer.concat(chunks);
 }
 
-export async function readBody(request: IncomingMessage): Promise<AnyBody> {
-  const text = (await readBytes(request, BODY_BYTES_MAX)).toString();
+export async function readText(request: IncomingMessage): Promise<string> {
+  const text = utf8Decode(await readBytes(request, BODY_BYTES_MAX));
+  if (text === undefined) throw new LabError(400, 'json', 'request body is not valid UTF-8; encode the JSON as UTF-8');
+  return text;
+}
+
+export function parseBody(text: string): AnyBody {
   if (text.trim() === '') return {};
   let body: unknown;
   try {

@@ -18,7 +18,7 @@ import { LabError, toLabError } from './error.js';
 import { formatEvent } from './event-stream.js';
 import type { ExportedFile } from './key-files.js';
 import { Lab, type LabOptions, type RequestContext } from './lab.js';
-import { type LocalAddress, readBody, readBytes, send, sendBody, serveLocally } from './local-server.js';
+import { type LocalAddress, parseBody, readBytes, readText, send, sendBody, serveLocally } from './local-server.js';
 import { IMPORT_BYTES_MAX } from './queries.js';
 import type { LabEventListener } from './responses.js';
 import { findServingMember } from './state.js';
@@ -67,7 +67,7 @@ export async function openLab(cluster: Cluster, earlier?: LocalAddress, options?
       return send(response, 200, await lab.importKeys(url.searchParams, contents, requester));
     }
     if (request.method === 'POST') {
-      const body = await readBody(request);
+      const body = parseBody(await readText(request));
       notifyAction();
       return send(response, 200, await lab.runAction(name, body, requester).finally(notifyAction));
     }

@@ -12,9 +12,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { escapeLine } from '../base/escape.js';
 import { checkCredentials } from '../lab/access.js';
 import { LabError } from '../lab/error.js';
-import { type LocalServer, readBody, sendBody, serveLocally } from '../lab/local-server.js';
+import { type LocalServer, parseBody, readText, sendBody, serveLocally } from '../lab/local-server.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Clusters, type PoolLimits } from './clusters.js';
+import { withExactInitialKeys } from './initial-keys.js';
 import { openLoan } from './loan.js';
 import { checkClusterOptions, parseLoanOptions } from './options.js';
 import { type PooledCluster, startPooledCluster } from './pooled-cluster.js';
@@ -44,7 +45,8 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
   async function lend(request: IncomingMessage, response: ServerResponse, test: string | null): Promise<void> {
     const closed = new AbortController();
     response.once('close', () => closed.abort());
-    const options = parseLoanOptions(await readBody(request));
+    const json = await readText(request);
+    const options = parseLoanOptions(withExactInitialKeys(parseBody(json), json));
     const key = JSON.stringify(options);
     if (!clusters.has(key)) checkClusterOptions(options);
     const pooled = await clusters.acquire(key, () => startPooledCluster(options), closed.signal);

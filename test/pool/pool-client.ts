@@ -18,7 +18,7 @@ export async function startPool(t: TestContext | undefined, flags: readonly stri
   return { command, url: await command.waitForLine('http://', 'stdout') };
 }
 
-/** Rejects with the pool's error if it lends no cluster. Aborting `signal` closes the request. */
+/** Rejects with the pool's error if it lends no cluster. Aborting `signal` closes the request. Bytes are sent as they are. */
 export async function borrow(
   poolUrl: string,
   options: object,
@@ -26,7 +26,7 @@ export async function borrow(
   query = '',
 ): Promise<BorrowedCluster> {
   const sent = request(`${poolUrl}/clusters${query}`, { method: 'POST', agent: false, ...(signal && { signal }) });
-  sent.on('error', () => {}).end(JSON.stringify(options));
+  sent.on('error', () => {}).end(options instanceof Uint8Array ? options : JSON.stringify(options));
   const [response] = (await withDeadline(once(sent, 'response'), 'a cluster of the pool')) as [IncomingMessage];
   const [line] = await once(
     createInterface(response).on('error', () => {}),

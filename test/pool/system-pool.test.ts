@@ -289,3 +289,22 @@ test('the data of a pool are removed after kill -9', needsPosix('sends signals')
   await command.stop('SIGKILL');
   assert.deepEqual(listTemporaryFiles(TMPDIR), []);
 });
+
+test('initialKeys keeps the digits of numbers and the order of fields, and rejects invalid text', async t => {
+  const send = (keys: string, encoding: BufferEncoding = 'utf8') =>
+    borrow(pool.url, Buffer.from(JSON.stringify(ONE_MEMBER).replace('{', `{"initialKeys": ${keys},`), encoding));
+  // JSON.parse reads both as the same number.
+  for (const id of ['9007199254740993', '9007199254740992']) {
+    const cluster = await send(
+      String.raw`{"a": ${id}, "b": {"2": [${id}, 1.0, 1e999, null], "1": "\u003c"}, "c": "\u00e9"}`,
+    );
+    const { kvs } = await connectTo(t, cluster).getAll({ prefix: '' });
+    assert.deepEqual(
+      kvs.map(({ value }) => value),
+      [id, `{"2":[${id},1.0,1e999,null],"1":"<"}`, 'é'],
+    );
+    cluster.release();
+  }
+  await assert.rejects(send('{"a": "é"}', 'latin1'), { status: 400 });
+  await assert.rejects(send(String.raw`{"a": "\ud800"}`), { status: 400 });
+});
