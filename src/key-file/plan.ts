@@ -38,11 +38,13 @@ export interface ImportPlan {
 interface PlanOptions extends StepOptions {
   /** Also deletes the unleased keys with this prefix that the file lacks. The empty prefix matches every key. */
   readonly replacePrefix?: Bytes | undefined;
+  /** Also writes the keys of the file that have a lease, which detaches them from it. */
+  readonly writesLeased?: boolean;
 }
 
 /** Returns the changes that an import of `file` would make. Rejects with the errors of the client. */
 export async function planImport(client: EtcdClient, file: KeyFile, options: PlanOptions = {}): Promise<ImportPlan> {
-  const { replacePrefix, signal, onProgress } = options;
+  const { replacePrefix, writesLeased = false, signal, onProgress } = options;
   const changes: KeyChange[] = [];
   const leased: Uint8Array[] = [];
   let unchanged = 0;
@@ -51,8 +53,8 @@ export async function planImport(client: EtcdClient, file: KeyFile, options: Pla
     for (const [at, entry] of batch.entries()) {
       const kv = stored[at];
       if (kv === undefined) changes.push({ kind: 'create', ...entry, modRevision: 0 });
-      else if (kv.lease !== 0n) leased.push(entry.key);
-      else if (equalBytes(kv.valueBytes, entry.value)) unchanged++;
+      else if (kv.lease !== 0n && !writesLeased) leased.push(entry.key);
+      else if (kv.lease === 0n && equalBytes(kv.valueBytes, entry.value)) unchanged++;
       else {
         const previousStart = Buffer.from(kv.valueBytes.subarray(0, PREVIOUS_BYTES_MAX));
         const warning = breaksJson(utf8Decode(kv.valueBytes), utf8Decode(entry.value)) && { breaksJson: true as const };

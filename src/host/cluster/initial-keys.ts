@@ -93,11 +93,10 @@ export function prepareInitialKeys(file: KeyFile | undefined, start: Start): Loa
     const { applyImport, planImport } = await import('../../key-file/index.js');
     logger.info({ source: file.name, keys: file.entries.length }, 'loading the initial keys');
     try {
-      const plan = await planImport(client, file);
-      await applyImport(client, plan);
-      // Only a snapshot or another server can have given the cluster leases.
-      const leased = plan.leased.length === 0 ? [] : [`did not write ${plan.leased.length} keys that have a lease`];
-      for (const warning of [...file.warnings, ...leased]) logger.warn(`${file.name}: ${warning}`);
+      // A snapshot or another server can have given a key a lease, which would delete it. An expiry is a conflict.
+      const load = async () => applyImport(client, await planImport(client, file, { writesLeased: true }));
+      while ((await load()).conflicts.length > 0);
+      for (const warning of file.warnings) logger.warn(`${file.name}: ${warning}`);
     } catch (cause) {
       throw explainLoadError(cause, file, resolved.dataDir);
     }

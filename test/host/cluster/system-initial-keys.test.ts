@@ -38,6 +38,17 @@ test('initialKeys stores strings and bytes as given and other values as JSON, an
   assert.deepEqual(await readStore(fork), ['a=007']);
 });
 
+test('initialKeys replaces the leased keys of a snapshot, so that they outlast the lease', async t => {
+  const source = await startTestCluster(t, { members: 1 });
+  const { id: lease } = await source.client().leaseGrant({ ttlSeconds: 1_000 });
+  for (const key of ['changed', 'other', 'same']) await source.client().put(key, 'old', { lease });
+  const fromSnapshot = join(temporaryDirectory(t), 'snapshot.db');
+  await source.snapshot(fromSnapshot);
+  const cluster = await startTestCluster(t, { members: 1, fromSnapshot, initialKeys: { changed: 'new', same: 'old' } });
+  await cluster.client().leaseRevoke(lease);
+  assert.deepEqual(await readStore(cluster), ['changed=new', 'same=old']);
+});
+
 test('only a new cluster reads the file of initialKeys, and a restart logs no warning', async t => {
   const { file, dataDir } = writeKeys(t, 'a: 1\nb: 2\n');
   const first = await startTestCluster(t, { members: 1, dataDir, initialKeys: file });
