@@ -49,7 +49,7 @@ function toStored(tree: Tree, style: Style, toText: (leaf: number) => string): s
 }
 
 for (const style of ['block', 'flow', 'wrapped flow'] as const) {
-  test(`ambiguous text at any depth in ${style} style is stored as typed, rejected, or reported`, async t => {
+  test(`ambiguous text at any depth in ${style} style is stored as typed or rejected`, async t => {
     const events = requireEvents(t, ['stored', 'rejected']);
     for (const seed of seeds(6, 60)) {
       const prng = new Prng(seed);
@@ -61,9 +61,9 @@ for (const style of ['block', 'flow', 'wrapped flow'] as const) {
         for (const text of ['word', ...AMBIGUOUS]) {
           const toText = (leaf: number): string => (leaf === position ? text : `v${leaf}`);
           const file = trees.map(([key, tree]) => `${key}:${format(tree, style, '  ', toText)}\n`).join('');
-          const { keys, warnings } = await tryParse(file);
-          if (text !== 'word' && warnings.length === 0) events.count(keys === undefined ? 'rejected' : 'stored');
-          if (text !== 'word' && (keys === undefined || warnings.length > 0)) continue;
+          const { keys } = await tryParse(file);
+          if (text !== 'word') events.count(keys === undefined ? 'rejected' : 'stored');
+          if (text !== 'word' && keys === undefined) continue;
           const expected = Object.fromEntries(trees.map(([key, tree]) => [key, toStored(tree, style, toText)]));
           assert.deepEqual(keys, expected, `seed ${seed}:\n${file}`);
         }
@@ -72,20 +72,23 @@ for (const style of ['block', 'flow', 'wrapped flow'] as const) {
   });
 }
 
-test('text that YAML would drop is an error, and a warning where the file may mean it', async () => {
+test('text that YAML would drop is an error that shows a quoted form, which stores the text', async () => {
   for (const text of ['#fff', '&x7', '&copy; 2024', '>5', '{name}']) {
     assert.match((await tryParse(`a:\n  - b: ${text}\n`)).error ?? '', /^f:2: .*quotes/, text);
   }
-  for (const [text, b] of [
-    ['&x7 Tq', 'Tq'],
-    ['build #7', 'build'],
-    ['|', ''],
-    ['>-', ''],
-  ]) {
-    const { keys, warnings } = await tryParse(`a:\n  b: ${text}\n`);
-    assert.deepEqual(keys, { a: JSON.stringify({ b }) });
-    assert.match(warnings.join(), /at line 2/);
+  for (const text of ['&x7 Tq', "&x7 it's", 'build #7', 'build #7 of 9', 'press #', '&x7 build #7', '|', '>', '>-']) {
+    const quoted = `'${text.replaceAll("'", "''")}'`;
+    for (const before of ['a: 1\nb: ', 'a:\n  b: ', 'a:\n  - ']) {
+      const { error = '' } = await tryParse(`${before}${text}\nz: 1\n`);
+      assert.ok(error.startsWith('f:2: ') && error.includes(`write ${quoted}`), `${text}: ${error}`);
+    }
+    assert.deepEqual(await parse(`a: ${quoted}`), { a: text });
   }
+});
+
+test('an alias makes only the latest anchor of its name a used one', async () => {
+  assert.deepEqual(await parse('a: &x 1\nb: *x\nc: &x 2\nd: *x\n'), { a: '1', b: '1', c: '2', d: '2' });
+  assert.match((await tryParse('a: &x 1\nb: &x 2\nc: *x\n')).error ?? '', /^f:1: .*'&x 1'/);
 });
 
 test('comments, anchors and empty values keep their meaning within a value', async () => {

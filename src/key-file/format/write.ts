@@ -72,7 +72,12 @@ function formatYamlValue(text: string): string | undefined {
 function formatYamlLine(text: string, escaped: RegExp): string | undefined {
   if (text.search(escaped) >= 0) return doubleQuote(text, escaped, 'yaml');
   const isPlain = PLAIN_START.test(text) && !NEEDS_QUOTES.test(text) && !OTHER_TYPE.test(text);
-  return isPlain ? text : `'${text.replaceAll("'", "''")}'`;
+  return isPlain ? text : singleQuote(text);
+}
+
+/** Returns a line of printable text in YAML's single quotes. */
+export function singleQuote(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`;
 }
 
 function fitsBlock(text: string): boolean {

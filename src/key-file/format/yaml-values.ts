@@ -6,6 +6,7 @@ import { isAlias, isCollection, isMap, isScalar, type Pair, type ParsedNode, typ
 import { KEY_FILE_BYTES_MAX, type KeyFileBuilder, type WrittenEntry } from './entries.js';
 import { checkKeyText, checkValueText } from './invisible.js';
 import { parseBase64 } from './text.js';
+import { singleQuote } from './write.js';
 import { CHARACTER_BYTES, FIELD_BYTES, type HeapEstimate } from './yaml-memory.js';
 import type { Fail } from './yaml-piece.js';
 
@@ -40,7 +41,9 @@ const ANCHOR_NAME = /^[\p{L}\p{N}_./-]+$/u;
 /** A comment without a space after its mark, in the place of a value. */
 const ATTACHED_COMMENT = /[ \t]*#\S/y;
 /** The same after unquoted text, or a mark that ends the line. */
-const CUTTING_COMMENT = /[ \t]+(#(?![ \t]+\S)\S*)/y;
+const CUTTING_COMMENT = /[ \t]+#(?![ \t]+\S).*/y;
+const BLOCK_HEADER = /^\S+/;
+const QUOTED_LENGTH_MAX = 100;
 /** Word processors and chat programs replace straight quotes. */
 const IN_CURLY_QUOTES = /^[\u2018-\u201f].*[\u2018-\u201f]$/;
 /** The JSON of a collection exists as its parts, as their concatenation, and in one piece. */
@@ -49,8 +52,8 @@ const JSON_COPIES = 3;
 /** Converts the entries of one file. They must be passed in the file's order, because an alias follows its anchor. */
 export class YamlValues {
   readonly #anchors = new Map<string, Value>();
-  /** The lines of the anchors that precede unquoted text and have no alias yet. */
-  readonly #unusedAnchors = new Map<string, number>();
+  /** The anchors that precede unquoted text and have no alias yet. */
+  readonly #unusedAnchors = new Map<string, { readonly line: number; readonly quoted: string }>();
   readonly #context: Context;
   readonly #fail: Fail;
   #piece = '';
@@ -74,12 +77,16 @@ export class YamlValues {
     return { key: key.stored, value: value.stored, isCollection: value.kind === 'collection', line };
   }
 
-  /** Warns about an anchor that may be the first word of a text, as in `password: &x7 Tq`. Call it last. */
+  /** Fails for an anchor that may be the first word of a text, as in `password: &x7 Tq`. Call it last. */
   checkAnchors(): void {
-    for (const [name, line] of this.#unusedAnchors) {
-      const found = `&${name.slice(0, 60)} at line ${line} is an anchor that no alias uses`;
-      this.#context.file.warn('anchor', `${found}; if it is part of the text, put the text in quotes`);
-    }
+    for (const name of this.#unusedAnchors.keys()) this.#checkAnchor(name);
+  }
+
+  #checkAnchor(name: string): void {
+    const { line, quoted } = this.#unusedAnchors.get(name) ?? {};
+    if (quoted === undefined) return;
+    const problem = `&${name.slice(0, 60)} is an anchor that no alias uses`;
+    this.#context.file.fail(line, `${problem}; remove it, or if it is part of the text, write ${quoted}`);
   }
 
   #convertPair(pair: ParsedPair): Record<'key' | 'value', Value> {
@@ -115,7 +122,7 @@ export class YamlValues {
       const stored = `[${elements.map(element => this.#toJson(element, start)).join(',')}]`;
       value = { stored, kind: 'collection', ...(elements.every(({ fields }) => fields) && { elements }) };
     }
-    if (node.anchor !== undefined) this.#defineAnchor(node.anchor, value, start);
+    if (node.anchor !== undefined) this.#defineAnchor(node.anchor, value, node);
     return value;
   }
 
@@ -131,10 +138,24 @@ export class YamlValues {
     return ATTACHED_COMMENT.test(this.#piece) ? '#' : undefined;
   }
 
-  #defineAnchor(name: string, value: Value, offset: number): void {
-    this.#context.heap.retain(2 * FIELD_BYTES + estimateBytes(value), offset);
+  #defineAnchor(name: string, value: Value, node: ParsedNode): void {
+    const [start, end] = node.range;
+    // No later alias can use an earlier anchor of this name.
+    this.#checkAnchor(name);
+    this.#context.heap.retain(2 * FIELD_BYTES + estimateBytes(value), start);
     this.#anchors.set(name, value);
-    if (value.kind === 'literal') this.#unusedAnchors.set(name, this.#context.lineAt(offset));
+    if (value.kind !== 'literal') return;
+    const quoted = this.#quote(node, end);
+    this.#context.heap.retain(FIELD_BYTES + CHARACTER_BYTES * quoted.length, start);
+    this.#unusedAnchors.set(name, { line: this.#context.lineAt(start), quoted });
+  }
+
+  /** Returns the quoted form of the text from a node's anchor or start up to `end`, shortened for a message. */
+  #quote({ anchor, range }: ParsedNode, end: number): string {
+    const start = anchor === undefined ? range[0] : this.#piece.lastIndexOf(`&${anchor}`, range[0] - 1);
+    const shown = this.#piece.slice(start, Math.min(end, start + QUOTED_LENGTH_MAX)).trim();
+    const rest = end > start + QUOTED_LENGTH_MAX ? '...' : '';
+    return singleQuote(shown.replace(/\s*\n\s*/g, ' ') + rest);
   }
 
   #resolveAlias(name: string, offset: number): Value {
@@ -148,22 +169,24 @@ export class YamlValues {
     return value;
   }
 
-  #convertScalar({ source, tag, type, range }: Scalar.Parsed): Value {
+  #convertScalar(node: Scalar.Parsed): Value {
+    const { source, tag, type, range } = node;
     if (tag?.endsWith(':binary')) {
       const stored = parseBase64(source) ?? this.#fail(range[0], 'invalid base64 after !!binary; encode it again');
       return { stored, kind: 'string' };
     }
     if (isBlock(type) && source === '') {
-      // A template can leave an empty block, so this is no error.
-      const found = `${this.#piece[range[0]]} at line ${this.#context.lineAt(range[0])} begins an empty block`;
-      this.#context.file.warn('block', `${found}; if it is the value, put it in quotes, and otherwise write ''`);
+      const [header = ''] = BLOCK_HEADER.exec(this.#piece.slice(range[0], range[1])) ?? [];
+      const quoted = this.#quote(node, range[0] + header.length);
+      this.#fail(range[0], `${header} begins an empty block; write ${quoted} for that text, or '' for an empty value`);
     }
     CUTTING_COMMENT.lastIndex = range[1];
-    const comment = type === 'PLAIN' && source !== '' ? CUTTING_COMMENT.exec(this.#piece)?.[1] : undefined;
-    if (comment !== undefined) {
-      const found = `${comment.slice(0, 60)} at line ${this.#context.lineAt(range[1])} begins a comment`;
-      const remedy = 'if it is part of the text, put the text in quotes, and otherwise write a space after #';
-      this.#context.file.warn('comment', `${found}; ${remedy}`);
+    if (type === 'PLAIN' && source !== '' && CUTTING_COMMENT.test(this.#piece)) {
+      const quoted = this.#quote(node, CUTTING_COMMENT.lastIndex);
+      this.#fail(
+        range[1],
+        `# begins a comment; write ${quoted} if it is part of the text, or else # and a space before the comment`,
+      );
     }
     const style = type === 'PLAIN' ? 'plain' : isBlock(type) ? 'block' : undefined;
     if (style !== undefined) checkValueText(source, style, this.#context.lineAt(range[0]), this.#context.file);
