@@ -39,6 +39,8 @@ export type KvorumErrorCode =
   | 'KVORUM_FORK_FAILED'
   | 'KVORUM_SNAPSHOT_FAILED'
   | 'KVORUM_SNAPSHOT_INCOMPLETE'
+  // The client
+  | 'KVORUM_INVALID_UTF8'
   // Key files
   | 'KVORUM_INVALID_KEY_FILE'
   | 'KVORUM_KEY_FILE_TOO_LARGE'

@@ -14,6 +14,7 @@ const ESCAPES = new Map([
 ]);
 const UNESCAPES = new Map([...ESCAPES].map(([character, written]) => [written, character]));
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
+const QUOTED_KEY_BYTES_MAX = 100;
 
 /** Quotes `bytes` like Go's `%q`. Unprintable characters are escaped, and invalid UTF-8 is escaped byte by byte. */
 export function quote(bytes: Uint8Array): string {
@@ -26,6 +27,11 @@ export function quote(bytes: Uint8Array): string {
     at += character === undefined ? 1 : length;
   }
   return `"${text}"`;
+}
+
+/** Quotes a key for a message, and shortens a long one. */
+export function quoteKey(key: Uint8Array): string {
+  return quote(key.subarray(0, QUOTED_KEY_BYTES_MAX)) + (key.length > QUOTED_KEY_BYTES_MAX ? '...' : '');
 }
 
 /** Returns the length of the UTF-8 sequence at `at` from its first byte, or 0 if it is invalid or truncated. */

@@ -35,6 +35,8 @@ const FIELD_MAX = 536_870_911;
  */
 export class ProtoReader {
   private source: Uint8Array;
+  /** The source's `buffer`, which is a slow getter. */
+  private buffer: ArrayBufferLike | undefined;
   private position: number;
   private end: number;
   private depth = 0;
@@ -133,9 +135,9 @@ export class ProtoReader {
   /** Reads a byte field and returns a view of it. */
   bytes(): Uint8Array {
     const length = this.length();
-    const { buffer, byteOffset } = this.source;
+    this.buffer ??= this.source.buffer;
     // Avoid subarray: it returns a Buffer for a Buffer and is 50% slower.
-    const view = new Uint8Array(buffer, byteOffset + this.position, length);
+    const view = new Uint8Array(this.buffer, this.source.byteOffset + this.position, length);
     this.position += length;
     return view;
   }

@@ -8,7 +8,6 @@
  *     JSON.stringify(await client.get('a'))               {"key":"a","value":"b","createRevision":5,…,"lease":"0"}
  *     JSON.stringify(…)  of the bytes ff 00               {"base64":"/wA="}
  */
-import { TextDecoder } from 'node:util';
 import { isUint8Array } from 'node:util/types';
 import { utf8Decode } from '../base/bytes.js';
 
@@ -16,14 +15,6 @@ import { utf8Decode } from '../base/bytes.js';
 export const INSPECT_CUSTOM: unique symbol = Symbol.for('nodejs.util.inspect.custom') as never;
 
 type Inspect = (value: unknown, options: object) => string;
-
-/** Not the global class, which jest-environment-jsdom lacks. */
-const LENIENT_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
-
-/** Decodes UTF-8. Invalid bytes become U+FFFD. */
-export function decodeText(bytes: Uint8Array): string {
-  return LENIENT_DECODER.decode(bytes);
-}
 
 /** Formats a class instance for `console.log` as its name followed by the properties of `shown`. */
 export function formatInstance(name: string, shown: object, options: object, inspect: Inspect): string {
@@ -35,18 +26,22 @@ export function displayBytes(bytes: Uint8Array): string | Buffer {
   return utf8Decode(bytes) ?? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Converts a value recursively into one that `JSON.stringify` accepts. */
-export function toJsonValue(value: unknown): unknown {
+function toJsonValue(value: unknown): unknown {
   if (typeof value === 'bigint') return String(value);
   if (isUint8Array(value)) return utf8Decode(value) ?? { base64: Buffer.from(value).toString('base64') };
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) return value.map(toJsonValue);
+  return 'toJSON' in value ? value : toJsonObject(value);
+}
+
+/** Converts the properties of an object into values that `JSON.stringify` accepts. */
+export function toJsonObject(value: object): object {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, toJsonValue(part)]));
 }
 
 const TO_JSON_DESCRIPTOR = {
   value(this: object): unknown {
-    return toJsonValue(this);
+    return Array.isArray(this) ? toJsonValue(this) : toJsonObject(this);
   },
   configurable: true,
   writable: true,

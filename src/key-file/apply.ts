@@ -5,9 +5,10 @@
  * confirmed, and a transaction whose outcome is unknown can be sent again.
  */
 import { equalBytes } from '../base/bytes.js';
+import { quoteKey } from '../base/escape.js';
 import type { EtcdClient, KeyValue, Operation } from '../client/client.js';
 import { forEachBatch, isTooLarge, readBatch, retryCall, type StepOptions } from './batches.js';
-import { invalidKeyFile, type KeyEntry, type KeyFile, quoteKey } from './format/entries.js';
+import { invalidKeyFile, type KeyEntry, type KeyFile } from './format/entries.js';
 import type { ImportPlan, KeyChange } from './plan.js';
 
 /** What an import has done. */

@@ -1,6 +1,7 @@
 /** Converts an object from key to value, with the rules of a key file. */
 import { utf8Encode } from '../base/bytes.js';
-import { type KeyFile, KeyFileBuilder, quoteKey } from './format/entries.js';
+import { quoteKey } from '../base/escape.js';
+import { type KeyFile, KeyFileBuilder } from './format/entries.js';
 
 /** Stores strings and bytes as they are, and other values as JSON. Throws `KVORUM_INVALID_KEY_FILE`. */
 export function toKeyFile(object: object, name: string): KeyFile {

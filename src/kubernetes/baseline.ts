@@ -9,7 +9,7 @@
 import type { EtcdClient } from '../client/client.js';
 import type { KeyValue } from '../client/kv/results.js';
 import type { StoredObject } from './controllers/objects.js';
-import { isServerLease, REGISTRY, readRestorableObjects } from './registry.js';
+import { isRegistryKey, isServerLease, REGISTRY, readRestorableObjects } from './registry.js';
 import { toPlainJson } from './values/data.js';
 import { decodeObject } from './values/decoder.js';
 import { ENCRYPTED_PREFIX, startsWith } from './values/detect.js';
@@ -81,7 +81,7 @@ export class Baseline {
 
   async compare(): Promise<Differences> {
     const { kvs } = await this.#store.getAll({ prefix: REGISTRY }, { keysOnly: true });
-    const current = new Map(kvs.map(kv => [kv.key, kv]));
+    const current = new Map(kvs.filter(isRegistryKey).map(kv => [kv.key, kv]));
     const added = [...current]
       .filter(([key]) => !this.#objects.has(key) && !isServerLease(key))
       .sort(([, a], [, b]) => a.createRevision - b.createRevision)

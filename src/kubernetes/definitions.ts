@@ -60,7 +60,7 @@ export async function finishDeletion(store: EtcdClient, key: string, signal: Abo
     hasBegun = true;
     const { group, names } = definition.spec;
     const { kvs } = await store.getAll({ prefix: `${REGISTRY}${group}/${names.plural}/` }, { keysOnly: true });
-    await Promise.all(kvs.map(kv => store.delete(kv.key)));
+    await Promise.all(kvs.map(kv => store.delete(kv.keyBytes)));
     return realClock.nowMs() >= deadlineMs;
   };
   await waitFor(`the deletion of the CRD ${key.slice(DEFINITIONS.length)}`, hasFinished, { signal });

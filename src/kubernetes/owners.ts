@@ -13,7 +13,7 @@ import { groupKindOf, groupOf, type StoredObject } from './controllers/objects.j
 import { Discovery, formatPath } from './controllers/resources.js';
 import { toStoredObject } from './controllers/store-mirror.js';
 import type { InformerBarrier } from './informer-barrier.js';
-import { REGISTRY } from './registry.js';
+import { isRegistryKey, REGISTRY } from './registry.js';
 import { decodeObject } from './values/decoder.js';
 import { waitFor } from './wait.js';
 
@@ -40,7 +40,7 @@ export async function revertOwners(
   const read = () => store.getAll({ prefix: REGISTRY }, { minModRevision: baseline.revision + 1 });
   const { kvs, revision } = await waitFor('the store', read, { signal });
   const objects = new Map<string, StoredObject>();
-  for (const { key, valueBytes, lease } of kvs) {
+  for (const { key, valueBytes, lease } of kvs.filter(isRegistryKey)) {
     // Only events have a lease.
     const decoded = keys.has(key) && lease === 0n ? decodeObject(valueBytes) : undefined;
     const object = decoded && toStoredObject(decoded);

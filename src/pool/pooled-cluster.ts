@@ -1,9 +1,10 @@
 /** One cluster of a pool. The fixtures' reset (testing/core) prepares it for each test, unless it must be replaced. */
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { bytesToHex, equalBytes, utf8Encode } from '../base/bytes.js';
 import { StartError } from '../base/start-error.js';
 import { makeDirectories } from '../host/data/files.js';
-import { REGISTRY } from '../kubernetes/registry.js';
+import { isRegistryKey } from '../kubernetes/registry.js';
 import { LabError } from '../lab/error.js';
 import type { Baseline } from '../testing/core/baseline.js';
 import { RunningCluster } from '../testing/core/running-cluster.js';
@@ -25,7 +26,7 @@ const SYSTEM_FAILURES: readonly StartError['code'][] = [
 ];
 
 /** The API server's only key outside its registry. */
-const COMPACTION_KEY = 'compact_rev_key';
+const COMPACTION_KEY = utf8Encode('compact_rev_key');
 
 export interface PooledCluster extends ReusableCluster {
   readonly running: RunningCluster;
@@ -64,6 +65,8 @@ async function describeUnrestoredData({ cluster, kubernetes }: RunningCluster): 
   if (kubernetes === undefined) return '';
   using client = cluster.internals.client();
   const { kvs } = await client.getAll({ prefix: '' }, { keysOnly: true });
-  const others = kvs.filter(({ key }) => !key.startsWith(REGISTRY) && key !== COMPACTION_KEY);
-  return JSON.stringify([await client.auth.status(), others.map(({ key, modRevision }) => [key, modRevision])]);
+  const others = kvs
+    .filter(kv => !isRegistryKey(kv) && !equalBytes(kv.keyBytes, COMPACTION_KEY))
+    .map(({ keyBytes, modRevision }) => [bytesToHex(keyBytes), modRevision]);
+  return JSON.stringify([await client.auth.status(), others]);
 }

@@ -226,11 +226,3 @@ test('a call rejects with the unchanged error of the channel', async () => {
   await assert.rejects(client.put('', ''), error => error === failure && failure.code === 3);
   await assert.rejects(client.get(''), { name: 'EtcdError', code: 3, message: 'etcdserver: key is not provided' });
 });
-
-test('invalid UTF-8 becomes U+FFFD in key and value, and is preserved in valueBytes', async () => {
-  const nonUtf8 = { key: new Uint8Array([0xff]), value: new Uint8Array([0xfe, 0x61]) };
-  const { client } = createStubClient('etcdserverpb.RangeResponse', { header, kvs: [nonUtf8], count: 1 });
-  const result = await client.get('x');
-  assert.deepEqual([result?.key, result?.value], ['\ufffd', '\ufffda']);
-  assert.deepEqual(result?.valueBytes, nonUtf8.value);
-});

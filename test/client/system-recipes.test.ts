@@ -226,13 +226,17 @@ againstEveryTarget({
     assert.deepEqual(changes, ['reload/gone: outside to undefined, reload/new: undefined to 2']);
   },
 
-  'mirror() rejects an invalid range, and a mirror is lost with its client': async target => {
+  'mirror() rejects an invalid range, and a mirror that is lost with its client throws at every read': async target => {
     const client = target.client();
     await assert.rejects(client.mirror({ from: 'b', to: 'a' }), { message: 'mvcc: watcher range is empty' });
     const mirror = await client.mirror('lost');
     client.close();
     assert.equal(((await aborted(mirror.lost)) as Error).name, 'ClosedError');
     await assert.rejects(mirror.sync(), { name: 'ClosedError' });
+    const lookups = [() => mirror.get('lost'), () => mirror.has('lost'), () => mirror.size];
+    for (const read of [...lookups, () => mirror.keys(), () => mirror.values(), () => [...mirror]]) {
+      assert.throws(read, error => error === mirror.lost.reason);
+    }
   },
 
   'a range stream that breaks after each message yields every key at one revision': async target => {

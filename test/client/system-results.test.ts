@@ -77,6 +77,8 @@ againstEveryTarget({
       'modRevision',
       'version',
       'lease',
+      'key',
+      'value',
     ]);
   },
 

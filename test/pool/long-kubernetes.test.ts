@@ -44,6 +44,7 @@ test(
 
     using client = connect({ endpoints: [...second.endpoints], tls: { ca: readFileSync(second.tls?.ca ?? '') } });
     await client.put('outside-the-registry', '1');
+    await client.put(Buffer.from('/registry/\xff', 'latin1'), '1');
     second.release();
     const third = await borrow(url, options);
     assert.deepEqual(((await requestLab(third.lab, '/lab/keys?prefix=outside')).body as KeyPage).items, []);

@@ -1,5 +1,6 @@
 /** The texts of an import. Keys and values in them are escaped, whatever the output is. */
-import { type ImportPlan, type ImportResult, type KeyChange, quoteKey } from '../../key-file/index.js';
+import { quoteKey } from '../../base/escape.js';
+import type { ImportPlan, ImportResult, KeyChange } from '../../key-file/index.js';
 import { escapeBytes } from '../terminal/escape.js';
 
 const LISTED_KEYS_MAX = 5;

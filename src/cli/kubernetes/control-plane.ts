@@ -1,5 +1,7 @@
 /** The Kubernetes that `--kubernetes` runs on the cluster of `kvorum start` or `kvorum exec`. */
+
 import { delimiter, dirname } from 'node:path';
+import { escapeBytes } from '../../base/escape.js';
 import type { KeyValue } from '../../client/kv/results.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { findBinary } from '../../kubernetes/binaries/find.js';
@@ -100,7 +102,7 @@ function warnOfLostDefinitions(initial: KubernetesCheckpoint, cluster: Cluster):
   const warn = ({ kvs }: { readonly kvs: readonly KeyValue[] }): void => {
     if (kvs.length === 0) return;
     cluster.logger.warn(
-      { crds: kvs.map(({ key }) => key.slice(DEFINITIONS.length)) },
+      { crds: kvs.map(({ keyBytes }) => escapeBytes(keyBytes).slice(DEFINITIONS.length)) },
       'the reset deletes the CRDs that were installed after the start; to keep them, ' +
         'POST /lab/checkpoint after installing them, or pass them in --manifests',
     );

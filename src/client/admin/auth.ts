@@ -8,6 +8,7 @@ import { call, encodeEmpty, ignoreResponse } from '../call.js';
 import type { CallOptions, Channel } from '../channel.js';
 import { withText } from '../display.js';
 import { parseRange, type Range } from '../kv/ranges.js';
+import { checkText } from '../text.js';
 
 /** The kind of access that a permission grants. */
 export type PermissionType = 'read' | 'write' | 'readwrite';
@@ -340,8 +341,8 @@ function toPermission({ permType, key, range_end }: Message<'authpb.Permission'>
   return withText({ type: PERMISSION_TYPES[permType] ?? 'read', keyBytes: key, rangeEndBytes: range_end });
 }
 
-/** Returns `names` unchanged. Throws a TypeError if one of its values is not a string. */
+/** Returns `names` unchanged. Throws a TypeError if one of its values is not valid text. */
 function checkStrings<Names extends Readonly<Record<string, string>>>(names: Names): Names {
-  for (const [argument, value] of Object.entries(names)) checkArgument(value, argument, STRING);
+  for (const [argument, value] of Object.entries(names)) checkText(checkArgument(value, argument, STRING), argument);
   return names;
 }

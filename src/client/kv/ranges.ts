@@ -10,6 +10,7 @@ import { cloneBytes, compareBytes, EMPTY_BYTES, isOpenEnded, utf8Encode } from '
 import { optionRules } from '../../runtime/option-rules.js';
 import { BYTES, type Bytes, isBytes, isRecord, mustBe, UNCHECKED } from '../../runtime/value-rules.js';
 import { checkArgument, checkProperties, invalidArgument } from '../arguments.js';
+import { checkText } from '../text.js';
 
 export type { Bytes } from '../../runtime/value-rules.js';
 
@@ -33,9 +34,9 @@ const ZERO = new Uint8Array(1);
 
 const RANGE_PROPERTIES = optionRules({ prefix: UNCHECKED, from: UNCHECKED, to: UNCHECKED });
 
-/** Converts an argument to bytes. Throws a TypeError if it is neither a string nor a Uint8Array. */
+/** Converts an argument to bytes. Throws a TypeError if it is neither valid text nor a Uint8Array. */
 export function toBytes(text: Bytes, argument: string): Uint8Array {
-  if (typeof text === 'string') return utf8Encode(text);
+  if (typeof text === 'string') return utf8Encode(checkText(text, argument));
   return checkArgument(text, argument, BYTES);
 }
 

@@ -19,6 +19,7 @@ import {
 import { SortOrder, SortTarget } from '../../wire/kv.js';
 import { CALL_RULES, checkArgument, invalidArgument } from '../arguments.js';
 import type { CallOptions } from '../channel.js';
+import { checkText } from '../text.js';
 import { Namespace } from './namespace.js';
 import { parseRange, type Range, toBytes } from './ranges.js';
 
@@ -253,14 +254,14 @@ export function writeDelete(
 
 function writeBounds(writer: ProtoWriter, namespace: Namespace, range: Range): void {
   // Most keys are strings, which can be written without an intermediate array.
-  if (typeof range === 'string' && namespace.isRoot) return writer.stringField(1, range);
+  if (typeof range === 'string' && namespace.isRoot) return writer.stringField(1, checkText(range, 'key'));
   const { key, rangeEnd } = namespace.toStoreBounds(parseRange(range));
   writer.bytesField(1, key);
   writer.bytesField(2, rangeEnd);
 }
 
 function writeBytes(writer: ProtoWriter, field: number, text: Bytes, argument: string): void {
-  if (typeof text === 'string') return writer.stringField(field, text);
+  if (typeof text === 'string') return writer.stringField(field, checkText(text, argument));
   writer.bytesField(field, checkArgument(text, argument, BYTES));
 }
 

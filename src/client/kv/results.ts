@@ -1,18 +1,30 @@
-/** The results of KV calls and their decoding. Revisions are numbers, and bytes are decoded to text on demand. */
+/** The results of KV calls and their decoding. Revisions are numbers. */
 
 import { ProtoReader } from '../../base/proto.js';
 import type { KeyValue as WireKeyValue } from '../../wire/kv.js';
 import { readKeyValue } from '../../wire/kv.js';
-import { decodeText, displayBytes, formatInstance, INSPECT_CUSTOM, toJsonValue, withIterator } from '../display.js';
+import { displayBytes, formatInstance, INSPECT_CUSTOM, toJsonObject, withIterator } from '../display.js';
+import { defineText } from '../text.js';
 import { Namespace } from './namespace.js';
 
 /**
  * A key-value pair with its metadata.
  *
- * `key` and `value` are getters, which a spread and `structuredClone` do not copy. Copy them by name:
- * `{ ...kv, key: kv.key, value: kv.value }`.
+ * A spread and `structuredClone` copy `key` and `value` if they are valid UTF-8, and the bytes in any case.
  */
 export class KeyValue {
+  /**
+   * The key, as text.
+   *
+   * @throws {@link KvorumError} with the code `KVORUM_INVALID_UTF8` if the key is not UTF-8. Use `keyBytes` then.
+   */
+  declare readonly key: string;
+  /**
+   * The value, as text.
+   *
+   * @throws {@link KvorumError} with the code `KVORUM_INVALID_UTF8` if the value is not UTF-8. Use `valueBytes` then.
+   */
+  declare readonly value: string;
   /** The key, as bytes. */
   readonly keyBytes: Uint8Array;
   /** The value, as bytes. */
@@ -34,22 +46,14 @@ export class KeyValue {
     this.modRevision = kv.modRevision;
     this.version = kv.version;
     this.lease = kv.lease;
-  }
-
-  /** The key, decoded as UTF-8 on each access. Invalid bytes become U+FFFD. */
-  get key(): string {
-    return decodeText(this.keyBytes);
-  }
-
-  /** The value, decoded as UTF-8 on each access. Invalid bytes become U+FFFD. */
-  get value(): string {
-    return decodeText(this.valueBytes);
+    defineText(this, 'key', kv.key);
+    defineText(this, 'value', kv.value);
   }
 
   /** Returns the pair for `JSON.stringify`: UTF-8 as text, other bytes as `{ base64 }`, the lease id in decimal. */
   toJSON(): object {
     const { keyBytes: key, valueBytes: value, createRevision, modRevision, version, lease } = this;
-    return toJsonValue({ key, value, createRevision, modRevision, version, lease }) as object;
+    return toJsonObject({ key, value, createRevision, modRevision, version, lease });
   }
 
   /** Formats the pair for `console.log`. */
@@ -63,7 +67,13 @@ export class KeyValue {
 
 /** Returns the pair as a client in `namespace` sees it. */
 export function toLocalKv(kv: KeyValue, namespace: Namespace): KeyValue {
-  return namespace.isRoot ? kv : new KeyValue({ ...kv, key: namespace.toLocalKey(kv.keyBytes), value: kv.valueBytes });
+  return namespace.isRoot ? kv : withBytes(kv, namespace.toLocalKey(kv.keyBytes), kv.valueBytes);
+}
+
+/** Returns a pair with the metadata of `kv`. A spread would decode a long value. */
+export function withBytes(kv: KeyValue, key: Uint8Array, value: Uint8Array): KeyValue {
+  const { createRevision, modRevision, version, lease } = kv;
+  return new KeyValue({ key, createRevision, modRevision, version, value, lease });
 }
 
 /** The result of a put. */
@@ -107,7 +117,7 @@ export function readPutResult(reader: ProtoReader, namespace = Namespace.ROOT): 
   while (reader.more()) {
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
-    else if (tag === 0x12) previous = toLocalKv(readKv(reader), namespace);
+    else if (tag === 0x12) previous = readKv(reader, namespace);
     else reader.skip(tag);
   }
   return { revision, previous };
@@ -129,7 +139,7 @@ export function readRangeResult(
   while (reader.more()) {
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
-    else if (tag === 0x12) kvs.push(toLocalKv(readKv(reader), namespace));
+    else if (tag === 0x12) kvs.push(readKv(reader, namespace));
     else if (tag === 0x18) more = reader.bool();
     else if (tag === 0x20) count = reader.int64();
     else reader.skip(tag);
@@ -149,7 +159,7 @@ export function readDeleteResult(reader: ProtoReader, namespace = Namespace.ROOT
     const tag = reader.tag();
     if (tag === 0x0a) revision = readRevision(reader);
     else if (tag === 0x10) deleted = reader.int64();
-    else if (tag === 0x1a) previous.push(toLocalKv(readKv(reader), namespace));
+    else if (tag === 0x1a) previous.push(readKv(reader, namespace));
     else reader.skip(tag);
   }
   return { deleted, previous, revision };
@@ -198,10 +208,10 @@ export function readRevision(reader: ProtoReader): number {
   return revision;
 }
 
-/** Reads an embedded mvccpb.KeyValue. */
-export function readKv(reader: ProtoReader): KeyValue {
+/** Reads an embedded mvccpb.KeyValue, as a client in `namespace` sees it. */
+export function readKv(reader: ProtoReader, namespace = Namespace.ROOT): KeyValue {
   const outer = reader.enter();
-  const kv = new KeyValue(readKeyValue(reader));
+  const kv = readKeyValue(reader);
   reader.leave(outer);
-  return kv;
+  return new KeyValue(namespace.isRoot ? kv : { ...kv, key: namespace.toLocalKey(kv.key) });
 }

@@ -8,11 +8,12 @@ import { decode, encode } from '../../wire/schema.js';
 import { CALL_OPTIONS, CALL_RULES, checkOptions, invalidOption } from '../arguments.js';
 import { call, encodeEmpty, ignoreResponse, withCallerStack } from '../call.js';
 import { type CallOptions, type Channel, clockOf, EtcdError } from '../channel.js';
-import { decodeText, withJson, withText } from '../display.js';
+import { withJson, withText } from '../display.js';
 import { LeaseLostError } from '../errors.js';
 import type { Namespace } from '../kv/namespace.js';
 import { FLAG, type LeaseRef, toLeaseId } from '../kv/requests.js';
 import { orAborted, Scope } from '../scope.js';
+import { withKeys } from '../text.js';
 import { type LeaseKeeper, RENEWALS_PER_TTL } from './keep-alive.js';
 
 /** The settings of a new lease. */
@@ -50,7 +51,11 @@ export interface LeaseTimeToLive {
   readonly ttlSeconds: number;
   /** The TTL that the server granted, in seconds. */
   readonly grantedTtlSeconds: number;
-  /** The attached keys. Empty unless the `keys` option was set. */
+  /**
+   * The attached keys, as text. Empty unless the `keys` option was set.
+   *
+   * @throws {@link KvorumError} with the code `KVORUM_INVALID_UTF8` if a key is not UTF-8. Use `keyBytes` then.
+   */
   readonly keys: readonly string[];
   /** The attached keys, as bytes. Empty unless the `keys` option was set. */
   readonly keyBytes: readonly Uint8Array[];
@@ -114,13 +119,8 @@ export function leaseTimeToLive(
     decode: response => {
       const { TTL: ttl, grantedTTL, keys: storeKeys } = decode('etcdserverpb.LeaseTimeToLiveResponse', response);
       if (ttl < 0n) return undefined;
-      const keys = storeKeys.filter(key => namespace.contains(key)).map(key => namespace.toLocalKey(key));
-      return withText({
-        ttlSeconds: Number(ttl),
-        grantedTtlSeconds: Number(grantedTTL),
-        keys: keys.map(decodeText),
-        keyBytes: keys,
-      });
+      const keyBytes = storeKeys.filter(key => namespace.contains(key)).map(key => namespace.toLocalKey(key));
+      return withText(withKeys({ ttlSeconds: Number(ttl), grantedTtlSeconds: Number(grantedTTL), keyBytes }));
     },
     options: TIME_TO_LIVE_OPTIONS,
   });

@@ -1,7 +1,8 @@
 /** A map of key-value pairs by their key, which may be any bytes. */
 import { compareBytes, concatBytes, utf8Decode } from '../../base/bytes.js';
 import type { Bytes } from '../kv/ranges.js';
-import { KeyValue } from '../kv/results.js';
+import { type KeyValue, withBytes } from '../kv/results.js';
+import { checkText } from '../text.js';
 
 /** A lone surrogate, which no valid UTF-8 decodes to. */
 const BINARY_MARK = '\ud800';
@@ -21,11 +22,7 @@ export class KeyMap {
   /** Stores and returns a copy, because the bytes of a pair are views that retain its entire response. */
   set(kv: KeyValue): KeyValue {
     const bytes = concatBytes(kv.keyBytes, kv.valueBytes);
-    const copy = new KeyValue({
-      ...kv,
-      key: bytes.subarray(0, kv.keyBytes.length),
-      value: bytes.subarray(kv.keyBytes.length),
-    });
+    const copy = withBytes(kv, bytes.subarray(0, kv.keyBytes.length), bytes.subarray(kv.keyBytes.length));
     this.#pairs.set(toMapKey(copy.keyBytes), copy);
     this.#sorted = undefined;
     return copy;
@@ -44,7 +41,6 @@ export class KeyMap {
 }
 
 function toMapKey(key: Bytes): string {
-  // As in a request, a lone surrogate stands for U+FFFD.
-  if (typeof key === 'string') return key.replace(/\p{Surrogate}/gu, '\ufffd');
+  if (typeof key === 'string') return checkText(key, 'key');
   return utf8Decode(key) ?? BINARY_MARK + Buffer.from(key).toString('latin1');
 }

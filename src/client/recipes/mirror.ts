@@ -19,19 +19,27 @@ import { Method } from '../../wire/methods.js';
 import { CALL_OPTIONS, checkArgument, checkOptions, invalidArgument } from '../arguments.js';
 import { withCallerStack } from '../call.js';
 import { type CallOptions, EtcdError } from '../channel.js';
+import { withText } from '../display.js';
 import { ClusterChangedError } from '../errors.js';
 import { type Bytes, copyRange, type Range } from '../kv/ranges.js';
 import type { RangeOptions } from '../kv/requests.js';
 import type { KeyValue, RangeResult } from '../kv/results.js';
 import { type RetryPolicy, retryLimits, retryTransient } from '../retry/steps.js';
 import { orAborted, Scope } from '../scope.js';
+import { defineText } from '../text.js';
 import type { Watch, WatchBatch, WatchOptions } from '../watch/watch.js';
 import { KeyMap } from './key-map.js';
 
 /** The change of one key in a {@link Mirror}. */
 export interface MirrorChange {
-  /** The key, decoded as UTF-8. */
+  /**
+   * The key, as text.
+   *
+   * @throws {@link KvorumError} with the code `KVORUM_INVALID_UTF8` if the key is not UTF-8. Use `keyBytes` then.
+   */
   readonly key: string;
+  /** The key, as bytes. */
+  readonly keyBytes: Uint8Array;
   /** The new key-value pair, or undefined if the key was deleted. */
   readonly current: KeyValue | undefined;
   /** The pair that the mirror had before, or undefined if the key is new. */
@@ -102,9 +110,13 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
     }
   }
 
-  /** The number of keys. */
+  /**
+   * The number of keys.
+   *
+   * @throws The reason of {@link Mirror.lost}, if the mirror is lost.
+   */
   get size(): number {
-    return this.#pairs.size;
+    return this.#readPairs().size;
   }
 
   /** The revision at which the store's range equals this map. It decreases only after the store was restored. */
@@ -114,7 +126,7 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
 
   /**
    * A signal that is aborted when the mirror can no longer follow the store, for example because the client was closed
-   * or a permission was revoked. The map then keeps its last state. {@link Mirror.close} does not abort it.
+   * or a permission was revoked. Every read then throws its reason. {@link Mirror.close} does not abort it.
    */
   get lost(): AbortSignal {
     return this.#lost.signal;
@@ -125,9 +137,10 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
    *
    * @param key - The entire key, including the prefix of the range.
    * @returns The key-value pair, or undefined if the mirror does not have the key.
+   * @throws The reason of {@link Mirror.lost}, if the mirror is lost.
    */
   get(key: Bytes): KeyValue | undefined {
-    return this.#pairs.get(checkArgument(key, 'key', BYTES));
+    return this.#readPairs().get(checkArgument(key, 'key', BYTES));
   }
 
   /**
@@ -135,6 +148,7 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
    *
    * @param key - The entire key, including the prefix of the range.
    * @returns True if the mirror has the key.
+   * @throws The reason of {@link Mirror.lost}, if the mirror is lost.
    */
   has(key: Bytes): boolean {
     return this.get(key) !== undefined;
@@ -144,15 +158,18 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
    * Iterates over the key-value pairs as they are now. Later changes do not affect the iteration.
    *
    * @returns The pairs in ascending key order.
+   * @throws The reason of {@link Mirror.lost}, if the mirror is lost.
    */
   values(): IterableIterator<KeyValue> {
-    return this.#pairs.sorted().values();
+    return this.#readPairs().sorted().values();
   }
 
   /**
    * Iterates over the keys as they are now.
    *
-   * @returns The keys in ascending order, decoded as UTF-8.
+   * @returns The keys in ascending order.
+   * @throws The reason of {@link Mirror.lost}, if the mirror is lost.
+   * @throws {@link KvorumError} with the code `KVORUM_INVALID_UTF8` if a key is not UTF-8. Use `values()` then.
    */
   keys(): IterableIterator<string> {
     return Array.from(this.values(), kv => kv.key).values();
@@ -162,6 +179,8 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
    * Iterates over the entries as they are now.
    *
    * @returns `[key, pair]` for each key, in ascending key order.
+   * @throws The reason of {@link Mirror.lost}, if the mirror is lost.
+   * @throws {@link KvorumError} with the code `KVORUM_INVALID_UTF8` if a key is not UTF-8. Use `values()` then.
    */
   entries(): IterableIterator<[string, KeyValue]> {
     return Array.from(this.values(), (kv): [string, KeyValue] => [kv.key, kv]).values();
@@ -205,6 +224,11 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
   /** Closes the mirror at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  #readPairs(): KeyMap {
+    this.lost.throwIfAborted();
+    return this.#pairs;
   }
 
   async #follow(first: Watch): Promise<void> {
@@ -279,7 +303,7 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
       if (changes.length === 0 && this.#stop.signal.aborted) return;
       const previous = this.#pairs.get(kv.keyBytes);
       if (type === 'delete') this.#pairs.delete(kv.keyBytes);
-      changes.push({ key: kv.key, current: type === 'put' ? this.#pairs.set(kv) : undefined, previous });
+      changes.push(toChange(kv, type === 'put' ? this.#pairs.set(kv) : undefined, previous));
       if (events[at + 1]?.revision === revision) continue;
       this.#revision = revision;
       this.#notify(changes);
@@ -373,16 +397,22 @@ function isHistoryLost(error: unknown): boolean {
   return error instanceof ClusterChangedError || (error instanceof EtcdError && error.code === GrpcCode.OutOfRange);
 }
 
+function toChange({ keyBytes }: KeyValue, current: KeyValue | undefined, previous: KeyValue | undefined): MirrorChange {
+  const change = { keyBytes, current, previous };
+  defineText(change, 'key', keyBytes);
+  return withText(change as MirrorChange);
+}
+
 function listChanges(before: KeyMap, after: KeyMap): MirrorChange[] {
   const changes: MirrorChange[] = [];
   for (const previous of before.sorted()) {
-    if (after.get(previous.keyBytes) === undefined) changes.push({ key: previous.key, current: undefined, previous });
+    if (after.get(previous.keyBytes) === undefined) changes.push(toChange(previous, undefined, previous));
   }
   for (const current of after.sorted()) {
     const previous = before.get(current.keyBytes);
     // Revisions repeat after a restore.
     const isSame = previous?.modRevision === current.modRevision && equalBytes(previous.valueBytes, current.valueBytes);
-    if (!isSame) changes.push({ key: current.key, current, previous });
+    if (!isSame) changes.push(toChange(current, current, previous));
   }
   return changes;
 }

@@ -1,7 +1,7 @@
 /** The contents of a key file, their limits, and the checks that do not depend on the file's syntax. */
 import { compareBytes, equalBytes } from '../../base/bytes.js';
 import { KvorumError } from '../../base/errors.js';
-import { escapeLine, quote } from '../../base/escape.js';
+import { escapeLine, quoteKey } from '../../base/escape.js';
 
 /** Maximum size of a key file, and of its keys and values together. They are held in memory. */
 export const KEY_FILE_BYTES_MAX = 64 * 1024 * 1024;
@@ -9,9 +9,6 @@ export const KEY_FILE_BYTES_MAX = 64 * 1024 * 1024;
 export const KEY_FILE_KEYS_MAX = 500_000;
 /** Both limits, for messages. */
 export const KEY_FILE_LIMITS = '64 MiB and 500,000 keys';
-
-const QUOTED_KEY_BYTES_MAX = 100;
-const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** A key with its value. */
 export interface KeyEntry {
@@ -40,11 +37,6 @@ export function invalidKeyFile(name: string, line: number | undefined, problem: 
 /** Returns the error for a file that exceeds a limit. */
 export function keyFileTooLarge(name: string): KvorumError {
   return invalidKeyFile(name, undefined, `a key file is limited to ${KEY_FILE_LIMITS}; split it, or use a snapshot`);
-}
-
-/** Quotes a key for a message, and shortens a long one. */
-export function quoteKey(key: Uint8Array): string {
-  return quote(key.subarray(0, QUOTED_KEY_BYTES_MAX)) + (key.length > QUOTED_KEY_BYTES_MAX ? '...' : '');
 }
 
 /** A top-level entry as a reader finds it. */
@@ -99,8 +91,7 @@ export class KeyFileBuilder {
   #toBytes(text: string | Uint8Array, line: number | undefined): Uint8Array {
     if (typeof text !== 'string') return text;
     // The encoder would store U+FFFD in its place.
-    if (LONE_SURROGATE.test(text))
-      this.fail(line, 'a lone surrogate has no UTF-8 encoding; write the bytes as !!binary');
+    if (!text.isWellFormed()) this.fail(line, 'a lone surrogate has no UTF-8 encoding; write the bytes as !!binary');
     // Small buffers share their memory, and take half the heap of separate arrays.
     return Buffer.from(text);
   }

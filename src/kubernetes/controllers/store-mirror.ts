@@ -4,7 +4,7 @@ import type { Watch } from '../../client/watch/watch.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import type { ControlPlaneContext } from '../context.js';
-import { REGISTRY } from '../registry.js';
+import { isRegistryKey, REGISTRY } from '../registry.js';
 import { type DataObject, toPlainJson } from '../values/data.js';
 import { decodeObject } from '../values/decoder.js';
 import { waitFor } from '../wait.js';
@@ -68,11 +68,13 @@ export class StoreMirror {
     const { store } = this.#context;
     const { kvs, revision } = await store.getAll({ prefix: REGISTRY }, { signal });
     const listed = new Map<string, KeyValue | undefined>(this.graph.keys().map(key => [key, undefined]));
-    for (const kv of kvs) listed.set(kv.key, kv);
+    for (const kv of kvs.filter(isRegistryKey)) listed.set(kv.key, kv);
     this.#apply([...listed], revision);
     this.#watch = store.watch({ prefix: REGISTRY }, { startRevision: revision + 1, signal }).unref();
     for await (const { events, revision } of this.#watch.batches()) {
-      const changes = events.map(({ type, kv }) => [kv.key, type === 'put' ? kv : undefined] as const);
+      const changes = events
+        .filter(({ kv }) => isRegistryKey(kv))
+        .map(({ type, kv }) => [kv.key, type === 'put' ? kv : undefined] as const);
       this.#apply(changes, events.at(-1)?.revision ?? revision);
     }
   }

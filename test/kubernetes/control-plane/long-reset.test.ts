@@ -59,6 +59,18 @@ describe('a reset of Kubernetes', NEEDS_KUBERNETES, () => {
   });
   after(() => k8s?.close());
 
+  test('and the built-in controllers ignore a key in the registry that is not UTF-8', async t => {
+    const store = k8s.cluster.client();
+    const key = Buffer.from('/registry/configmaps/default/\xff', 'latin1');
+    await store.put(key, 'x');
+    t.after(() => store.delete(key));
+    await create(api, '/api/v1/namespaces', { metadata: { name: 'after-binary' } });
+    await eventually(() => exists('/api/v1/namespaces/after-binary/serviceaccounts/default'));
+    await k8s.reset();
+    assert.equal(await exists('/api/v1/namespaces/after-binary'), false);
+    await k8s.checkpoint();
+  });
+
   test('leaves no stale read after a dirty test, and informers continue without a new list', async t => {
     const areInformersClean = await startInformers(api, t.signal);
     for (let round = 0; round < DIRTY_TESTS; round += 1) {

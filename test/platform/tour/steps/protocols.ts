@@ -27,6 +27,10 @@ export const PROTOCOL_STEPS = {
       }
       await client.put('large', 'y'.repeat(1_000_000));
       assert.equal((await client.get('large'))?.value.length, 1_000_000);
+      await client.put('\ufeffé\ufffd', Uint8Array.of(0x1f, 0x8b));
+      const binary = await client.get('\ufeffé\ufffd');
+      assert.equal(structuredClone(binary)?.key, '\ufeffé\ufffd');
+      assert.throws(() => binary?.value, { code: 'KVORUM_INVALID_UTF8' });
       for await (const _ of client.watch('first', { startRevision: first.revision })) break;
       client.close();
 
