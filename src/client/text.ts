@@ -10,7 +10,7 @@ import { KvorumError } from '../base/errors.js';
 import { quoteKey } from '../base/escape.js';
 import { invalidArgument } from './arguments.js';
 
-/** Decodes any Uint8Array with a fifth less CPU time than TextDecoder. Invalid bytes become U+FFFD. */
+/** Decodes any Uint8Array, and is faster than TextDecoder for short text. Invalid bytes become U+FFFD. */
 const { utf8Slice } = Buffer.prototype as { utf8Slice(this: Uint8Array): string };
 
 /** Up to this size, decoding costs less than defining a getter. Longer text uses no heap until it is read. */

@@ -9,6 +9,7 @@ export async function repeatClientTests(targets: Readonly<Record<string, TargetS
     import('./system-lock.test.js'),
     import('./system-recipes.test.js'),
     import('./system-results.test.js'),
+    import('./system-text.test.js'),
     import('./system-watch.test.js'),
   ]);
 }

@@ -1,5 +1,4 @@
 /** The Kubernetes that `--kubernetes` runs on the cluster of `kvorum start` or `kvorum exec`. */
-
 import { delimiter, dirname } from 'node:path';
 import { escapeBytes } from '../../base/escape.js';
 import type { KeyValue } from '../../client/kv/results.js';

@@ -303,7 +303,9 @@ export class Mirror implements Iterable<[string, KeyValue]>, Disposable {
       if (changes.length === 0 && this.#stop.signal.aborted) return;
       const previous = this.#pairs.get(kv.keyBytes);
       if (type === 'delete') this.#pairs.delete(kv.keyBytes);
-      changes.push(toChange(kv, type === 'put' ? this.#pairs.set(kv) : undefined, previous));
+      const current = type === 'put' ? this.#pairs.set(kv) : undefined;
+      // The bytes of `kv` would retain its entire response.
+      changes.push(toChange(current ?? previous ?? kv, current, previous));
       if (events[at + 1]?.revision === revision) continue;
       this.#revision = revision;
       this.#notify(changes);
