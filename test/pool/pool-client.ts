@@ -18,7 +18,10 @@ export async function startPool(t: TestContext | undefined, flags: readonly stri
   return { command, url: await command.waitForLine('http://', 'stdout') };
 }
 
-/** Rejects with the pool's error if it lends no cluster. Aborting `signal` closes the request. Bytes are sent as they are. */
+/**
+ * Rejects with the pool's error if it lends no cluster. Aborting `signal` closes the request. `options` may be the bytes
+ * of the body.
+ */
 export async function borrow(
   poolUrl: string,
   options: object,
