@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { utf8Decode } from '../base/bytes.js';
 import { listenAt } from '../host/endpoint/listening.js';
+import { attempt } from '../runtime/file-errors.js';
 import { toListenOptions } from '../runtime/listen-options.js';
 import { checkHost } from './access.js';
 import { LabError, toLabError } from './error.js';
@@ -37,7 +38,11 @@ export async function serveLocally(handle: Handler, earlier?: LocalAddress): Pro
     const { url: target = '/' } = request;
     const base = `http://127.0.0.1:${port}`;
     if (!URL.canParse(target, base)) throw new LabError(400, 'path', `invalid path ${target}`);
-    await handle(request, response, new URL(target, base));
+    const url = new URL(target, base);
+    // URLSearchParams would replace other bytes with U+FFFD, and so name another key.
+    if (attempt(() => url.search.replace(/(%[0-9a-f]{2})+/gi, decodeURIComponent)) === undefined)
+      throw new LabError(400, 'path', 'the query is not valid UTF-8; send bytes in base64, as in key64');
+    await handle(request, response, url);
   };
   const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
     serve(request, response).catch((error: unknown) => sendError(response, error));

@@ -77,6 +77,22 @@ test('non-UTF-8 keys are accepted and returned in base64', async () => {
   assert.equal(Buffer.from(revisions[0]?.value ?? '', 'base64').toString(), 'odd');
 });
 
+test('a key that has no UTF-8 form is rejected in a query and in a body', async () => {
+  const responses = await Promise.all([
+    requestLab(lab.variable, '/lab/keys?prefix=%ff'),
+    requestLab(lab.variable, '/lab/inject', { post: { key: '\ud800', error: 'timeout' } }),
+    requestLab(lab.variable, '/lab/keys?prefix=%c3%a9100%'),
+  ]);
+  assert.deepEqual(
+    responses.map(({ status, body }) => [status, (body as { code?: string }).code]),
+    [
+      [400, 'path'],
+      [400, 'key'],
+      [200, undefined],
+    ],
+  );
+});
+
 test('history includes deletions and stops at the last compaction', async () => {
   const { revision: first } = await client.put('past', 'one');
   await client.put('past', 'two');
