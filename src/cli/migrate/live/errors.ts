@@ -15,8 +15,3 @@ export function overwriteError(problem: string): StartError {
 export function foreignWriteError(): StartError {
   return overwriteError('another client has written to --to; stopping so that its writes are not undone');
 }
-
-/** Returns the beginning of a key, quoted for a message. */
-export function quoteKey(key: Uint8Array): string {
-  return JSON.stringify(Buffer.from(key).toString('utf8', 0, 200));
-}

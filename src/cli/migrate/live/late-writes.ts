@@ -4,8 +4,10 @@
  * The leases of stopped clients expire meanwhile, and delete their keys. That is no write: the target keeps those leases
  * for one more TTL, so that the clients can renew them there.
  */
+
+import { quoteKey } from '../../../base/escape.js';
 import type { WatchEvent } from '../../../client/client.js';
-import { migrationError, quoteKey } from './errors.js';
+import { migrationError } from './errors.js';
 import type { ChangeFeed } from './feed.js';
 import type { SourceLeases } from './leases.js';
 

@@ -11,7 +11,9 @@
  * Transactions shrink until the target's limits accept them. A change that does not fit into one, next to the bookmark,
  * is announced in the bookmark and then sent as a plain request, which is no larger than the one that the source took.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
+import { quoteKey } from '../../../base/escape.js';
 import { clockOf } from '../../../client/channel.js';
 import { CompactedError, type EtcdClient, type KeyValue } from '../../../client/client.js';
 import { hasEtcdMessage } from '../../../client/errors.js';
@@ -22,7 +24,7 @@ import { EtcdErrorCode } from '../../../wire/errors.js';
 import { Method } from '../../../wire/methods.js';
 import { DEFAULT_LIMITS, keyOf, nextBatch, sizeOf, toOperations } from './batch.js';
 import { ALL_KEYS, BOOKMARK_KEY, type Change, type Content, currentRevision, isBookmark } from './comparison.js';
-import { foreignWriteError, migrationError, overwriteError, quoteKey } from './errors.js';
+import { foreignWriteError, migrationError, overwriteError } from './errors.js';
 import { checkOrigin, type Origin } from './origin.js';
 
 /** Receives one line of progress. */
