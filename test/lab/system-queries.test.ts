@@ -84,7 +84,7 @@ test('a key that has no UTF-8 form is rejected in a query and in a body', async 
     requestLab(lab.variable, '/lab/keys?prefix=%c3%a9100%'),
   ]);
   assert.deepEqual(
-    responses.map(({ status, body }) => [status, (body as { code?: string }).code]),
+    responses.map(({ status, body }) => [status, (body as { error?: { code: string } }).error?.code]),
     [
       [400, 'path'],
       [400, 'key'],

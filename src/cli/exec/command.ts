@@ -83,7 +83,7 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   const seed = readChaosSeed(values);
   if (seed !== undefined && texts.has('data-dir')) {
     throw invalidOption(
-      '--chaos cannot use --data-dir, because it compacts the history; load data with --initial-keys or --from-snapshot',
+      '--chaos cannot use --data-dir, because it compacts the history; load data with --initial-keys or --from',
     );
   }
   // Under chaos, the members' warnings would only repeat the faults.
