@@ -1,6 +1,7 @@
 /** Gives the API server access to the cluster, or explains why it cannot have it. */
 
 import { readFileSync } from 'node:fs';
+import { isSecureUrl } from '../base/secure-url.js';
 import { invalidOption } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
 import { connectInternally } from '../client/connect.js';
@@ -38,7 +39,7 @@ export async function resolveEtcdFlags(
     'etcd-keyfile': cluster.tls?.files.key,
     ...Object.fromEntries(Object.entries(userFlags).filter(([name]) => isEtcdAccessFlag(name))),
   };
-  if (/^(https|unixs):/.test(String(flags['etcd-servers'])) && flags['etcd-cafile'] === undefined) {
+  if (isSecureUrl(String(flags['etcd-servers'])) && flags['etcd-cafile'] === undefined) {
     throw invalidOption(
       `kube-apiserver cannot verify the cluster's certificate; use ${optionOrFlag('tls: true', '--auto-tls')}, or set ` +
         `etcd-cafile, etcd-certfile and etcd-keyfile in ${optionOrFlag('apiServerFlags', '--apiserver-flag')}`,

@@ -2,12 +2,13 @@
  * Decides which clusters a run measures. A cluster of the user is loaded only if a flag names it: neither a cluster in
  * the current folder nor ETCDCTL_ENDPOINTS is enough.
  */
+import { isSecureUrl } from '../../base/secure-url.js';
 import { invalidOption } from '../../base/start-error.js';
 import type { TlsOptions } from '../../client/connect.js';
 import { variableOf } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { findRunningCluster, findTarget, listEndpoints, requireRunningCluster } from '../connect/running-cluster.js';
-import { accessFlags, connectTo, isSecureUrl, readServer, type Server } from '../connect/server.js';
+import { accessFlags, connectTo, readServer, type Server } from '../connect/server.js';
 import { readTlsOptions, withRecordedTls } from '../connect/tls.js';
 import { type BenchPlan, findSelector, isSet, startsAllSides, type Values } from './flags.js';
 import { isEndpointList, isRunningSide, labelDirectory, labelEndpoints } from './side-names.js';

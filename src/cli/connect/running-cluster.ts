@@ -6,7 +6,9 @@
  *
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
+
 import { resolve } from 'node:path';
+import { isSecureUrl } from '../../base/secure-url.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { bypassProxy } from '../../client/grpc/proxy.js';
 import { OPTIONS } from '../../host/config/schema.js';
@@ -23,7 +25,7 @@ import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { reportWait } from '../terminal/waiting.js';
 import { DEFAULT_ENDPOINTS, keepKvorumEndpoints } from './default-endpoints.js';
-import { accessFlags, endpointsFlag, isSameEndpoint, isSecureUrl, readServer, type Server } from './server.js';
+import { accessFlags, endpointsFlag, isSameEndpoint, readServer, type Server } from './server.js';
 import { withRecordedTls } from './tls.js';
 
 export const DEFAULT_DATA_DIR = OPTIONS.dataDir.commandDefault;

@@ -76,8 +76,3 @@ export function isSameEndpoint(url: string, endpoint: string): boolean {
   const normalize = (text: string): string => text.replace(/(?<=^|\/\/)localhost:/, '127.0.0.1:').replace(/\/$/, '');
   return ['', 'http://', 'https://'].some(scheme => normalize(url) === scheme + normalize(endpoint));
 }
-
-/** Whether the scheme of a URL requires TLS. */
-export function isSecureUrl(url: string): boolean {
-  return /^(https|unixs):/.test(url);
-}

@@ -2,7 +2,9 @@
  * Runs a cluster with the output that etcd's test harnesses expect: JSON lines on stderr, `ready to serve client
  * requests` on success, and `address already in use` if the harness should try another port.
  */
+
 import type { Logger } from 'pino';
+import { isSecureUrl } from '../../base/secure-url.js';
 import { StartError } from '../../base/start-error.js';
 import { ETCD_VERSION, KVORUM_VERSION } from '../../base/version.js';
 import { Cluster } from '../../host/cluster/cluster.js';
@@ -76,7 +78,7 @@ function logReady(logger: Logger, urls: readonly string[]): void {
   logger.info('ready to serve client requests');
   for (const url of urls) {
     logger.info(`listening for client requests on ${url}`);
-    const isSecure = /^(https|unixs):/.test(url);
+    const isSecure = isSecureUrl(url);
     const traffic = `serving client traffic ${isSecure ? 'securely' : 'insecurely; this is strongly discouraged!'}`;
     logger.info({ traffic: 'grpc+http', address: url.replace(/^\w+:\/\//, '') }, traffic);
   }

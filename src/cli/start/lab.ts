@@ -1,4 +1,5 @@
 /** When and how the commands open the lab of their cluster. */
+import { isSecureUrl } from '../../base/secure-url.js';
 import { EtcdError } from '../../client/client.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { serveLab } from '../../lab/serve.js';
@@ -25,7 +26,7 @@ export async function serveLabForPrograms(cluster: Cluster, kubernetes?: Running
 /** Returns why the lab stays closed. Its token needs no user or certificate, so a protected cluster must opt in. */
 export function explainNoLab(cluster: Cluster, wantsLab: false | undefined, users: Users): string | undefined {
   if (wantsLab === false) return 'off';
-  const hasTls = listMembers(cluster).some(({ listenUrls }) => listenUrls.some(url => /^(https|unixs):/.test(url)));
+  const hasTls = listMembers(cluster).some(({ listenUrls }) => listenUrls.some(isSecureUrl));
   if (hasTls) return 'off, because the cluster has TLS; --lab opens it';
   if (users === undefined) return 'off, because the cluster may have users; --lab opens it';
   return users.exist ? 'off, because the cluster has users; --lab opens it' : undefined;
