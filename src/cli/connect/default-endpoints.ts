@@ -10,9 +10,6 @@ import { reportWait } from '../terminal/waiting.js';
 import { connectInternally, type Server } from './server.js';
 import { readMetrics } from './server-metrics.js';
 
-/** The ports of `kvorum start`, which are those of etcd's Procfile. */
-export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
-
 const POLL_INTERVAL_MS = 100;
 
 /**

@@ -24,11 +24,13 @@ import { poll } from '../../runtime/retry.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { reportWait } from '../terminal/waiting.js';
-import { DEFAULT_ENDPOINTS, keepKvorumEndpoints } from './default-endpoints.js';
 import { accessFlags, endpointsFlag, isSameEndpoint, readServer, type Server } from './server.js';
 import { withRecordedTls } from './tls.js';
 
 export const DEFAULT_DATA_DIR = OPTIONS.dataDir.commandDefault;
+
+/** The endpoints to use if none are given: the ports of etcd's Procfile. */
+export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
 
 /** As long as etcdctl tries to connect, so that `kvorum start & kvorum put …` works. */
 const START_WAIT_MS = 2_000;
@@ -151,7 +153,10 @@ export async function findTarget(
     return { server: isSecure ? withRecordedTls(server, local?.tls) : server, cluster: undefined };
   }
   if (!requiresCluster && selectDataDir(given, environment) === undefined) {
-    return { server: defaultEndpoints ? server : await keepKvorumEndpoints(server, waitMs), cluster: undefined };
+    if (defaultEndpoints !== undefined) return { server, cluster: undefined };
+    // Loaded on demand, because it needs node:https, which the commands for keys do not.
+    const { keepKvorumEndpoints } = await import('./default-endpoints.js');
+    return { server: await keepKvorumEndpoints(server, waitMs), cluster: undefined };
   }
   const cluster = await requireRunningCluster(dataDir, waitMs);
   return { server: withRecordedTls({ ...server, endpoints: listEndpoints(cluster) }, cluster.tls), cluster };

@@ -11,9 +11,9 @@ import { shellQuote } from '../../host/data/files.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
-import { DEFAULT_ENDPOINTS } from '../connect/default-endpoints.js';
 import {
   type ConnectionValues,
+  DEFAULT_ENDPOINTS,
   findRunningCluster,
   findTarget,
   hasEndpoints,
