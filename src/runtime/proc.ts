@@ -1,5 +1,6 @@
 /** Readers of Linux's /proc. Their results are undefined where it is absent or may not be read. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { attempt } from './file-errors.js';
 
 /** A process id, or `self` for this process. */
 type Process = number | 'self';
@@ -37,6 +38,15 @@ export function readProcessStat(pid: Process): ProcessStat | undefined {
     cpuTicks: Number(field(14)) + Number(field(15)),
     startTime: field(22),
   };
+}
+
+/** Returns the stat of every process that can be read. */
+export function listProcessStats(): (ProcessStat & { readonly pid: number })[] {
+  const pids = (attempt(() => readdirSync('/proc')) ?? []).map(Number).filter(Number.isInteger);
+  return pids.flatMap(pid => {
+    const stat = readProcessStat(pid);
+    return stat === undefined ? [] : { pid, ...stat };
+  });
 }
 
 /** Returns the clock ticks in which the host of this virtual machine ran other work although a CPU was needed here. */

@@ -1,9 +1,8 @@
 /** Stops a process that has no process group of its own, together with its descendants. */
-import { readdirSync } from 'node:fs';
 import { loadBuiltIn } from './built-in.js';
 import { attempt } from './file-errors.js';
 import { platform } from './platform.js';
-import { readProcessStat } from './proc.js';
+import { listProcessStats } from './proc.js';
 import { realClock } from './real-clock.js';
 import { poll } from './retry.js';
 
@@ -40,13 +39,7 @@ function findTrees(roots: readonly number[]): number[] {
 }
 
 function listProcesses(): { readonly pid: number; readonly parentPid: number; readonly state: string }[] {
-  if (platform.hasProcFileSystem) {
-    const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
-    return pids.flatMap(pid => {
-      const stat = readProcessStat(pid);
-      return stat === undefined ? [] : { pid, ...stat };
-    });
-  }
+  if (platform.hasProcFileSystem) return listProcessStats();
   const columns = ['pid', 'ppid', 'state'].flatMap(name => ['-o', `${name}=`]);
   const table = loadChildProcess().execFileSync('/bin/ps', ['-A', ...columns], { encoding: 'utf8' });
   return [...table.matchAll(/(\d+) +(\d+) +(\S+)/g)].map(([, pid, parentPid, state = '']) => ({
