@@ -93,9 +93,10 @@ export function prepareInitialKeys(file: KeyFile | undefined, start: Start): Loa
     const { applyImport, planImport } = await import('../../key-file/index.js');
     logger.info({ source: file.name, keys: file.entries.length }, 'loading the initial keys');
     try {
-      // A snapshot or another server can have given a key a lease, which would delete it. An expiry is a conflict.
+      // A snapshot or another server can have given a key a lease, which would delete it.
       const load = async () => applyImport(client, await planImport(client, file, { writesLeased: true }));
-      while ((await load()).conflicts.length > 0);
+      // No client is served yet, so a conflict is an expiry. After the first pass, no key of the file has a lease.
+      if ((await load()).conflicts.length > 0) await load();
       for (const warning of file.warnings) logger.warn(`${file.name}: ${warning}`);
     } catch (cause) {
       throw explainLoadError(cause, file, resolved.dataDir);
