@@ -60,7 +60,7 @@ export async function writeDashboardFiles(
     makeDirectories(directory);
     const remedy = 'choose another --out, move the file away, or replace it with --overwrite';
     await writeOutputFiles(directory, toOutputFiles(directory, [...texts]), { remedy, overwrite });
-    // A file of an earlier release keeps its permissions.
+    // A replaced file keeps its permissions, which may let others read the password.
     chmodSync(join(directory, COMPOSE), COMPOSE_MODE);
     return password;
   } catch (error) {
