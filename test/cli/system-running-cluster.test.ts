@@ -135,7 +135,7 @@ test('a flag wins over a variable, and a folder without a cluster uses the defau
 test('--endpoints and --data-dir must name the same cluster', async t => {
   const { dataDir, cluster } = await startInDirectory(t);
   const { port } = new URL(cluster.endpoints[0] as string);
-  for (const endpoint of [`http://127.0.0.1:${port}/`, `127.0.0.1:${port}`, `localhost:${port}`]) {
+  for (const endpoint of [`http://127.0.0.1:${port}/`, `127.0.0.1:${port}`, `localhost:${port}`, `:${port}`]) {
     await put(dataDir, endpoint, '--endpoints', endpoint);
   }
   const conflicts = [

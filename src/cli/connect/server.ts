@@ -73,6 +73,7 @@ export function parseEndpoints(
 
 /** Whether `endpoint`, as a user may write it, names the URL of a member. */
 export function isSameEndpoint(url: string, endpoint: string): boolean {
-  const normalize = (text: string): string => text.replace(/(?<=^|\/\/)localhost:/, '127.0.0.1:').replace(/\/$/, '');
+  const normalize = (text: string): string =>
+    text.replace(/(?<=^|\/\/)(localhost)?:(?=\d)/, '127.0.0.1:').replace(/\/$/, '');
   return ['', 'http://', 'https://'].some(scheme => normalize(url) === scheme + normalize(endpoint));
 }

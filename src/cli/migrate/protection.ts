@@ -4,7 +4,7 @@ import { invalidOption } from '../../base/start-error.js';
 import { parseAddress } from '../../client/grpc/address.js';
 import { probeEndpoint } from '../connect/probe.js';
 import { findRunningCluster } from '../connect/running-cluster.js';
-import type { Server } from '../connect/server.js';
+import { isSameEndpoint, type Server } from '../connect/server.js';
 import type { Plan } from './plan.js';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -42,7 +42,7 @@ export function checkRevocations({ clientTls, peerTls }: Plan, crlFiles: readonl
 export async function findRevocationLists({ endpoints }: Server, dataDir: string | undefined): Promise<string[]> {
   const { members = [], crlFiles = [] } = (await findRunningCluster(dataDir).catch(() => undefined)) ?? {};
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
-  return endpoints.some(endpoint => urls.some(url => url.endsWith(endpoint))) ? [...new Set(crlFiles)] : [];
+  return endpoints.some(endpoint => urls.some(url => isSameEndpoint(url, endpoint))) ? [...new Set(crlFiles)] : [];
 }
 
 /** The command may have a certificate that the source does not ask for, as with `--auto-tls`. */

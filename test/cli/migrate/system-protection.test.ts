@@ -19,7 +19,7 @@ const PEER_CA = '--peer-trusted-ca-file=/tls/ca';
 /** Starts a source, and returns functions that migrate it. */
 async function startSource(t: TestContext, tls: ClusterTlsOptions, ...access: string[]) {
   const dataDir = temporaryDirectory(t);
-  await startTestCluster(t, { members: 1, dataDir, tls });
+  const { endpoints } = await startTestCluster(t, { members: 1, dataDir, tls });
   const run = (out: string, flags: string[]) =>
     runSubcommand(
       migrateCommand,
@@ -30,6 +30,7 @@ async function startSource(t: TestContext, tls: ClusterTlsOptions, ...access: st
       ...flags,
     );
   return {
+    port: new URL(endpoints[0] as string).port,
     /** Returns the folder of the member. */
     async accepts(...flags: string[]): Promise<string> {
       const out = temporaryDirectory(t);
@@ -64,9 +65,10 @@ test('migrate requires a revocation list if the source has one', async t => {
   const { certFile, keyFile } = of.server;
   const access = [`--cacert=${ca.certFile}`, `--cert=${of.client.certFile}`, `--key=${of.client.keyFile}`];
   const tls = { certFile, keyFile, trustedCaFile: ca.certFile, clientCrlFile: crlFile };
-  const { accepts, rejects } = await startSource(t, tls, ...access);
+  const { port, accepts, rejects } = await startSource(t, tls, ...access);
   const flags = [...CLIENT, ...PEER, CLIENT_CA, PEER_CA];
   await rejects(...flags);
+  await rejects(...flags, `--endpoints=localhost:${port}`);
   assert.doesNotMatch(unitCommand(await accepts(...flags, '--client-crl-file=')), /crl/);
   const folder = await accepts(...flags, '--client-crl-file=/crl/clients', '--peer-crl-file=/crl/peers');
   assert.match(unitCommand(folder), /--client-crl-file=\/crl\/clients .*--peer-crl-file=\/crl\/peers/);
