@@ -49,7 +49,11 @@ const ownFlags = {
   setup: { kind: 'text', placeholder: 'COMMAND', help: 'shell command that creates users or data first' },
   probe: { kind: 'text', placeholder: 'COMMAND', help: 'shell command that succeeds while the service works' },
   check: { kind: 'text', placeholder: 'COMMAND', help: 'shell command that must succeed after the recovery' },
-  strict: { kind: 'boolean', help: 'also fail after an exit, an inconclusive result, or if nothing was tested' },
+  strict: {
+    kind: 'boolean',
+    default: true,
+    help: 'fail after an exit, an inconclusive result, or if nothing was tested',
+  },
   'allow-failure': {
     kind: 'text',
     placeholder: 'NAME',
@@ -81,9 +85,9 @@ const help: HelpText = {
   about:
     'For each incident, starts a cluster and COMMAND, causes the incident, and reports whether its watches, leases, ' +
     'requests and probe work again. COMMAND gets the variables of exec, and a free port in KVORUM_DRILL_PORT. The ' +
-    'exit code is 1 if an incident failed.',
+    'exit code is 0 only if an incident was tested, and COMMAND has recovered from all that affect it.',
   examples: [
-    "kvorum drill --strict --probe 'curl -f localhost:8080/orders' -- ./my-service",
+    "kvorum drill --probe 'curl -f localhost:8080/orders' -- ./my-service",
     'kvorum drill --incident lose-leases --timeout 20s -- node service.js',
   ],
   groups: { Flags: { ...ownFlags, ...sharedFlags, 'log-level': { ...sharedFlags['log-level'], default: 'error' } } },

@@ -52,12 +52,11 @@ export function conclude(incident: CausedIncident, baseline: Baseline, ending: E
     ...report('starved', ending.starvation),
   ]);
   const recoveryMs = Math.round((decision?.begunMs ?? nowMs) - incident.endedMs);
-  const lacksVerdict = judgment.verdict === 'not-applicable' && judgment.isInconclusive;
   // The recovery of an idle program needs its requests. That of any other rests on its watches, leases and loops.
   const isCached = !hasFailed && !isIdle(baseline) && probe !== undefined && succeedsWithoutRequests(probe);
   return {
     ...judgment,
-    reasons: [...judgment.reasons, ...(lacksVerdict ? describeAttempts(incident, probe) : [])],
+    reasons: [...judgment.reasons, ...(judgment.verdict === 'inconclusive' ? describeAttempts(incident, probe) : [])],
     gaps: [...toLateGaps(late, hasProbe), ...(isCached ? [CACHED_PROBE_GAP] : [])],
     ...(judgment.verdict === 'recovered' && { recoveryMs }),
     ...(tokens === CANCELED_BY_DRILL && { remedy: INCIDENTS['compact-watches'].remedy }),

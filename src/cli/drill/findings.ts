@@ -11,7 +11,8 @@ export interface Finding {
    * - `exit`: the program has exited.
    * - `problem`: makes the verdict `failed` if it remains until the timeout.
    * - `pending`: the recovery has begun, and its confirmation may outlast the timeout.
-   * - `unknown`: evidence that is missing. The drill waits for it until the timeout, and then has no verdict.
+   * - `unknown`: evidence that is missing. The drill waits for it until the timeout, and the verdict is then
+   *   `inconclusive`.
    * - `doubt`: a verdict is possible, but rests on a guess.
    * - `starved`: the drill's own cluster lacked CPU time, which can cause any of the levels above.
    * - `unaffected`: the drill has observed that the incident cannot affect the program.
@@ -59,8 +60,9 @@ export function judge(findings: readonly Finding[]): Judgment {
   }
   const isInconclusive = has(findings, 'unknown', 'pending', 'doubt');
   const reasons = list('unknown', 'pending', 'unaffected');
+  const withoutRecovery = isInconclusive ? 'inconclusive' : 'not-applicable';
   return {
-    verdict: reasons.length > 0 ? 'not-applicable' : 'recovered',
+    verdict: reasons.length > 0 ? withoutRecovery : 'recovered',
     isInconclusive,
     reasons,
     warnings: isInconclusive ? [...list('starved'), ...warnings] : warnings,

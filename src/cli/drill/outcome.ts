@@ -2,7 +2,7 @@
 import type { IncidentName } from '../../base/incidents.js';
 import type { IncidentResult } from '../../host/cluster/incidents/types.js';
 
-export const VERDICTS = ['recovered', 'failed', 'exited', 'not-applicable'] as const;
+export const VERDICTS = ['recovered', 'failed', 'exited', 'not-applicable', 'inconclusive'] as const;
 
 /** The part of an outcome that follows from the findings of a trial. */
 export interface Judgment {
@@ -77,7 +77,7 @@ export function listUnneededAllowances(results: readonly TrialResult[], { allowe
 }
 
 export function hasTested(results: readonly TrialResult[]): boolean {
-  return results.some(({ verdict }) => verdict !== 'not-applicable');
+  return results.some(({ verdict }) => verdict !== 'not-applicable' && verdict !== 'inconclusive');
 }
 
 export function hasPassed(results: readonly TrialResult[], policy: Policy): boolean {

@@ -32,9 +32,6 @@ export interface DrillResult {
   readonly stopped: { readonly name: IncidentName; readonly error: Error } | undefined;
 }
 
-/** The verdicts as the text has them. In JSON, `inconclusive` is a `not-applicable` with `isInconclusive`. */
-const LABELS = [...VERDICTS, 'inconclusive'] as const;
-
 /** Returns the verdict of a trial and, after a failure or an exit, what a user needs to fix it. */
 export function formatTrial(result: TrialResult, options: ReportOptions): string[] {
   return [...formatVerdict(result, options), ...(hasFailedOrExited(result) ? formatDetails(result, options) : [])];
@@ -42,8 +39,8 @@ export function formatTrial(result: TrialResult, options: ReportOptions): string
 
 /** Returns what the verdicts rest on, what they do not cover, and their counts. */
 export function formatSummary({ results, stopped }: DrillResult, policy: Policy): string[] {
-  const counts = LABELS.flatMap(wanted => {
-    const all = results.filter(each => labelOf(each) === wanted);
+  const counts = VERDICTS.flatMap(wanted => {
+    const all = results.filter(({ verdict }) => verdict === wanted);
     const notes = Object.entries({
       inconclusive: wanted === 'inconclusive' ? 0 : all.filter(({ isInconclusive }) => isInconclusive).length,
       allowed: all.filter(each => isAllowed(each, policy)).length,
@@ -51,15 +48,15 @@ export function formatSummary({ results, stopped }: DrillResult, policy: Policy)
     const suffix = notes.length > 0 ? ` (${notes.join(', ')})` : '';
     return all.length === 0 ? [] : [`${all.length} ${wanted.replace('-', ' ')}${suffix}`];
   });
-  const strict = listFailures(results, policy).flatMap(({ name, verdict }) => (verdict === 'failed' ? [] : [name]));
   return [
     '',
     formatTested(results[0] as TrialResult),
     ...describeGaps(results.flatMap(({ gaps }) => gaps)).map(text => `Not tested: ${escapeLine(text)}.`),
     ...listUnneededAllowances(results, policy).map(name => `--allow-failure ${name} is no longer needed; remove it.`),
     `${describeLackOfVerdicts(results)}${counts.join(', ')}`,
-    ...(strict.length > 0 ? [`--strict fails the drill because of ${formatList(strict)}.`] : []),
-    ...(stopped ? [`The drill is incomplete, because of an error in ${stopped.name}.`] : []),
+    ...(stopped
+      ? [`The drill is incomplete, because of an error in ${stopped.name}.`]
+      : explainFailure(results, policy)),
   ];
 }
 
@@ -82,8 +79,14 @@ export function formatJson({ results, stopped }: DrillResult, options: ReportOpt
   );
 }
 
-function labelOf({ verdict, isInconclusive }: TrialResult): (typeof LABELS)[number] {
-  return verdict === 'not-applicable' && isInconclusive ? 'inconclusive' : verdict;
+/** Returns why a drill fails, unless the verdict `failed` says so. */
+function explainFailure(results: readonly TrialResult[], policy: Policy): string[] {
+  const names = listFailures(results, policy).flatMap(({ name, verdict }) => (verdict === 'failed' ? [] : [name]));
+  if (names.length > 0) {
+    return [`The drill fails because of ${formatList(names)}. To accept such a result, pass --allow-failure NAME.`];
+  }
+  const remedy = 'choose an incident that affects the program, or add --probe';
+  return hasTested(results) || !policy.isStrict ? [] : [`The drill fails because it has tested nothing; ${remedy}.`];
 }
 
 function describeLackOfVerdicts(results: readonly TrialResult[]): string {
@@ -93,9 +96,8 @@ function describeLackOfVerdicts(results: readonly TrialResult[]): string {
 }
 
 function formatVerdict(result: TrialResult, options: ReportOptions): string[] {
-  const { name, isInconclusive, recoveryMs = 0, reasons, warnings, substitutions } = result;
+  const { name, verdict, isInconclusive, recoveryMs = 0, reasons, warnings, substitutions } = result;
   const { paint } = options;
-  const label = labelOf(result);
   // The last reason may be the probe's line.
   const [first, ...others] = [...shorten(reasons.slice(0, -1)), ...reasons.slice(-1)].map(escapeLine);
   const text = {
@@ -104,8 +106,8 @@ function formatVerdict(result: TrialResult, options: ReportOptions): string[] {
     exited: `${paint('yellow', 'exited')}  ${first}`,
     'not-applicable': `${paint('dim', 'not applicable:')} ${first}`,
     inconclusive: `${paint('yellow', 'inconclusive:')} ${first}`,
-  }[label];
-  const isGuess = isInconclusive && label !== 'inconclusive';
+  }[verdict];
+  const isGuess = isInconclusive && verdict !== 'inconclusive';
   const marks = `${isGuess ? ' (inconclusive)' : ''}${isAllowed(result, options) ? ' (allowed)' : ''}`;
   const notes = [
     ...others.map(reason => `        ${reason}`),

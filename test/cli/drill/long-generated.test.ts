@@ -48,7 +48,7 @@ test('the seeds from 1 to 124 select every cell of the matrix once', () => {
   assert.deepEqual([CELLS.length, new Set(CELLS.map((_, at) => findCell(at + 1))).size], [124, 124]);
 });
 
-test('strict drills of generated services', CONCURRENT, async all => {
+test('drills of generated services', CONCURRENT, async all => {
   const events = requireEvents(all, [], ['recovered', 'failed', ...Object.keys(BUGS)]);
   const drills = seeds(5, 5).map(seed => {
     const { kind, name, isSlow, isBroken } = findCell(seed);

@@ -61,7 +61,7 @@ testProgram('a client', loggedIn, [
   ['logs in again', 'expire-tokens', s => loggedIn(rejected(s)), 'recovered'],
   ['logs in, but keeps its old stream', 'expire-tokens', s => rejected(s).send('Authenticate').wait(20_000), 'failed'],
   ['ignores the cancellation', 'expire-tokens', s => s.send('Authenticate'), DOUBTFUL],
-  ['never uses its token', 'expire-tokens', s => s.wait(20_000), 'not-applicable, inconclusive, warning'],
+  ['never uses its token', 'expire-tokens', s => s.wait(20_000), 'inconclusive, warning'],
 ]);
 
 const twice: Steps = s => s.watch(11).watch(11);
@@ -199,7 +199,7 @@ testProgram('a poller', polling, [
   ['keeps timing out', 'isolate-member', s => s.every(100, () => s.read().stall(7_000)), DOUBTFUL],
   ['reads from the isolated member', 'isolate-member', s => keepPolling(s.set({ member: 'm1' })), 'failed'],
   ['stops while the probe reads', 'restart', s => keepPolling(s.set({ proxy: PROBE_PROXY })), 'failed'],
-  ['has only waited to begin a watch', 'restart', watching, 'not-applicable, inconclusive, warning, untested'],
+  ['has only waited to begin a watch', 'restart', watching, 'inconclusive, warning, untested'],
 ]);
 
 testProgram('a watch with two pollers', s => s.watch(11).every(500, () => s.read().read('jobs/'), 6), [

@@ -8,7 +8,7 @@ import { runTrials } from '../../../src/cli/drill/schedule.js';
 import { createPaint } from '../../../src/cli/terminal/style.js';
 import { createDeferred } from '../../../src/runtime/deferred.js';
 
-const DEFAULT = { isStrict: false, allowedFailures: [] };
+const LENIENT = { isStrict: false, allowedFailures: [] };
 const STRICT = { isStrict: true, allowedFailures: [] };
 const ALLOWING = { isStrict: true, allowedFailures: ['restart'] } as const;
 
@@ -24,38 +24,39 @@ for (const [verdict, isInconclusive, passes, passesStrict] of [
   ['failed', false, false, false],
   ['exited', false, true, false],
   ['not-applicable', false, true, true],
-  ['not-applicable', true, true, false],
+  ['inconclusive', true, true, false],
 ] as const) {
-  const subject = `the ${isInconclusive ? 'inconclusive ' : ''}verdict ${verdict}`;
-  test(`${subject} passes by default: ${passes}, under --strict: ${passesStrict}`, () => {
+  const subject = `the verdict ${verdict} ${isInconclusive ? 'without' : 'with'} evidence`;
+  test(`${subject} passes by default: ${passesStrict}, under --strict=false: ${passes}`, () => {
     const results = [createResult('restart', verdict, isInconclusive), createResult('lose-quorum', 'recovered')];
     assert.deepEqual(
-      [DEFAULT, STRICT, ALLOWING].map(policy => hasPassed(results, policy)),
+      [LENIENT, STRICT, ALLOWING].map(policy => hasPassed(results, policy)),
       [passes, passesStrict, true],
     );
     assert.deepEqual(listUnneededAllowances(results, ALLOWING), passesStrict ? ['restart'] : []);
   });
 }
 
-test('a drill that has tested nothing says so, and fails under --strict', () => {
+test('a drill that has tested nothing says so, and passes only under --strict=false', () => {
   const results = [createResult('restart', 'not-applicable')];
   assert.deepEqual(
-    [DEFAULT, STRICT, ALLOWING].map(policy => hasPassed(results, policy)),
+    [LENIENT, STRICT, ALLOWING].map(policy => hasPassed(results, policy)),
     [true, false, false],
   );
-  assert.match(formatSummary({ results, stopped: undefined }, DEFAULT).at(-1) ?? '', /^Nothing was tested/);
+  assert.match(formatSummary({ results, stopped: undefined }, LENIENT).at(-1) ?? '', /^Nothing was tested/);
+  assert.match(formatSummary({ results, stopped: undefined }, STRICT).at(-1) ?? '', /^The drill fails .* --probe/);
 });
 
-test('the text calls a trial without a verdict inconclusive, and the JSON not-applicable', () => {
+test('the text and the JSON call a trial without evidence inconclusive', () => {
   const affected = { summary: 'isolated m1' } as TrialResult['affected'];
-  const result = { ...createResult('isolate-member', 'not-applicable', true), reasons: ['too few requests'], affected };
-  const options = { ...DEFAULT, paint: createPaint(false), formatCommand: String };
+  const result = { ...createResult('isolate-member', 'inconclusive', true), reasons: ['too few requests'], affected };
+  const options = { ...LENIENT, paint: createPaint(false), formatCommand: String };
   const drill = { results: [result], stopped: undefined };
-  const text = [...formatTrial(result, options), ...formatSummary(drill, DEFAULT)].join('\n');
+  const text = [...formatTrial(result, options), ...formatSummary(drill, LENIENT)].join('\n');
   assert.match(text, /^isolate-member +inconclusive: too few requests\n.*: 1 inconclusive$/s);
   assert.doesNotMatch(text, /applicable|Nothing was tested/);
   const { incidents, hasTested } = JSON.parse(formatJson(drill, options));
-  assert.deepEqual([incidents[0].verdict, incidents[0].isInconclusive, hasTested], ['not-applicable', true, false]);
+  assert.deepEqual([incidents[0].verdict, incidents[0].isInconclusive, hasTested], ['inconclusive', true, false]);
 });
 
 test('the summary has each gap once, although the trials have other ids and names in it', () => {
@@ -63,13 +64,13 @@ test('the summary has each gap once, although the trials have other ids and name
     ...createResult('restart', 'recovered'),
     gaps: [{ subject: 'the keys ', names, explanation: '; do this' }],
   }));
-  const lines = formatSummary({ results, stopped: undefined }, DEFAULT).filter(line => line.startsWith('Not tested'));
+  const lines = formatSummary({ results, stopped: undefined }, LENIENT).filter(line => line.startsWith('Not tested'));
   assert.deepEqual(lines, ['Not tested: the keys jobs/2, status; do this.']);
 });
 
 test("the report of a failure with many causes keeps the probe's line", () => {
   const reasons = [...'abcdefgh', '--probe failed'];
-  const options = { ...DEFAULT, paint: createPaint(false), formatCommand: String };
+  const options = { ...LENIENT, paint: createPaint(false), formatCommand: String };
   assert.match(formatTrial({ ...createResult('restart', 'failed'), reasons }, options).join('\n'), /more\n +--probe/);
 });
 

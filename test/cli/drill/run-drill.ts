@@ -29,9 +29,9 @@ export const GATEWAY_REASONS: Reasons = {
   'restore-backup': /config\/ resumed at revision/,
 };
 
-/** Runs one incident under --strict, and asserts that only a broken service fails. */
+/** Runs one incident, and asserts that only a broken service fails. */
 export async function runDrill(name: IncidentName, args: readonly string[], isBroken: boolean): Promise<TrialResult> {
-  const flags = ['--json', '--strict', '--incident', name, ...(isBroken ? ['--timeout=12s'] : [])];
+  const flags = ['--json', '--incident', name, ...(isBroken ? ['--timeout=12s'] : [])];
   const env = { LOGS_IN: args.includes('--setup') ? '1' : undefined };
   const { code, stdout, stderr } = await runKvorum(['drill', ...flags, ...args], {
     env,

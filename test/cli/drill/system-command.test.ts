@@ -65,7 +65,7 @@ describe('kvorum drill', { concurrency: 5 }, () => {
       '--allow-failure=lose-leases',
       '--allow-failure=expire-tokens',
     ];
-    const { code, stdout } = await runKvorum(['drill', '--strict', ...flags, ...SERVICE, 'lose-leases']);
+    const { code, stdout } = await runKvorum(['drill', ...flags, ...SERVICE, 'lose-leases']);
     assert.equal(code, 0);
     assert.match(stdout, /^lose-leases +FAILED .*\(allowed\)$/m);
     assert.match(stdout, /LeaseKeepAlive .*\(\d+ times\)$/m);
@@ -77,7 +77,7 @@ describe('kvorum drill', { concurrency: 5 }, () => {
     const folder = temporaryDirectory(t);
     const hook = `${note} ${shellQuote(folder)}`;
     const probe = node(join(import.meta.dirname, 'generated-probe.js'));
-    const flags = ['--strict', '--json', ...TWO_TRIALS, '--setup', hook, '--probe', probe, '--check', hook];
+    const flags = ['--json', ...TWO_TRIALS, '--setup', hook, '--probe', probe, '--check', hook];
     const { code, stdout } = await runKvorum(['drill', ...flags, ...PORT_SERVICE]);
     assert.equal(code, 0, stdout);
     const ports = (JSON.parse(stdout).incidents as TrialResult[]).map(({ output }) => output[0] ?? '');
@@ -96,11 +96,11 @@ describe('kvorum drill', { concurrency: 5 }, () => {
   });
 
   test("does not take the requests of --check for the program's", async () => {
-    const flags = ['--strict', '--members=1', '--incident=restart', '--check', node(KVORUM, 'get', 'k')];
+    const flags = ['--members=1', '--incident=restart', '--check', node(KVORUM, 'get', 'k')];
     const readsOnce = `fetch(process.env.KVORUM_ENDPOINTS + '/v3/kv/range', { method: 'POST', body: '{"key":"YQ=="}' });
       setInterval(() => {}, 1000)`;
     const { code, verdict, isInconclusive } = await drill(...flags, '--', process.execPath, '-e', readsOnce);
-    assert.deepEqual([code, verdict, isInconclusive], [1, 'not-applicable', true]);
+    assert.deepEqual([code, verdict, isInconclusive], [1, 'inconclusive', true]);
   });
 
   test('begins a failure with the starvation of its own cluster', needsPosix('sends SIGSTOP'), async () => {
@@ -144,15 +144,23 @@ describe('kvorum drill', { concurrency: 5 }, () => {
     assert.deepEqual([code, verdict], [0, 'recovered']);
   });
 
-  test('reports a program that exits in an incident, without failing', async () => {
-    const { code, verdict } = await drill('--incident=compact-watches', '--', process.execPath, KVORUM, 'watch', 'k');
-    assert.deepEqual([code, verdict], [0, 'exited']);
-  });
+  for (const [flags, expectedCode] of [
+    [[], 1],
+    [['--strict=false'], 0],
+  ] as const) {
+    const outcome = `exits with code ${expectedCode} ${flags[0] ? `under ${flags[0]}` : 'by default'}`;
 
-  test('reports an incident that one member cannot have as not applicable', async () => {
-    const { code, verdict } = await drill('--incident=lose-quorum', '--members=1', ...SERVICE);
-    assert.deepEqual([code, verdict], [0, 'not-applicable']);
-  });
+    test(`${outcome} if the program exits in an incident`, async () => {
+      const program = ['--', process.execPath, KVORUM, 'watch', 'k'];
+      const { code, verdict } = await drill(...flags, '--incident=compact-watches', ...program);
+      assert.deepEqual([code, verdict], [expectedCode, 'exited']);
+    });
+
+    test(`${outcome} if its only incident is not applicable to one member`, async () => {
+      const { code, verdict } = await drill(...flags, '--incident=lose-quorum', '--members=1', ...SERVICE);
+      assert.deepEqual([code, verdict], [expectedCode, 'not-applicable']);
+    });
+  }
 
   for (const [title, args, message] of [
     ['never connects', ['--', process.execPath, '-p', '"\\x07bell"'], /did not connect.*KVORUM_ENDPOINTS.*\\abell/s],

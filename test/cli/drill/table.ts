@@ -8,7 +8,7 @@ type Case = readonly [title: string, incident: IncidentName, after: Steps, resul
 
 export const DOUBTFUL = 'recovered, inconclusive, warning';
 export const GUESSED = `${DOUBTFUL}, substitution`;
-export const UNKNOWN = 'not-applicable, inconclusive';
+export const UNKNOWN = 'inconclusive';
 
 export function testProgram(program: string, before: Steps, cases: readonly Case[]): void {
   for (const [title, name, after, result, ending] of cases) {
@@ -16,7 +16,7 @@ export function testProgram(program: string, before: Steps, cases: readonly Case
       const outcome = before(new Script()).drill(name, after, ending);
       const words = [
         outcome.verdict,
-        outcome.isInconclusive && 'inconclusive',
+        outcome.isInconclusive && outcome.verdict !== 'inconclusive' && 'inconclusive',
         outcome.warnings.length > 0 && 'warning',
         outcome.substitutions.length > 0 && 'substitution',
         outcome.gaps.length > 0 && 'untested',
