@@ -30,7 +30,7 @@ import { type MessageHandler, Receiver } from '../transport/receiver.js';
 import { Sender } from '../transport/sender.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import { decodeMessage, MessageEncoder } from './raft/codec.js';
-import { type MemberId, type Message, MessageType, NO_MEMBER, totalEntryBytes } from './raft/types.js';
+import { type MemberId, type Message, MessageType, totalEntryBytes } from './raft/types.js';
 import { RECORDS_PER_TURN, SNAPSHOT_BYTE_WEIGHT, WEIGHT_PER_TURN } from './turn-limits.js';
 
 /** Handles what peers send. `payload` is a view and only valid during the call. */
@@ -176,14 +176,13 @@ export class PeerLinks {
     });
   }
 
-  /** Marks the peer at `position` as disconnected after its thread exited. Returns the id of that peer. */
-  gone(position: number): MemberId {
+  /** Marks the peer at `position` as disconnected after its thread exited or its connection closed. */
+  gone(position: number): void {
     const peer = this.#peers.find(other => other.position === position);
-    if (peer === undefined) return NO_MEMBER;
+    if (peer === undefined) return;
     peer.receivedMs = Number.NEGATIVE_INFINITY;
     peer.silent = true;
     this.#markDisconnected(peer);
-    return peer.id;
   }
 
   /** The host's position of a member; -1 for no member or an unknown one. */

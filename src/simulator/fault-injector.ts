@@ -20,6 +20,10 @@ export class FaultInjector {
     this.#prng = prng;
   }
 
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
   /** Schedules the next fault. The end of each fault schedules another. */
   schedule(): void {
     this.after(this.#prng.nextBelow(GAP_MS_MAX), () => this.#injectNext());

@@ -33,7 +33,6 @@ export function replayLog(open: OpenMember, lastIndex: number, afterEntry?: () =
     // Without peers, the handler is never called.
     peerHandler: {} as PeerHandler,
     isLearner: () => false,
-    hasLeader: () => false,
     peerGone: () => undefined,
   });
   const committed = new CommittedEntries(services, new Leadership(services));

@@ -61,6 +61,7 @@ const LOSSY_DROP_RATE = 0.3;
 
 export class Topology<Member extends HostedMember> {
   readonly #context: TopologyContext<Member>;
+  #election: Promise<unknown> | undefined;
 
   constructor(context: TopologyContext<Member>) {
     this.#context = context;
@@ -87,13 +88,40 @@ export class Topology<Member extends HostedMember> {
     return this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as Member);
   }
 
+  /**
+   * Returns a promise that resolves when an election in progress is over or impossible, or at the timeout. Returns
+   * undefined if there is none. The callers share one promise, so they continue in their order.
+   */
+  findElection(): Promise<unknown> | undefined {
+    if (this.#election !== undefined || !this.#isElecting()) return this.#election;
+    const { clock, isClosed } = this.#context;
+    const isOver = (): boolean => isClosed() || !this.#isElecting();
+    this.#election = poll(clock, isOver, { delayMs: POLL_MS, timeoutMs: this.timeoutMs });
+    void this.#election.then(() => {
+      this.#election = undefined;
+    });
+    return this.#election;
+  }
+
+  /** Returns whether the preferred member still follows a leader that is down, or is about to get a new one. */
+  #isElecting(): boolean {
+    if (this.leader() !== undefined) return false;
+    const member = this.preferredMember();
+    if (!isActive(member)) return false;
+    const followed = member.handle.cells.get(Cell.leaderPosition);
+    if (followed === -1) return this.#reachesQuorum(member);
+    return !this.#context.membership.members.some(({ handle, paused }) => paused && handle.position === followed);
+  }
+
   /** Returns the leader if it is connected to a majority of the voters. */
   #leaderWithQuorum(): Member | undefined {
     const leader = this.leader();
-    if (leader === undefined || leader.removed) return undefined;
+    return leader !== undefined && !leader.removed && this.#reachesQuorum(leader) ? leader : undefined;
+  }
+
+  #reachesQuorum(member: Member): boolean {
     const { voterIds } = this.#context.membership;
-    const connected = this.connectedTo(leader).filter(({ id }) => voterIds.includes(id));
-    return connected.length > voterIds.length / 2 ? leader : undefined;
+    return this.connectedTo(member).filter(({ id }) => voterIds.includes(id)).length > voterIds.length / 2;
   }
 
   /**

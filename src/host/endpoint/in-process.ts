@@ -2,10 +2,14 @@
 import { type Channel, type ClientStream, EtcdError, type StreamListener } from '../../client/channel.js';
 import { ClosedError, createClient, type EtcdClient } from '../../client/client.js';
 import { withRetries } from '../../client/retry/in-process.js';
+import { IDEMPOTENT_METHODS } from '../../client/retry/policy.js';
 import { type Clock, defer, nextRound, sleep } from '../../runtime/clock.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { GrpcCode } from '../../wire/errors.js';
+import { MethodKind } from '../../wire/methods.js';
+import type { CallListener } from '../grpc/call.js';
 import type { GrpcCounts } from '../grpc/counts.js';
+import { openDeferred } from '../grpc/deferred-call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { createLocalChannel } from './local-channel.js';
@@ -21,6 +25,11 @@ interface InProcessSettings extends RouterContext {
   readonly findCloseCause?: () => Error | undefined;
   /** Whether `port` returns another member once one is paused or partitioned. Streams then move there. */
   readonly failsOver?: boolean;
+  /**
+   * Returns a promise while an election is in progress. A call that cannot be retried waits for it, because a follower
+   * would forward the call to the previous leader.
+   */
+  readonly findElection?: (() => Promise<unknown> | undefined) | undefined;
   /** Returns the request metrics of a member. kvorum's own clients have none. */
   readonly findCounts?: ((port: MemberPort) => GrpcCounts | undefined) | undefined;
   /** The clock of the ports. By default the real one. */
@@ -34,10 +43,15 @@ interface InProcessSettings extends RouterContext {
 export function inProcessClient(port: () => MemberPort, settings: InProcessSettings): EtcdClient {
   const { context, isClosed: isClusterClosed = () => false, failsOver = false, clock = realClock } = settings;
   const local = createLocalChannel(clock, { ...context, failsOver }, (call, info) => {
-    const target = port();
-    const counts = settings.findCounts?.(target);
-    if (counts !== undefined) call.countIn(counts);
-    return routeCall(call, info, target, context.principal, settings);
+    const open = (): CallListener => {
+      const target = port();
+      const counts = settings.findCounts?.(target);
+      if (counts !== undefined) call.countIn(counts);
+      return routeCall(call, info, target, context.principal, settings);
+    };
+    const isRetried = info.kind !== MethodKind.Unary || IDEMPOTENT_METHODS.has(info.method);
+    const election = isRetried ? undefined : settings.findElection?.();
+    return election === undefined ? open() : openDeferred(call, election, open);
   });
   let isClientClosed = false;
   const isClosed = (): boolean => isClientClosed || isClusterClosed();

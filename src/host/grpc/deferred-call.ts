@@ -1,6 +1,6 @@
 /**
- * A call that cannot be opened yet, because its token is being verified, the member is not ready, or an incident
- * keeps the clients out. The client's messages are buffered until then.
+ * A call that cannot be opened yet, because its token is being verified, the member is not ready, an election is in
+ * progress, or an incident keeps the clients out. The client's messages are buffered until then.
  */
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import type { Call, CallListener, CancelReason } from './call.js';

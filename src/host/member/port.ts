@@ -299,7 +299,8 @@ export class MemberPort {
   }
 
   /**
-   * Notifies the member that the thread at `position` has exited, so that it does not wait for that peer as its leader.
+   * Notifies the member that the peer at `position` is disconnected, as a closed socket does in etcd. Raft is not told,
+   * so a follower keeps forwarding to a dead leader until its election timeout.
    */
   peerGone(position: number): void {
     this.#sender?.send(EnvelopeKind.Control, ControlNotice.PeerGone, position, EMPTY_BYTES);

@@ -267,17 +267,6 @@ export class Raft {
     if (progress !== undefined && this.#core.role === Role.Leader) handleUnreachable(progress);
   }
 
-  /**
-   * Reports that the member `id` has stopped. If it was this follower's leader, the follower now has no leader.
-   * Proposals then wait for the next leader instead of getting lost, and the old leader's lease no longer blocks votes.
-   * Term and vote do not change, so there cannot be two leaders in a term even if the member has not stopped. Its next
-   * message makes it the known leader again.
-   */
-  forgetLeader(id: MemberId): void {
-    this.#assertBetweenReadies();
-    if (this.#core.role === Role.Follower && this.#core.leader === id) this.#core.leader = NO_MEMBER;
-  }
-
   /** Reports whether the snapshot to `id` was delivered completely. Must be called for every MsgSnap that was sent. */
   reportSnapshot(id: MemberId, ok: boolean): void {
     const progress = this.#core.tracker.get(id);

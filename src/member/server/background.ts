@@ -45,11 +45,9 @@ export class BackgroundTasks {
     if (ticked || open.state.applier.wantsNoSpaceAlarm) scheduler.scheduleBackground();
     if (!scheduler.runsBackground) return;
     const { peers, publisher, leaseExpiry, leases, membership } = this.#services;
-    const { raft, state } = open;
-    for (const position of this.#gonePeers.splice(0)) {
-      const gone = peers.gone(position);
-      if (gone !== NO_MEMBER) raft.forgetLeader(gone);
-    }
+    const { state } = open;
+    // After the peer's last messages, which would mark it as connected again.
+    for (const position of this.#gonePeers.splice(0)) peers.gone(position);
     if (ticked) this.#tick(nowMs, ticksRaft);
     publisher.offer(nowMs, state, this.#leadership.isEstablished ? state.members : undefined);
     leaseExpiry.turn(nowMs, scheduler.tickDeferredMs);
@@ -141,7 +139,7 @@ export class BackgroundTasks {
     membership.tick(nowMs, requestTimeoutMs);
     peers.tick(nowMs);
     this.#snapshots.receiver.tick(nowMs);
-    streams.checkLeader(nowMs, this.#leadership.hasLeader);
+    streams.checkLeader(nowMs, open.raft.leader !== NO_MEMBER);
   }
 
   #maintainStorage(nowMs: number): void {

@@ -2,8 +2,7 @@
  * Tracks the member's role and its leader, notifies the services of changes, and transfers leadership before a stop.
  */
 import { Cell } from '../../transport/control.js';
-import { type MemberId, NO_MEMBER, Role, type SoftState } from '../raft/types.js';
-import { KnownLeader } from './known-leader.js';
+import { Role, type SoftState } from '../raft/types.js';
 import type { Services } from './services.js';
 
 /** The names in etcd's log, by Role. */
@@ -15,25 +14,12 @@ export class Leadership {
   /** Whether this member is the leader and has applied an entry of its own term. */
   isEstablished = false;
   readonly #services: Services;
-  readonly #knownLeader: KnownLeader;
   #role: Role = Role.Follower;
+  #hasTransferee = false;
   #transferDeadlineMs: number | undefined;
 
   constructor(services: Services) {
     this.#services = services;
-    this.#knownLeader = new KnownLeader(services.open.boot.settings.electionTimeoutMs);
-  }
-
-  /** Whether there is a leader, for clients that require one. */
-  get hasLeader(): boolean {
-    const { open, scheduler } = this.#services;
-    return this.#knownLeader.isPresent(open.raft.leader !== NO_MEMBER, scheduler.nowMs);
-  }
-
-  /** Records that Raft has stepped a message of `sender`. */
-  received(sender: MemberId): void {
-    const { open, scheduler } = this.#services;
-    if (sender === open.raft.leader) this.#knownLeader.recordMessage(scheduler.nowMs);
   }
 
   /** Handles a change of the role or the leader. */
@@ -65,12 +51,15 @@ export class Leadership {
     this.#services.publisher.leads();
   }
 
-  /** On a leader, starts a transfer to the voter with the longest log. */
+  /** On a leader, starts a transfer to the connected voter with the longest log. */
   startTransfer(): void {
-    const { raft } = this.#services.open;
+    const { open, peers } = this.#services;
+    const { raft } = open;
     if (!raft.isLeader) return;
-    const others = raft.status.progress.filter(({ id, isLearner }) => id !== raft.id && !isLearner);
-    const best = others.sort((a, b) => b.match - a.match)[0];
+    const [best] = raft.status.progress
+      .filter(({ id, isLearner }) => !isLearner && peers.connectedSinceMs(id) !== undefined)
+      .sort((a, b) => b.match - a.match);
+    this.#hasTransferee = best !== undefined;
     if (best !== undefined) raft.transferLeadership(best.id);
   }
 
@@ -80,6 +69,6 @@ export class Leadership {
   isTransferOver(nowMs: number): boolean {
     const { raft, boot } = this.#services.open;
     this.#transferDeadlineMs ??= nowMs + boot.settings.electionTimeoutMs;
-    return !raft.isLeader || raft.status.progress.length === 1 || nowMs >= this.#transferDeadlineMs;
+    return !raft.isLeader || !this.#hasTransferee || nowMs >= this.#transferDeadlineMs;
   }
 }

@@ -71,7 +71,6 @@ export class Member implements LoopMember, PeerHandler {
     const callbacks = {
       peerHandler: this,
       isLearner: (): boolean => committed.isLearner,
-      hasLeader: (): boolean => leadership.hasLeader,
       peerGone: (position: number): void => {
         this.#background.peerGone(position);
         this.#requestTicks();
@@ -213,7 +212,6 @@ export class Member implements LoopMember, PeerHandler {
     if (this.#isRequestOfRemovedMember(message)) return;
     if (type === MessageType.Prop) this.#batcher.holdProposal(message);
     else this.#open.raft.step(message);
-    this.#leadership.received(message.from);
   }
 
   snapshotChunk(

@@ -23,6 +23,7 @@ import { PeerCalls } from '../pending/peer-calls.js';
 import { Proposals } from '../pending/proposals.js';
 import { Reads } from '../pending/reads.js';
 import { RequestIds } from '../pending/request-ids.js';
+import { NO_MEMBER } from '../raft/types.js';
 import { WatchHub, type WatchOptions } from '../watch/watch-hub.js';
 import { MemberMetrics } from './metrics.js';
 import { Scheduler } from './scheduler.js';
@@ -31,7 +32,6 @@ import { Scheduler } from './scheduler.js';
 interface ServiceCallbacks {
   readonly peerHandler: PeerHandler;
   readonly isLearner: () => boolean;
-  readonly hasLeader: () => boolean;
   readonly peerGone: (position: number) => void;
 }
 
@@ -39,7 +39,7 @@ export type Services = Readonly<ReturnType<typeof createServices>>;
 
 export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
   const { boot } = open;
-  const { peerHandler, isLearner, hasLeader, peerGone } = callbacks;
+  const { peerHandler, isLearner, peerGone } = callbacks;
   const scheduler = new Scheduler();
   const { startNumber = boot.incarnation } = boot;
   const metrics = new MemberMetrics(open.cells, boot.settings.heartbeatIntervalMs);
@@ -91,7 +91,7 @@ export function createServices(open: OpenMember, callbacks: ServiceCallbacks) {
     unaryCalls,
     streams,
     isLearner,
-    hasLeader,
+    hasLeader: () => open.raft.leader !== NO_MEMBER,
     peerGone,
     onNonKeyRecord,
   });

@@ -101,6 +101,25 @@ test('a killed leader is replaced without losing an acknowledged write', async t
   assert.equal((await fetch(`${previous.endpoint}/health`)).status, 200);
 });
 
+test('a leader that stops transfers its leadership to a member that is up', async t => {
+  const cluster = await startTestCluster(t, { members: 5 });
+  await waitUntilSettled(cluster);
+  const previous = await cluster.waitForLeader();
+  const others = cluster.members.filter(member => member !== previous);
+  // The logs are equal, so Raft's order decides. It lists the voters by their ids.
+  await others.sort((a, b) => a.id.padStart(16).localeCompare(b.id.padStart(16)))[0]?.kill();
+  // The notice of the kill precedes this request in the leader's ring.
+  await cluster.client().status();
+  await previous.stop();
+  await cluster.waitForLeader({ not: previous });
+});
+
+test('a write that waits for a new leader fails when its cluster is closed', async t => {
+  const cluster = await startTestCluster(t);
+  await (await cluster.waitForLeader()).kill();
+  await Promise.all([assert.rejects(cluster.client().put('k', 'v'), ClosedError), cluster.close()]);
+});
+
 test('close() and asyncDispose are idempotent', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   await Promise.all([cluster.close(), cluster.close()]);

@@ -279,8 +279,6 @@ export class Simulation {
     else if (roll < 72) this.#changeMembers(member);
     else if (roll < 74) member.raft.transferLeadership(ids[this.#workload.nextBelow(ids.length)]!);
     else if (roll < 75) member.raft.reportUnreachable(ids[this.#workload.nextBelow(ids.length)]!);
-    // The leader may in fact be alive.
-    else if (roll < 76) member.raft.forgetLeader(member.raft.leader);
   }
 
   #propose(member: TestMember): void {

@@ -280,7 +280,6 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     cluster.print(cluster.member(args.id()).raft.propose([{ type: EntryType.ConfChangeV2, data: new Uint8Array(0) }])),
   read: (cluster, args) => cluster.print(cluster.member(args.id()).raft.readIndex(Number(args.word(1)))),
   transfer: (cluster, args) => cluster.print(cluster.member(args.id()).raft.transferLeadership(args.id(1))),
-  forget: (cluster, args) => cluster.member(args.id()).raft.forgetLeader(args.id(1)),
   unreachable: (cluster, args) => cluster.member(args.id()).raft.reportUnreachable(args.id(1)),
   'report-snapshot': (cluster, args) =>
     cluster.member(args.id()).raft.reportSnapshot(args.id(1), args.word(2) === 'ok'),
