@@ -62,8 +62,7 @@ export function respondError(
 ): void {
   const challenge: HeaderPair[] =
     code === GrpcCode.Unauthenticated && isFieldValue(text) ? [['WWW-Authenticate', text]] : [];
-  // Clients of etcd 3.6 read `code` and `message`. Those for 3.4 and 3.5 also read `error`.
-  const body = JSON.stringify({ error: text, message: text, code });
+  const body = JSON.stringify({ code, message: text });
   exchange.respond(httpStatusOf(code), [JSON_TYPE, ...extraHeaders, ...challenge], body);
 }
 

@@ -8,7 +8,7 @@ const LENGTH_MAX = 100;
 /** The decimal digits of the largest unsigned 64-bit integer. */
 const DIGITS_MAX = 20;
 
-const NUMBER_PATTERN = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
+const NUMBER_PATTERN = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 
 const RANGES = {
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
@@ -31,10 +31,12 @@ export function readInteger(text: string, kind: IntegerKind): bigint | undefined
   return value >= low && value <= high ? value : undefined;
 }
 
-/** whole.fraction × 10^exponent; undefined if that is not an integer with at most digitsMax digits. */
+/** whole.fraction × 10^exponent; undefined if that is not an integer with at most DIGITS_MAX digits. */
 function shifted(whole: string, fraction: string, exponent: number): bigint | undefined {
   const digits = (whole + fraction).replace(/^0+/, '');
   if (digits === '') return 0n;
+  // etcd counts digits before it drops the leading zeros of the fraction, and so rejects 0.001e21.
+  if (exponent > DIGITS_MAX) return undefined;
   const significant = digits.replace(/0+$/, '');
   const power = exponent - fraction.length + (digits.length - significant.length);
   if (power < 0 || significant.length + power > DIGITS_MAX) return undefined;

@@ -32,6 +32,7 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
 const COLON = 0x3a;
+const WHITESPACE = [0x20, 0x09, 0x0a, 0x0d];
 const MARKS_MAX = 32_768;
 
 export class JsonSplitter {
@@ -156,6 +157,6 @@ export class JsonSplitter {
 
 function skipWhitespace(bytes: Uint8Array, from: number): number {
   let at = from;
-  while (at < bytes.length && (bytes[at] === 0x20 || (bytes[at]! >= 0x09 && bytes[at]! <= 0x0d))) at++;
+  while (at < bytes.length && WHITESPACE.includes(bytes[at]!)) at++;
   return at;
 }

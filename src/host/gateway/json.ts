@@ -1,5 +1,5 @@
 /**
- * Converts protobuf messages to JSON and back, by the tables of the schema, as etcd 3.6's gateway does.
+ * Converts protobuf messages to JSON and back, by the tables of the schema, as etcd's gateway does.
  *
  *     out: proto names, int64 and uint64 as strings, bytes as base64, enums by name, zero values left out
  *     in:  proto or lowerCamelCase names, integers as numbers or strings, base64 of either alphabet with or without its
@@ -219,7 +219,10 @@ for (const letter of '+/') base64Classes[letter.charCodeAt(0)] = STANDARD_ALPHAB
 for (const letter of '-_') base64Classes[letter.charCodeAt(0)] = URL_ALPHABET;
 for (const letter of '\r\n') base64Classes[letter.charCodeAt(0)] = LINE_BREAK;
 
-/** Decodes base64 like Go's decoders: line breaks anywhere, complete or no padding, either alphabet but not both. */
+/**
+ * Decodes base64 as etcd does: line breaks anywhere, and either alphabet but not both. The padding must be complete if
+ * the length of the text, including its line breaks, is a multiple of four, and absent otherwise.
+ */
 function readBase64(text: string): Uint8Array | undefined {
   let alphabets = STANDARD_ALPHABET | URL_ALPHABET;
   let digits = 0;
@@ -236,7 +239,8 @@ function readBase64(text: string): Uint8Array | undefined {
     if (alphabets === 0 || padding > 0) return undefined;
     digits += 1;
   }
-  const isWhole = padding === 0 ? digits % 4 !== 1 : padding <= 2 && (digits + padding) % 4 === 0;
+  const isWhole =
+    text.length % 4 === 0 ? padding <= 2 && (digits + padding) % 4 === 0 : padding === 0 && digits % 4 !== 1;
   return isWhole ? Buffer.from(text, 'base64') : undefined;
 }
 

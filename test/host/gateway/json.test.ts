@@ -144,10 +144,11 @@ describe('messageFromJson', () => {
     const value = (text: string) => [
       ...decode(PUT, messageFromJson(PUT, bytes(JSON.stringify({ value: text })))).value,
     ];
-    for (const text of ['+/8=', '+/8', '-_8=', '-_8', '+/\r\n8=\n']) assert.deepEqual(value(text), [0xfb, 0xff], text);
+    for (const text of ['+/8=', '+/8', '-_8=', '-_8', '+/\r\n8=\r\n', '+/\r\n8'])
+      assert.deepEqual(value(text), [0xfb, 0xff], text);
     assert.deepEqual(value(''), []);
     assert.deepEqual(value('YQ=='), [97]);
-    for (const text of ['+_8=', 'YQ=', 'YQ===', 'Y', 'Y Q=', '=', 'YWJjZA=', 'é']) {
+    for (const text of ['+_8=', 'YQ=', 'YQ===', 'Y', 'Y Q=', '=', 'YWJjZA=', 'é', '+/8=\n', '+/8\n']) {
       assert.match(parseError(PUT, JSON.stringify({ value: text })), /invalid value for bytes field value/, text);
     }
     assert.match(parseError(PUT, '{"value":1}'), /^proto: \(line 1:10\): invalid value for bytes field value: 1$/);

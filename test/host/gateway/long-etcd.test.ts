@@ -1,13 +1,14 @@
 /**
  * Sends the same requests to the gateways of kvorum and etcd. Successes are compared by body, without IDs, terms and
- * sizes. An error of kvorum repeats its message in `error`, for clients of older releases.
+ * sizes. Errors are compared completely, except for the parser's message.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { startTestCluster } from '../../support/cluster.js';
 import { requireEtcd } from '../../support/etcd.js';
 import { startSubject } from '../../support/subject.js';
-import { key, lines, put, send } from './requests.js';
+import { type Gateway, key, lines, put, send } from './requests.js';
+import { generateSpellings } from './spellings.js';
 import { firstFrames, noUser } from './websocket-auth.js';
 
 const VOLATILE: ReadonlySet<string> = new Set([
@@ -83,6 +84,10 @@ const PROGRAM: readonly (readonly [path: string, body: unknown])[] = [
   ['/v3/lease/grant', { ID: '77', TTL: 600 }],
   ['/v3/lease/grant', { ID: '77', TTL: 600 }],
   put('leased', 'x', { lease: 77 }),
+  ['/v3/kv/range', { key: key('leased'), keys_only: true }],
+  ['/v3/kv/range', { key: key('leased'), keys_only: true, sort_target: 'VALUE' }],
+  ['/v3/kv/txn', { success: [{ request_range: { key: key('leased'), keys_only: true } }] }],
+  ['/v3/kv/unknown', {}],
   ['/v3/kv/lease/timetolive', { ID: 77, keys: true }],
   ['/v3/lease/leases', {}],
   ['/v3/lease/revoke', { ID: 77 }],
@@ -90,11 +95,16 @@ const PROGRAM: readonly (readonly [path: string, body: unknown])[] = [
   ['/v3/lease/timetolive', { ID: 77 }],
 ];
 
-test('the gateway responds like that of etcd', async t => {
-  if ((await requireEtcd(t)) === undefined) return;
+async function startBoth(t: TestContext): Promise<{ own: Gateway; peer: Gateway }> {
   const peer = await startSubject('etcd', { members: 1 });
   t.after(() => peer.stop());
   const own = { endpoints: (await startTestCluster(t, { members: 1 })).endpoints.map(each => new URL(each).host) };
+  return { own, peer };
+}
+
+test('the gateway responds like that of etcd', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const { own, peer } = await startBoth(t);
   for (const [path, request] of PROGRAM) {
     const ours = await send(own, path, request);
     const theirs = await send(peer, path, request);
@@ -103,12 +113,46 @@ test('the gateway responds like that of etcd', async t => {
     if (ours.status === 200) {
       assert.deepEqual(comparable(ours.body), comparable(theirs.body), step);
     } else {
-      assert.deepEqual(ours, { ...theirs, body: { ...theirs.body, error: theirs.body.message } }, step);
+      assert.deepEqual(ours, theirs, step);
     }
   }
   const watch = `{"create_request":{"key":"${key('a')}","range_end":"${key('z')}","start_revision":"5","prev_kv":true}}`;
   const [ours, theirs] = await Promise.all([lines(own, '/v3/watch', watch, 2), lines(peer, '/v3/watch', watch, 2)]);
   assert.deepEqual(ours.map(comparable), theirs.map(comparable));
+});
+
+test('the gateway accepts the same spellings of integers, base64 and JSON as that of etcd', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const { own, peer } = await startBoth(t);
+  const ask = async (server: Gateway, path: string, request: string) => {
+    const { status, body } = await send(server, path, request);
+    // The revision would repeat an earlier difference.
+    const { header: _header, ...rest } = body;
+    const fields = status === 400 ? { ...rest, message: typeof body.message } : rest;
+    return `${status} ${JSON.stringify(fields)}`;
+  };
+  const differences: string[] = [];
+  const statuses = new Set<string>();
+  for (const [path, request] of generateSpellings()) {
+    const [ours, theirs] = await Promise.all([ask(own, path, request), ask(peer, path, request)]);
+    statuses.add(theirs.slice(0, 3));
+    if (ours !== theirs) differences.push(`${path} ${JSON.stringify(request)}: ${ours}, but etcd has ${theirs}`);
+  }
+  assert.deepEqual(differences, []);
+  assert.ok(statuses.has('200') && statuses.has('400'));
+});
+
+test('a stream of the gateway reports an error in the same fields as that of etcd', async t => {
+  if ((await requireEtcd(t)) === undefined) return;
+  const { own, peer } = await startBoth(t);
+  const ask = async (server: Gateway) => {
+    await send(server, '/v3/auth/user/add', { name: 'root', options: { no_password: true } });
+    await send(server, '/v3/auth/user/grant', { user: 'root', role: 'root' });
+    await send(server, '/v3/auth/enable', {});
+    const invalid = await send(server, '/v3/election/observe', '{"name":1}');
+    return [await send(server, '/v3/maintenance/snapshot', {}), invalid.status, Object.keys(invalid.body)];
+  };
+  assert.deepEqual(await ask(own), await ask(peer));
 });
 
 test('a websocket accepts the same tokens as in etcd, except for a cookie', async t => {

@@ -101,7 +101,7 @@ for (const { name, send } of TRANSPORTS) {
         const code = at + 1;
         const { status, body, headers } = await send('/v3/kv/range', `{"key":"${base64('wörds')}","limit":${code}}`);
         assert.equal(status, expected, `code ${code}`);
-        assert.deepEqual(JSON.parse(body), { error: 'wörds', code, message: 'wörds' });
+        assert.deepEqual(JSON.parse(body), { code, message: 'wörds' });
         assert.equal(headers['content-type'], 'application/json');
         assert.equal(headers['www-authenticate'], undefined);
       }

@@ -87,7 +87,7 @@ it('errors are sent as websocket frames', async () => {
   assert.deepEqual(late.frames, ['{"result":{"created":true}}', '{"error":{"code":5,"message":"gone <for> good"}}']);
   const unknown = new Client('/v3/nope');
   await unknown.closed;
-  assert.deepEqual(unknown.frames, ['{"error":"Not Found","message":"Not Found","code":5}']);
+  assert.deepEqual(unknown.frames, ['{"code":5,"message":"Not Found"}']);
   const bad = new Client('/v3/kv/put');
   await bad.send('{"key":1}');
   await bad.closed;

@@ -38,9 +38,8 @@ def print_error(title, call):
     try:
         show(title, "answered", call())
     except etcd3gw.exceptions.Etcd3Exception as error:
-        # Some releases repeat the message as "error".
         answer = json.loads(error.detail_text)
-        show(title, type(error).__name__, error.args, answer["code"], answer["message"])
+        show(title, type(error).__name__, error.args, sorted(answer.items()))
 
 
 class Watched:
