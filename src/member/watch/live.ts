@@ -107,7 +107,7 @@ export class Live {
     }
     let from = 0;
     while (from < this.#events.length) {
-      const to = this.#writer.responseEnd(this.#mains, this.#events, from);
+      const to = this.#writer.responseEnd(this.#mains, this.#events, from, this.#writer.liveBytes);
       this.#respond(group, from, to);
       from = to;
     }

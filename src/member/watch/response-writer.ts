@@ -6,9 +6,9 @@
  * A stream without credit gets no events. Its watchers then fall behind in the store, which costs no memory (V9).
  * Responses to requests are always sent, because the client waits for each of them.
  *
- * etcd sends one response for each live revision, and the history that a watcher requests in responses of any size. Most
- * gRPC clients reject a message above 4 MiB. To be accepted or rejected as with etcd, only the revisions of etcd's first
- * response of history are combined into a large batch.
+ * etcd sends one response for each live revision. A watcher that starts in the past or has fallen behind gets responses
+ * of any size. Most gRPC clients reject a message above 4 MiB. To be accepted or rejected as with etcd, live revisions
+ * are combined into small batches, and those of a watcher that catches up into large ones.
  *
  * Bytes sent beyond a credit stay in memory until the client reads them, so batches are large only as long as all
  * streams together have not overdrawn much. One revision can be far larger than a batch. The unread bytes of those
@@ -49,7 +49,7 @@ export interface WatchResponseWriterOptions {
   readonly times?: SendTimes;
   /** Responses of this size or larger are split into fragments if the watcher requested fragments. */
   readonly responseBytesMax: number;
-  /** The size up to which history is combined into one response; 12 MiB by default. */
+  /** The size up to which the events of an unsynced watcher are combined into one response; 12 MiB by default. */
   readonly batchBytesMax?: number;
 }
 
@@ -80,11 +80,15 @@ export class WatchResponseWriter {
     this.#options = { ...options, responseBytesMax: Math.min(options.responseBytesMax, BODY_BYTES_MAX) };
   }
 
-  /** Returns the target size of a response: only one with a single revision is larger. */
-  targetBytes(isHistory: boolean): number {
-    const { responseBytesMax, batchBytesMax = BATCH_BYTES_MAX_DEFAULT } = this.#options;
-    const small = Math.min(responseBytesMax / 2, SMALL_BATCH_BYTES_MAX);
-    return isHistory && this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(small, batchBytesMax) : small;
+  /** The target size of a response to a synced watcher: only one with a single revision is larger. */
+  get liveBytes(): number {
+    return Math.min(this.#options.responseBytesMax / 2, SMALL_BATCH_BYTES_MAX);
+  }
+
+  /** The target size of a response to an unsynced watcher: only one with a single revision is larger. */
+  get catchUpBytes(): number {
+    const { batchBytesMax = BATCH_BYTES_MAX_DEFAULT } = this.#options;
+    return this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(this.liveBytes, batchBytesMax) : this.liveBytes;
   }
 
   /** Whether oversized responses have to wait until clients have read earlier ones. */
@@ -181,15 +185,15 @@ export class WatchResponseWriter {
 
   /**
    * Finds the end of the response that begins at `from`. A response ends between two revisions, when it is large or has
-   * many revisions. mains[i] is the revision of events[i]. Revisions before `historyEnd` are requested history.
+   * many revisions. mains[i] is the revision of events[i].
    */
-  responseEnd(mains: readonly number[], events: readonly Uint8Array[], from: number, historyEnd = 0): number {
+  responseEnd(mains: readonly number[], events: readonly Uint8Array[], from: number, targetBytes: number): number {
     let bytes = 0;
     let end = from;
     for (let revisions = 0; revisions < REVISIONS_MAX && end < events.length; revisions += 1) {
       let next = end;
       for (; next < events.length && mains[next] === mains[end]; next += 1) bytes += eventSize(events[next]!);
-      if (revisions > 0 && bytes > this.targetBytes(mains[end]! < historyEnd)) break;
+      if (revisions > 0 && bytes > targetBytes) break;
       end = next;
     }
     return end;

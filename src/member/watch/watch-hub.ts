@@ -23,7 +23,7 @@ import { rangeEndOf } from '../mvcc/range.js';
 import { CatchUp } from './catch-up.js';
 import { Live } from './live.js';
 import { ProgressTimers } from './progress-timers.js';
-import { REVISIONS_MAX, WatchResponseWriter, type WatchResponseWriterOptions } from './response-writer.js';
+import { WatchResponseWriter, type WatchResponseWriterOptions } from './response-writer.js';
 import { Stream, Watcher, WatcherState } from './watcher.js';
 import { Watchers } from './watchers.js';
 
@@ -234,9 +234,8 @@ export class WatchHub {
       request.filters.includes(FILTER_NO_DELETE),
       request.prev_kv,
     );
-    const historyEnd = Math.min(currentRevision + 1, next + REVISIONS_MAX);
     const { fragment, progress_notify: progressNotify } = request;
-    const watcher = new Watcher(stream, watchId, group, start, next, fragment, progressNotify, historyEnd);
+    const watcher = new Watcher(stream, watchId, group, start, next, fragment, progressNotify);
     stream.startMax = Math.max(stream.startMax, start);
     this.#writer.sendNotice(stream, currentRevision, { watchId, created: true });
     this.#watchers.add(watcher, synced);

@@ -69,8 +69,6 @@ export class Watcher implements Linked<Watcher> {
     next: number,
     readonly fragment: boolean,
     readonly progressNotify: boolean,
-    /** etcd would send the revisions from `start` to before this one in a single response (response-writer.ts). */
-    readonly historyEnd: number,
   ) {
     this.next = next;
   }

@@ -1,4 +1,4 @@
-/** A gRPC client with the default limit accepts every watch response that it would accept from etcd. */
+/** As in etcd, the responses of a watcher that catches up can exceed the default limit of a gRPC client. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Prng } from '../../../src/base/prng.js';
@@ -8,10 +8,11 @@ import { seeds } from '../../support/seeds.js';
 import { FROM_KEY, WatchFixture } from './support.js';
 
 const CLIENT_BYTES_MAX = 4 * 1024 * 1024;
+const BATCH_BYTES_MAX = 12 * 1024 * 1024 + 1024;
 const PUTS = 40;
 
-test('only requested history is batched above 4 MiB, also for a watcher that falls behind', t => {
-  const events = requireEvents(t, ['batches of live events'], ['history above 4 MiB']);
+test('a watcher that starts in the past or falls behind gets all events, in responses of up to 12 MiB', t => {
+  const events = requireEvents(t, ['missed events above 4 MiB'], ['history above 4 MiB']);
   for (const seed of seeds(2, 10)) {
     const prng = new Prng(seed);
     const createdAt: number[] = [];
@@ -20,10 +21,9 @@ test('only requested history is batched above 4 MiB, also for a watcher that fal
       observe: (stream, response) => {
         received[stream] = (received[stream] ?? 0) + response.events.length;
         const isLive = response.events.some(({ kv }) => Number(kv?.mod_revision) > createdAt[stream]!);
-        const isLarge = encode('etcdserverpb.WatchResponse', response).length > CLIENT_BYTES_MAX;
-        assert.ok(!isLive || !isLarge, `SEEDS=${seed}`);
-        if (isLarge) events.count('history above 4 MiB');
-        if (isLive && response.events.length > 1) events.count('batches of live events');
+        const { length } = encode('etcdserverpb.WatchResponse', response);
+        assert.ok(length <= BATCH_BYTES_MAX, `SEEDS=${seed}`);
+        if (length > CLIENT_BYTES_MAX) events.count(`${isLive ? 'missed events' : 'history'} above 4 MiB`);
       },
     });
     const read = (): void => {
