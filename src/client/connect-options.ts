@@ -61,6 +61,8 @@ export interface InternalConnectOptions extends ConnectOptions {
   readonly checkEndpoint?: (endpoint: string) => Promise<void>;
   /** A token that calls carry, instead of one from a login. */
   readonly authToken?: string | undefined;
+  /** The endpoints at which the client logs in if its own member is a learner, which serves no logins. */
+  readonly loginEndpoints?: readonly string[] | undefined;
   readonly messageLimits?: MessageLimits | undefined;
 }
 
@@ -99,6 +101,7 @@ const CONNECT_OPTIONS = optionRules<InternalConnectOptions>({
   timeoutMs: value => (value === 0 ? 'must be above 0; omit it for no timeout' : DURATION(value)),
   checkEndpoint: UNCHECKED,
   authToken: UNCHECKED,
+  loginEndpoints: UNCHECKED,
   messageLimits: UNCHECKED,
 });
 

@@ -1,9 +1,10 @@
-/** Compares the HTTP health endpoints with etcd in three states: healthy, out of space, and without a leader. */
+/** Compares the health checks with etcd: healthy, out of space, without a leader, and at a learner. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startTestCluster } from '../support/cluster.js';
-import { requireEtcd, startEtcd } from '../support/etcd.js';
+import { requireEtcd, startEtcd, startEtcdWithLearner } from '../support/etcd.js';
 import { scrape } from '../support/exposition.js';
+import { GrpcClient } from '../support/grpc-client.js';
 import { eventually } from '../support/wait.js';
 
 const electionTimeoutMs = 2_000;
@@ -34,6 +35,32 @@ function sortChecks(body: string): string {
   return body.replace(/(?:^\[[+-]\].*\n)+/m, checks => checks.split(/^/m).sort().join(''));
 }
 
+/** Returns the result of each gRPC health method, for a valid and a malformed request, with and without `hasleader`. */
+async function checkGrpcHealth(endpoint: string): Promise<string[]> {
+  const client = await GrpcClient.connect(endpoint);
+  const lines: string[] = [];
+  try {
+    for (const metadata of [{}, { hasleader: 'true' }]) {
+      for (const request of ['Check ', 'List ', 'Watch ', 'Check 0a0178', 'Check 0a', 'List 0a']) {
+        const [method, body] = request.split(' ') as [string, string];
+        const stream = client.stream(`/grpc.health.v1.Health/${method}`, { metadata });
+        stream.send(Buffer.from(body, 'hex'));
+        stream.halfClose();
+        const { done, value } = await stream.next();
+        const status = done === true ? await stream.status : undefined;
+        const result = status
+          ? `${status.grpcStatus} ${status.grpcMessage.split(': ', 2)}`
+          : Buffer.from(value).toString('hex');
+        lines.push(`${request} ${JSON.stringify(metadata)}: ${result}`);
+        stream.cancel();
+      }
+    }
+    return lines;
+  } finally {
+    client.close();
+  }
+}
+
 /** Returns one member's responses in each state, one line per request. */
 async function collectResponses({ endpoints, kill }: Subject): Promise<string[]> {
   const origin = `http://${endpoints[0]}`;
@@ -46,6 +73,7 @@ async function collectResponses({ endpoints, kill }: Subject): Promise<string[]>
         `${state} ${path}: ${response.status} ${response.headers.get('content-type')} ${JSON.stringify(body)}`,
       );
     }
+    lines.push(`${state} gRPC: ${(await checkGrpcHealth(endpoints[0] as string)).join('\n')}`);
   };
   await probe('healthy', [...PATHS, '/readyz', '/readyz?verbose']);
   const body = JSON.stringify({ key: 'aw==', value: Buffer.alloc(100_000).toString('base64') });
@@ -79,5 +107,14 @@ test('health endpoints match etcd when healthy, out of space and without a leade
   };
   const [theirs, ours] = await Promise.all([collectResponses(etcd), collectResponses(kvorum)]);
   assert.deepEqual(ours, theirs);
-  assert.equal(ours.length, 3 * PATHS.length + 5);
+  assert.equal(ours.length, 3 * PATHS.length + 8);
+});
+
+test('a learner rejects gRPC health checks as in etcd', async t => {
+  const etcd = await startEtcdWithLearner(t);
+  if (etcd === undefined) return;
+  const learner = await (await startTestCluster(t, { members: 1 })).addMember({ learner: true });
+  const ours = await checkGrpcHealth(new URL(learner.endpoint).host);
+  assert.deepEqual(ours, await checkGrpcHealth(new URL(etcd.learner).host));
+  assert.match(ours[0] as string, /: 9 .*learner$/);
 });

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { MemberStatus } from '../../client/client.js';
 import { connectInternally } from '../../client/connect.js';
-import type { Server } from '../connect/server.js';
+import { type Server, selectMember } from '../connect/server.js';
 
 const POLL_INTERVAL_MS = 200;
 const POLL_TIMEOUT_MS = 2_000;
@@ -38,7 +38,7 @@ export function monitorMembers(
   return members.map(({ name, endpoint, status }) => {
     const changes = [toChange(status, performance.now())];
     // Each member has a signal of its own, because Node warns of more than ten listeners on one.
-    void poll({ ...server, endpoints: [endpoint] }, changes, AbortSignal.any([signal]));
+    void poll(selectMember(server, endpoint), changes, AbortSignal.any([signal]));
     return { name, changes };
   });
 }

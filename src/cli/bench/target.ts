@@ -13,7 +13,7 @@ import { KEY_PREFIX } from '../../load/request-templates.js';
 import { type ClusterAccess, createRoute, type Route, type TokenSource } from '../../load/route.js';
 import { isInMemory } from '../../runtime/file-systems.js';
 import { GrpcCode } from '../../wire/errors.js';
-import { connectInternally, connectTo, type Server } from '../connect/server.js';
+import { connectInternally, connectTo, type Server, selectMember } from '../connect/server.js';
 import { assessFsync, type Fsync, hasDataInMemory, type Metrics, readMetrics } from '../connect/server-metrics.js';
 import { reclaimSpace } from '../reclaim/reclaim.js';
 import { collectStatus } from '../status/collect.js';
@@ -214,7 +214,7 @@ export class Target {
   }
 
   #callMember<Result>(endpoint: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
-    const client = connectInternally({ ...this.#server, endpoints: [endpoint] });
+    const client = connectInternally(selectMember(this.#server, endpoint));
     return call(client).finally(() => client.close());
   }
 

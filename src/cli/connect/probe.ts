@@ -2,7 +2,7 @@
 import { type EtcdClient, EtcdError, GrpcCode, type Member, type MemberStatus } from '../../client/client.js';
 import { isLearnerRejection } from '../../client/errors.js';
 import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import { connectInternally, type Server } from './server.js';
+import { connectInternally, type Server, selectMember } from './server.js';
 
 /** The result of asking one endpoint. */
 export interface Probe {
@@ -31,7 +31,7 @@ export async function probeEndpoint(endpoint: string, options: ProbeOptions): Pr
   // A login needs a quorum. The request without one shows whether the member responds at all.
   const first = await probeAs({ ...anonymous, endpoints: [endpoint] }, options);
   if (username === undefined || !requiresLogin(first.failure)) return first;
-  return { ...(await probeAs({ ...options.server, endpoints: [endpoint] }, options)), hasResponded: true };
+  return { ...(await probeAs(selectMember(options.server, endpoint), options)), hasResponded: true };
 }
 
 /** Whether a member has rejected a request because it had no user. */

@@ -5,7 +5,7 @@
 
 import { invalidOption } from '../../base/start-error.js';
 import { EtcdClient } from '../../client/client.js';
-import { type ConnectOptions, endpointsOf } from '../../client/connect-options.js';
+import { type ConnectOptions, endpointsOf, type InternalConnectOptions } from '../../client/connect-options.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 import { readVariable } from '../args/parse.js';
 import { createPrompt, credentialFlags, readCredentials } from './credentials.js';
@@ -50,6 +50,11 @@ export function connectTo(server: ConnectOptions): EtcdClient {
 /** Like {@link connectTo}, for requests that the user has not asked for. Rules and traces do not see them. */
 export function connectInternally(server: ConnectOptions): EtcdClient {
   return createClient(server, true);
+}
+
+/** Returns the settings for a client of the one member at `endpoint`. For a learner, the client logs in at `server`. */
+export function selectMember(server: Server, endpoint: string): Server & InternalConnectOptions {
+  return { ...server, endpoints: [endpoint], loginEndpoints: server.endpoints };
 }
 
 function createClient(server: ConnectOptions, isInternal: boolean): EtcdClient {

@@ -3,11 +3,15 @@
  * member has no leader or no space. With the gate StopGRPCServiceOnDefrag it is NOT_SERVING during a defragmentation.
  * A stopped member, which only a client in this process can call, is NOT_SERVING too.
  * Other names are unknown: Check returns NotFound, Watch sends SERVICE_UNKNOWN and stays open.
+ *
+ * Like any other call, a health call is rejected by a learner, and by a member without the leader that the call requires.
  */
+import { ProtoError } from '../../base/proto.js';
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import type { Call, CallListener } from '../grpc/call.js';
+import { type Call, type CallListener, requiresLeader } from '../grpc/call.js';
+import type { MemberPort } from '../member/port.js';
 import { CHECK_RESPONSE, HEALTH_STATUS, type ServingStatus } from '../member/serving-status.js';
 
 /** Returns whether a method belongs to the health service. */
@@ -16,28 +20,20 @@ export function isHealth({ service }: MethodInfo): boolean {
 }
 
 /** Opens a health call. `info` is one of the three health methods. */
-export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus): CallListener {
+export function openHealth(call: Call, { method }: MethodInfo, port: MemberPort): CallListener {
+  const { serving } = port;
   let responded = false;
-  const respond = (bytes: Uint8Array): void => {
-    if (responded) return;
-    responded = true;
-    if (info.method === Method.HealthList) {
-      call.reply(
-        encode('grpc.health.v1.HealthListResponse', { statuses: [{ key: '', value: { status: serving.get() } }] }),
-      );
-      return;
-    }
-    const service = serviceName(bytes);
-    if (service === undefined) call.end(GrpcCode.Internal, etcdError(EtcdErrorCode.Undecodable).message);
-    else if (info.method === Method.HealthWatch) watch(call, service, serving);
-    else if (service === '') call.reply(encode(CHECK_RESPONSE, { status: serving.get() }));
-    else {
-      const { grpcCode, message } = etcdError(EtcdErrorCode.HealthUnknownService);
-      call.end(grpcCode, message);
-    }
-  };
   return {
-    message: respond,
+    message(bytes) {
+      if (responded) return;
+      responded = true;
+      try {
+        respond(call, method, bytes, port);
+      } catch (error) {
+        if (!(error instanceof ProtoError)) throw error;
+        fail(call, EtcdErrorCode.Undecodable, error.message);
+      }
+    },
     halfClose() {},
     cancel() {
       serving.unwatch(call);
@@ -47,12 +43,23 @@ export function openHealth(call: Call, info: MethodInfo, serving: ServingStatus)
   };
 }
 
-function serviceName(bytes: Uint8Array): string | undefined {
-  try {
-    return decode('grpc.health.v1.HealthCheckRequest', bytes).service ?? '';
-  } catch {
-    return undefined;
-  }
+/** Throws ProtoError. */
+function respond(call: Call, method: Method, bytes: Uint8Array, { isLearner, hasLeader, serving }: MemberPort): void {
+  const isList = method === Method.HealthList;
+  if (isList) decode('grpc.health.v1.HealthListRequest', bytes);
+  const service = isList ? '' : decode('grpc.health.v1.HealthCheckRequest', bytes).service;
+  const value = { status: serving.get() };
+  if (isLearner) fail(call, EtcdErrorCode.NotSupportedForLearner);
+  else if (!hasLeader && requiresLeader(call)) fail(call, EtcdErrorCode.NoLeader);
+  else if (isList) call.reply(encode('grpc.health.v1.HealthListResponse', { statuses: [{ key: '', value }] }));
+  else if (method === Method.HealthWatch) watch(call, service, serving);
+  else if (service === '') call.reply(encode(CHECK_RESPONSE, value));
+  else fail(call, EtcdErrorCode.HealthUnknownService);
+}
+
+function fail(call: Call, code: EtcdErrorCode, detail = ''): void {
+  const { grpcCode, message } = etcdError(code, detail);
+  call.end(grpcCode, message);
 }
 
 function watch(call: Call, service: string, serving: ServingStatus): void {

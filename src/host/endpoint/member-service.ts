@@ -13,7 +13,6 @@ import {
   unknownMethodText,
 } from '../../wire/methods.js';
 import { encode, type Message } from '../../wire/schema.js';
-import { isHealth } from '../api/health.js';
 import { type ReplaceMember, replaceMemberCall } from '../api/replace-member.js';
 import { createTraceService } from '../api/trace-call.js';
 import type { HostAuth } from '../auth/host-auth.js';
@@ -76,7 +75,6 @@ export function memberService(member: ServedMember, auth: HostAuth, cluster?: Se
   return call => {
     const info = methodByPath(call.path);
     if (info === undefined) return rejectCall(call, GrpcCode.Unimplemented, unknownMethodText(call.path));
-    if (isHealth(info)) return routeCall(call, info, port, undefined, context);
     if (hasInvalidClientVersion(call)) {
       const { grpcCode, message } = etcdError(EtcdErrorCode.InvalidClientApiVersion);
       return rejectCall(call, grpcCode, message);

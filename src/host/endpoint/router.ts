@@ -71,7 +71,7 @@ function openCall(
 ): CallListener {
   const { method } = info;
   const isInternal = call.peer.local?.isInternal === true;
-  if (isHealth(info)) return openHealth(call, info, port.serving);
+  if (isHealth(info)) return openHealth(call, info, port);
   if (isConcurrency(info)) {
     const channel = createLocalChannel(port.clock, { isInternal }, (step, stepInfo) =>
       openCall(step, stepInfo, port, principal, auth),

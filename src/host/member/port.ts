@@ -125,6 +125,16 @@ export class MemberPort {
     this.maxRequestBytes = maxRequestBytes;
   }
 
+  /** Whether the member was a learner in its last turn. */
+  get isLearner(): boolean {
+    return this.#metrics.get(Scalar.isLearner) > 0;
+  }
+
+  /** Whether the member knew a leader in its last turn. */
+  get hasLeader(): boolean {
+    return this.#metrics.get(Scalar.hasLeader) > 0;
+  }
+
   /** Number of bytes that wait for space in the ring to the member. */
   get backlogBytes(): number {
     return this.#sender?.backlogBytes ?? 0;

@@ -147,7 +147,9 @@ export class HostInbox {
    * Returns whether the call must be rejected because this member is a learner. `payload` is undefined for a stream.
    */
   #isRejectedByLearner(principal: Principal | undefined, method: number, payload: Uint8Array | undefined): boolean {
-    return principal !== SERVER_PRINCIPAL && this.#context.isLearner() && !isServedByLearner(method, payload);
+    // The host sends AuthPassword as the first step of a client's login.
+    const isFromClient = principal !== SERVER_PRINCIPAL || method === Method.AuthPassword;
+    return isFromClient && this.#context.isLearner() && !isServedByLearner(method, payload);
   }
 }
 

@@ -43,7 +43,7 @@ export const packages = {
     statuses: [1, 'grpc.health.v1.HealthListResponse.StatusesEntry', 'repeated'],
   },
   'grpc.health.v1.HealthListResponse.StatusesEntry': {
-    key: [1, 'string'],
+    key: [1, 'string', 'always'],
     value: [2, 'grpc.health.v1.HealthCheckResponse'],
   },
 } as const;
