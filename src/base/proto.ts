@@ -9,7 +9,7 @@
  * 64 bits. Byte fields are views of the input and are valid as long as it is.
  *
  * Input is untrusted: malformed data always throws ProtoError, never another error.
- * Varints longer than ten bytes are malformed; excess bits of the tenth byte are dropped.
+ * As in Go, a varint of more than 64 bits is malformed.
  */
 import { assert } from './assert.js';
 import { copyBytes, utf8Decode, utf8EncodeInto } from './bytes.js';
@@ -180,7 +180,7 @@ export class ProtoReader {
     else if (wireType === WireType.Bytes) this.advance(this.length());
     else if (wireType === WireType.Fixed64) this.advance(8);
     else if (wireType === WireType.Fixed32) this.advance(4);
-    else if (wireType === WireType.StartGroup) this.skipGroup();
+    else if (wireType === WireType.StartGroup) this.skipGroup(tag);
     else if (wireType === WireType.EndGroup) throw new ProtoError('proto: wiretype end group for non-group');
     else throw new ProtoError(`proto: illegal wireType ${wireType}`);
   }
@@ -198,13 +198,15 @@ export class ProtoReader {
     this.position += count;
   }
 
-  private skipGroup(): void {
-    let open = 1;
-    while (open > 0) {
-      const wireType = this.tag() & 7;
-      if (wireType === WireType.StartGroup) open++;
-      else if (wireType === WireType.EndGroup) open--;
-      else this.skip(wireType);
+  private skipGroup(startTag: number): void {
+    const open = [startTag];
+    while (open.length > 0) {
+      if (open.length > NESTING_MAX) throw new ProtoError('proto: exceeded maximum recursion depth');
+      const tag = this.tag();
+      const wireType = tag & 7;
+      if (wireType === WireType.StartGroup) open.push(tag);
+      else if (wireType !== WireType.EndGroup) this.skip(tag);
+      else if (open.pop() !== tag - 1) throw new ProtoError('proto: mismatching end group marker');
     }
   }
 
@@ -215,7 +217,6 @@ export class ProtoReader {
     let low = 0;
     let high = 0;
     for (let shift = 0; ; shift += 7) {
-      if (shift >= 64) throw new ProtoError('proto: integer overflow');
       if (position >= end) throw new ProtoError('unexpected EOF');
       const byte = source[position++] as number;
       const bits = byte & 0x7f;
@@ -225,6 +226,7 @@ export class ProtoReader {
         low |= bits << 28;
         high = bits >>> 4;
       } else {
+        if (shift === 63 && byte > 1) throw new ProtoError('proto: integer overflow');
         high |= bits << (shift - 32);
       }
       if (byte < 0x80) break;

@@ -74,10 +74,11 @@ test('numbers beyond 64 bits are clamped, not wrapped', () => {
   );
 });
 
-test('varints may be overlong up to ten bytes, and bits beyond 64 are dropped', () => {
+test('varints may be overlong up to ten bytes, but may not have more than 64 bits', () => {
   assert.equal(reader('818000').int64(), 1);
   assert.equal(reader('80808080808080808000').int64(), 0);
-  assert.equal(reader('ffffffffffffffffff7f').bigint64(), -1n);
+  assert.equal(reader('ffffffffffffffffff01').bigint64(), -1n);
+  assertProtoError(() => reader('ffffffffffffffffff02').bigint64(), 'proto: integer overflow');
   assertProtoError(() => reader('8080808080808080808000').int64(), 'proto: integer overflow');
   assertProtoError(() => reader('80').int64(), 'unexpected EOF');
   assertProtoError(() => reader('').bool(), 'unexpected EOF');

@@ -7,9 +7,10 @@
  */
 import { read } from 'node:fs';
 import { promisify } from 'node:util';
-import { ProtoWriter } from '../../base/proto.js';
-import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { ProtoError, ProtoWriter } from '../../base/proto.js';
+import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { etcdserverpb } from '../../wire/schema/etcdserverpb.js';
+import { decode } from '../../wire/schema.js';
 import type { CallListener, StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
@@ -43,11 +44,10 @@ class SnapshotCall implements CallListener {
     this.#context = context;
   }
 
-  /** The request has no content. */
-  message(): void {
+  message(request: Uint8Array): void {
     if (this.#started) return;
     this.#started = true;
-    void this.#respond();
+    void this.#respond(request);
   }
 
   halfClose(): void {
@@ -65,8 +65,10 @@ class SnapshotCall implements CallListener {
     this.#drained?.();
   }
 
-  async #respond(): Promise<void> {
+  async #respond(request: Uint8Array): Promise<void> {
     try {
+      // The request has no fields, and is decoded only as a check.
+      decode('etcdserverpb.SnapshotRequest', request);
       const spooled = await spoolSnapshot(this.#port, this.#context, this.#aborter.signal);
       try {
         await this.#send(spooled);
@@ -77,12 +79,13 @@ class SnapshotCall implements CallListener {
     } catch (error) {
       if (this.#aborter.signal.aborted) this.#call.end(GrpcCode.Canceled, '');
       else if (error instanceof SnapshotFailure) this.#fail(error.code);
+      else if (error instanceof ProtoError) this.#fail(EtcdErrorCode.Undecodable, error.message);
       else this.#call.end(GrpcCode.Unknown, `kvorum: the snapshot failed: ${(error as Error).message}`);
     }
   }
 
-  #fail(code: EtcdErrorCode): void {
-    const { grpcCode, message } = etcdError(code);
+  #fail(code: EtcdErrorCode, detail = ''): void {
+    const { grpcCode, message } = etcdError(code, detail);
     this.#call.end(grpcCode, message);
   }
 

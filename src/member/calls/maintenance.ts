@@ -70,6 +70,7 @@ export class Maintenance {
     this.#nowMs = nowMs;
     switch (method) {
       case Method.Status:
+        decode('etcdserverpb.StatusRequest', payload);
         this.#respondStatus(call);
         return undefined;
       case Method.MoveLeader:

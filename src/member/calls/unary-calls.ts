@@ -148,6 +148,7 @@ export class UnaryCalls {
         this.#context.leases.timeToLive(call, payload, nowMs);
         return undefined;
       case Method.LeaseLeases:
+        decode('etcdserverpb.LeaseLeasesRequest', payload);
         return this.#listLeases(call);
       case Method.Alarm:
         decode('etcdserverpb.AlarmRequest', payload);
