@@ -78,7 +78,7 @@ async function planDeletions(
   let at = 0;
   const compareWithEntry = (key: Uint8Array): number =>
     at < entries.length ? compareBytes((entries[at] as KeyEntry).key, key) : 1;
-  // Not `keysOnly`: a server that answers from its key index alone would not report the leases.
+  // Not `keysOnly`, which omits the leases.
   for await (const { keyBytes: key, modRevision, lease } of client.stream({ prefix }, signal && { signal })) {
     while (compareWithEntry(key) < 0) at++;
     if (lease !== 0n || compareWithEntry(key) === 0) continue;

@@ -55,7 +55,7 @@ async function listFolder(
   const end = prefixEnd(prefix);
   const items: (KeyItem | Folder)[] = [];
   // Values are read one at a time, because a batch of them could be as large as 64 requests. A read with
-  // `keysOnly` need not return the lease.
+  // `keysOnly` does not return the lease.
   const readItem = async (listed: KeyValue): Promise<KeyItem> => {
     const kv = (await client.get(listed.keyBytes, readOptions)) ?? listed;
     return { ...describeKey(kv), ...(params.previews === true && createPreview(kv.valueBytes)) };

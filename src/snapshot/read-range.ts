@@ -34,7 +34,8 @@ export function readRange(source: ByteSource, request: RangeRequest): SnapshotRa
   const arranged = arrange(request, isLimited(request) ? records.slice(0, limit + 1) : records);
   const more = limit > 0 && arranged.length > limit;
   const kvs = more ? arranged.slice(0, limit) : arranged;
-  return { kvs: keysOnly ? kvs.map(keyValueWithoutValue) : kvs, more, count: records.length, revision };
+  const shown = keysOnly ? kvs.map(record => keyValueWithoutValue(record, request)) : kvs;
+  return { kvs: shown, more, count: records.length, revision };
 }
 
 class RangeCollector implements StateSink {
@@ -62,8 +63,10 @@ class RangeCollector implements StateSink {
     const { key } = decodeKeyValue(record);
     if (!this.#includes(key)) return;
     if (tombstone) this.#records.delete(encodeBase64(key));
-    else
-      this.#records.set(encodeBase64(key), new Uint8Array(this.#needsValues ? record : keyValueWithoutValue(record)));
+    else {
+      const kept = this.#needsValues ? record : keyValueWithoutValue(record, this.#request);
+      this.#records.set(encodeBase64(key), new Uint8Array(kept));
+    }
   }
 
   /** Returns the records in key order. */

@@ -160,6 +160,13 @@ const ROWS = {
   // kvorum's own limits.
   NameTooLong: [91, GrpcCode.InvalidArgument, 'kvorum: the name is too long for a snapshot; use at most 32768 bytes'],
   RecordTooLarge: [92, GrpcCode.ResourceExhausted, 'kvorum: the user or role is too large; revoke some of its grants'],
+
+  // Where etcd would return a wrong result.
+  StreamSortTarget: [
+    93,
+    GrpcCode.Unimplemented,
+    'kvorum: RangeStream cannot sort, because etcd sorts each chunk by itself and may repeat or omit keys; use Range',
+  ],
 } as const satisfies Record<string, readonly [number, GrpcCode, string]>;
 
 type ErrorName = keyof typeof ROWS;

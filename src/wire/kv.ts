@@ -117,10 +117,13 @@ function writeKeyValue(writer: ProtoWriter, kv: KeyValue): ProtoWriter {
   return writer;
 }
 
-/** Returns a copy of an encoded KeyValue without its value, for `keys_only`. */
-export function keyValueWithoutValue(bytes: Uint8Array): Uint8Array {
+/**
+ * Returns a copy of an encoded KeyValue for `keys_only`. etcd reads such a range from its key index, which has no leases,
+ * unless it needs the values to sort.
+ */
+export function keyValueWithoutValue(bytes: Uint8Array, { sortTarget }: RangeRequest): Uint8Array {
   const kv = decodeKeyValue(bytes);
-  return kv.value.length === 0 ? bytes.slice() : encodeKeyValue({ ...kv, value: EMPTY_BYTES });
+  return encodeKeyValue({ ...kv, value: EMPTY_BYTES, lease: sortTarget === SortTarget.Value ? kv.lease : 0n });
 }
 
 export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {

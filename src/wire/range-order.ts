@@ -25,14 +25,36 @@ export function isArranged(request: RangeRequest): boolean {
   return isFiltered(request) || sortTarget !== SortTarget.Key || sortOrder === SortOrder.Descend;
 }
 
-/** Filters and sorts. Equal sort keys stay in key order; in etcd their order is unspecified. */
+/** Up to this many keys, etcd's sort keeps ties in key order. */
+const STABLE_KEYS_MAX = 12;
+
+interface Candidate {
+  readonly record: Uint8Array;
+  readonly kv: KeyValue;
+}
+
+/** Filters and sorts records that are in key order. */
 export function arrange(request: RangeRequest, records: readonly Uint8Array[]): Uint8Array[] {
   const candidates = records.map(record => ({ record, kv: decodeKeyValue(record) }));
   const kept = candidates.filter(({ kv }) => passes(request, kv));
   const compare = comparison(request.sortTarget);
   if (request.sortOrder === SortOrder.Descend) kept.sort((left, right) => compare(right.kv, left.kv));
   else kept.sort((left, right) => compare(left.kv, right.kv));
+  if (kept.length > STABLE_KEYS_MAX && request.sortTarget !== SortTarget.Key) rotateTies(kept, compare);
   return kept.map(({ record }) => record);
+}
+
+/**
+ * Moves the first key of each group of ties to the group's end. In etcd their order is unspecified, so a program that
+ * expects ascending or descending key order must not pass its tests.
+ */
+function rotateTies(sorted: Candidate[], compare: (left: KeyValue, right: KeyValue) => number): void {
+  for (let at = 1; at < sorted.length; at++) {
+    const previous = sorted[at - 1]!;
+    if (compare(previous.kv, sorted[at]!.kv) !== 0) continue;
+    sorted[at - 1] = sorted[at]!;
+    sorted[at] = previous;
+  }
 }
 
 function passes(request: RangeRequest, kv: KeyValue): boolean {

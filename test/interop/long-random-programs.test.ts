@@ -108,12 +108,22 @@ test('the harness detects a falsified response and shrinks it to the operation t
 });
 
 test('a known difference matches only the requests and responses that it names', () => {
-  const respond = (pair: Message): Outcome => ({ status: 0, text: '', response: { kvs: [pair] } });
-  const find = (request: Message, pair: Message) =>
-    findKnownDifference({ method: 'Range', request, etcd: respond({ version: 1n, lease: 0n }), kvorum: respond(pair) });
-  assert.equal(find({ keys_only: true }, { version: 1n, lease: 7n }), 'lease with keys_only');
-  assert.equal(find({}, { version: 1n, lease: 7n }), undefined);
-  assert.equal(find({ keys_only: true }, { version: 2n, lease: 7n }), undefined);
+  const respond = (count: bigint, ...versions: [key: string, version: bigint][]): Outcome => {
+    const kvs = versions.map(([key, version]) => ({ key: Buffer.from(key), version }));
+    return { status: 0, text: '', response: { kvs, count } };
+  };
+  const find = (request: Message, count: bigint, version: bigint) =>
+    findKnownDifference({
+      method: 'Range',
+      request,
+      etcd: respond(count, ['a', 1n], ['b', version]),
+      kvorum: respond(count, ['b', version], ['a', 1n]),
+    });
+  const byVersion = { sort_target: 1 };
+  assert.equal(find(byVersion, 13n, 1n), 'order among equals');
+  assert.equal(find(byVersion, 12n, 1n), undefined);
+  assert.equal(find(byVersion, 13n, 2n), undefined);
+  assert.equal(find({ sort_target: 0 }, 13n, 1n), undefined);
 });
 
 /** Operations before the program itself: five lease revokes, delete, compact, two lease grants. */

@@ -24,21 +24,12 @@ interface KnownDifference {
   recognizes(mismatch: Mismatch): boolean;
 }
 
-/** Removes from the response to a range what may differ. */
-type RangeMask = (request: Message, response: Message) => Message;
-
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     name: 'decode error text',
-    reason: 'the text after the prefix comes from the protobuf library and is not part of the API',
+    reason: 'the text comes from the libraries for gRPC and protobuf, and is not part of the API',
     documentedAs: 'The error for malformed protobuf',
     recognizes: ({ etcd, kvorum }) => isDecodeError(etcd) && isDecodeError(kvorum),
-  },
-  {
-    name: 'lease with keys_only',
-    reason: "etcd omits the lease since 3.7, and programs may rely on kvorum's",
-    documentedAs: "`keys_only` returns each key's lease",
-    recognizes: mismatch => isEqualWithMask(mismatch, withoutLeases),
   },
   {
     name: 'order among equals',
@@ -46,19 +37,20 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       'sorting by anything but the key is not stable in etcd once there are more than twelve candidates; which of ' +
       'several equal pairs comes first, or is cut off by the limit, is unspecified',
     documentedAs: 'Ties in a sorted range',
-    recognizes: mismatch =>
-      isEqualWithMask(mismatch, (request, response) => withoutTies(request, withoutLeases(request, response))),
+    recognizes: isEqualExceptForTies,
   },
   {
     name: 'RangeStream with a sort target',
     reason: 'etcd sorts each chunk by itself and continues after its last key, so it repeats, omits or miscounts keys',
     documentedAs: 'RangeStream with a sort target',
-    recognizes: ({ method, request, etcd: { response }, kvorum }) =>
+    recognizes: ({ method, request, etcd, kvorum }) =>
       method === 'RangeStream' &&
       Boolean(request?.sort_target) &&
-      kvorum.status === 0 &&
-      response !== undefined &&
-      (response.more === true || (response.chunkLengths as number[]).length > 1),
+      // kvorum rejects the request after etcd's own validation, and before it checks the caller or reads the store.
+      etcd.status !== 12 &&
+      !/key is not provided|invalid sort option|learner|no leader/.test(etcd.text) &&
+      kvorum.status === 12 &&
+      kvorum.text.startsWith('kvorum: RangeStream cannot sort'),
   },
   {
     name: 'revision of a repeated campaign',
@@ -69,13 +61,6 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
       etcd.response !== undefined &&
       isDeepStrictEqual(etcd.response.leader, kvorum.response?.leader) &&
       revisionOf(kvorum) === revisionOf(etcd) + 1n,
-  },
-  {
-    name: 'login at a learner',
-    reason: 'kvorum has always served it',
-    documentedAs: 'A learner serves logins',
-    recognizes: ({ method, etcd }) =>
-      method === 'Authenticate' && etcd.text === 'etcdserver: rpc not supported for learner',
   },
 ];
 
@@ -89,30 +74,28 @@ function revisionOf({ response }: Outcome): bigint {
 }
 
 function isDecodeError(outcome: Outcome): boolean {
-  return outcome.status === 13 && outcome.text.startsWith('grpc: error unmarshalling request:');
+  return (
+    outcome.status === 13 &&
+    /^grpc: (error unmarshalling request|failed to unmarshal the received message):/.test(outcome.text)
+  );
 }
 
-function isEqualWithMask({ method, request, etcd, kvorum }: Mismatch, mask: RangeMask): boolean {
+function isEqualExceptForTies({ method, request, etcd, kvorum }: Mismatch): boolean {
   if (request === undefined || etcd.response === undefined || kvorum.response === undefined) return false;
   const [theirs, ours] = [etcd.response, kvorum.response].map(comparable).map(response => {
-    if (method === 'Range' || method === 'RangeStream') return mask(request, response);
-    return method === 'Txn' ? maskTxn(request, response, mask) : response;
+    if (method === 'Range') return withoutTies(request, response);
+    return method === 'Txn' ? maskTxn(request, response) : response;
   });
   return isDeepStrictEqual(theirs, ours);
 }
 
-function withoutLeases(request: Message, response: Message): Message {
-  if (request.keys_only !== true) return response;
-  return { ...response, kvs: (response.kvs as readonly Message[]).map(pair => ({ ...pair, lease: 0n })) };
-}
-
-function maskTxn(request: Message, response: Message, mask: RangeMask): Message {
+function maskTxn(request: Message, response: Message): Message {
   const branch = request[response.succeeded === true ? 'success' : 'failure'] as readonly Message[];
   const responses = (response.responses as readonly Message[]).map((item, index) => {
     const requested = branch[index] ?? {};
     const [range, txn] = [requested.request_range, requested.request_txn] as (Message | undefined)[];
-    if (range !== undefined) return { response_range: mask(range, item.response_range as Message) };
-    return txn === undefined ? item : { response_txn: maskTxn(txn, item.response_txn as Message, mask) };
+    if (range !== undefined) return { response_range: withoutTies(range, item.response_range as Message) };
+    return txn === undefined ? item : { response_txn: maskTxn(txn, item.response_txn as Message) };
   });
   return { ...response, responses };
 }

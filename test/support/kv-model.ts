@@ -151,7 +151,8 @@ export class KvModel {
     found = sorted(found, order, request.sort_target as number);
     const more = limit > 0n && BigInt(found.length) > limit;
     if (more) found = found.slice(0, Number(limit));
-    const kvs = found.map(kv => kvMessage(request.keys_only === true ? { ...kv, value: '' } : kv));
+    const omitted = request.sort_target === 4 ? { value: '' } : { value: '', lease: 0n };
+    const kvs = found.map(kv => kvMessage(request.keys_only === true ? { ...kv, ...omitted } : kv));
     return { header, kvs, more, count };
   }
 
@@ -325,7 +326,11 @@ function sorted(kvs: readonly ModelKv[], order: number, target: number): ModelKv
   const field = fields[target]!;
   if (order === 0 && target === 0) return [...kvs];
   const sign = order === 2 ? -1 : 1;
-  return [...kvs].sort((left, right) => (left[field] === right[field] ? 0 : left[field] < right[field] ? -sign : sign));
+  // Among more than twelve keys, the first key of each group of ties is the group's last.
+  const isLast = (kv: ModelKv) => Number(kvs.length > 12 && kv === kvs.find(other => other[field] === kv[field]));
+  return [...kvs].sort((left, right) =>
+    left[field] === right[field] ? isLast(left) - isLast(right) : left[field] < right[field] ? -sign : sign,
+  );
 }
 
 export function kvMessage(kv: ModelKv): Message {

@@ -20,6 +20,7 @@ import {
   encodeKeyValue,
   encodePutResponse,
   keyValueWithoutValue,
+  SortTarget,
   writeRangeBody,
 } from '../../src/wire/kv.js';
 import { decode, encode, type Message, type MessageInput, type MessageName } from '../../src/wire/schema.js';
@@ -217,7 +218,10 @@ test('KeyValue encoding matches the generic codec bit for bit', () => {
     });
     assert.deepEqual(encodeKeyValue(kv), generic);
     assert.deepEqual(decodeKeyValue(generic), kv);
-    assert.deepEqual(decodeKeyValue(keyValueWithoutValue(generic)), { ...kv, value: new Uint8Array(0) });
+    const strip = (sortTarget: number) =>
+      decodeKeyValue(keyValueWithoutValue(generic, { ...decodeRangeRequest(new Uint8Array(0)), sortTarget }));
+    assert.deepEqual(strip(SortTarget.Key), { ...kv, value: new Uint8Array(0), lease: 0n });
+    assert.deepEqual(strip(SortTarget.Value), { ...kv, value: new Uint8Array(0) });
   }
 });
 

@@ -33,7 +33,7 @@ export interface RangeStreamOptions extends GetSettings, CallOptions {
   /** Maximum number of keys to return. By default, or if 0, there is no limit. */
   readonly limit?: number;
   /**
-   * Omits the values. etcd 3.7 then omits the leases too, although kvorum does not.
+   * Omits the values and, as in etcd 3.7, the leases.
    *
    * @default false
    */

@@ -73,7 +73,7 @@ export interface RangeSettings extends GetSettings {
   /** Maximum number of keys to return. By default, or if 0, there is no limit. */
   readonly limit?: number;
   /**
-   * The field to sort by.
+   * The field to sort by. Among more than twelve keys, the order of ties is unspecified.
    *
    * @default 'key'
    */
@@ -85,7 +85,7 @@ export interface RangeSettings extends GetSettings {
    */
   readonly descending?: boolean;
   /**
-   * Omits the values. etcd 3.7 then omits the leases too, although kvorum does not.
+   * Omits the values. As in etcd 3.7, the leases are omitted too, unless you sort by value.
    *
    * @default false
    */

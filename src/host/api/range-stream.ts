@@ -15,7 +15,6 @@ import { EMPTY_BYTES, successorKey } from '../../base/bytes.js';
 import { ProtoError } from '../../base/proto.js';
 import { withoutAuthRevision } from '../../transport/principal.js';
 import { EtcdErrorCode as ErrorCode, type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { SortTarget } from '../../wire/kv.js';
 import { Method } from '../../wire/methods.js';
 import { encodeIntermediate, encodeLast, type RangeChunk, readChunk } from '../../wire/range-stream.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
@@ -38,14 +37,6 @@ export function openRangeStream(call: StreamResponder, port: MemberPort, context
 export function nextChunkKeys(keys: number, bytes: number, maxRequestBytes: number): number {
   if (bytes < maxRequestBytes / 2) return keys * 2;
   return bytes > maxRequestBytes * 2 ? Math.max(1, Math.floor(keys / 2)) : keys;
-}
-
-/**
- * Returns whether the result is that of Range, in one message. So it is in etcd for a negative limit. With a sort target
- * but no order, etcd sorts each chunk by itself, which is correct only for a single chunk.
- */
-function isSingleChunk({ limit, sort_target }: RangeRequest): boolean {
-  return limit < 0n || sort_target !== SortTarget.Key;
 }
 
 class RangeStreamCall implements CallListener, Waiter {
@@ -154,7 +145,8 @@ class RangeStreamCall implements CallListener, Waiter {
 
   #requestChunk(): void {
     const request = this.#request as RangeRequest;
-    const limit = isSingleChunk(request) ? request.limit : BigInt(Math.min(this.#chunkKeys, this.#keysLeft));
+    // As in etcd, a negative limit returns all keys in one message.
+    const limit = request.limit < 0n ? request.limit : BigInt(Math.min(this.#chunkKeys, this.#keysLeft));
     const { principal, isInternal, requireLeader = false } = this.#context;
     const bytes = encode('etcdserverpb.RangeRequest', { ...request, limit });
     this.#requestId = this.#port.open(Method.KvRangeStream, bytes, requireLeader, this, principal, isInternal);

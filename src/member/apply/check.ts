@@ -31,7 +31,8 @@ export function checkRangeStream(request: RangeRequest): EtcdErrorCode | undefin
   const { sortOrder, sortTarget } = request;
   const inKeyOrder = sortOrder === SortOrder.None || (sortOrder === SortOrder.Ascend && sortTarget === SortTarget.Key);
   if (!inKeyOrder) return EtcdErrorCode.StreamSorted;
-  return isFiltered(request) ? EtcdErrorCode.StreamFiltered : undefined;
+  if (isFiltered(request)) return EtcdErrorCode.StreamFiltered;
+  return sortTarget === SortTarget.Key ? undefined : EtcdErrorCode.StreamSortTarget;
 }
 
 export function checkPut(request: PutRequest): EtcdErrorCode | undefined {

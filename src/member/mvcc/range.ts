@@ -48,7 +48,7 @@ export function executeRange(mvcc: Mvcc, request: RangeRequest): RangeResult {
   if (isArranged(request)) kvs = arrange(request, kvs);
   const more = request.limit > 0 && kvs.length > request.limit;
   if (more) kvs.length = request.limit;
-  if (request.keysOnly) kvs = kvs.map(keyValueWithoutValue);
+  if (request.keysOnly) kvs = kvs.map(record => keyValueWithoutValue(record, request));
   // A record shares its memory with the candidates next to it, which it would keep alive.
   else if (kvs.length < selection.mains.length) kvs = kvs.map(copyRecord);
   return { kvs, more, count };
@@ -119,7 +119,7 @@ export class RangeBody {
     for (; this.#at < shown; this.#at += 1) {
       if (bytesLeft <= 0) return 0;
       const record = this.#arranged?.[this.#at] ?? this.#mvcc.record(mains[this.#at]!, subs[this.#at]!);
-      writeRangeKv(writer, keysOnly ? keyValueWithoutValue(record) : record);
+      writeRangeKv(writer, keysOnly ? keyValueWithoutValue(record, this.#request) : record);
       bytesLeft -= record.length + RECORD_OVERHEAD_BYTES;
     }
     writeRangeSummary(writer, { more, count: this.#count });

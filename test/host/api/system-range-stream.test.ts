@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Cluster, connect, GrpcCode, startCluster } from 'kvorum';
 import { nextChunkKeys } from '../../../src/host/api/range-stream.js';
+import { EtcdErrorCode, etcdError } from '../../../src/wire/errors.js';
 import { signingKeys } from '../../auth/signing-keys.js';
 import { ask } from '../../support/calls.js';
 import { startTestCluster } from '../../support/cluster.js';
@@ -88,10 +89,6 @@ test('RangeStream sends growing chunks, with the header and count in the last', 
   const none = await rangeStream(client, { key: Buffer.from('nothing') });
   assert.deepEqual([none.chunks.length, none.chunks[0]?.count], [1, 0n]);
 
-  // Without an order, the result is that of Range. etcd sorts each chunk separately and loses keys.
-  await cluster.client().put(keys[0] as string, 'z');
-  const byValue = await rangeStream(client, { ...EVERYTHING, sort_target: 4 });
-  assert.deepEqual(byValue.chunks.map(keysOf), [[...keys.slice(1), keys[0]]]);
   assert.deepEqual((await rangeStream(client, { ...EVERYTHING, limit: -1n })).chunks.map(keysOf), [keys]);
 });
 
@@ -138,6 +135,7 @@ test("RangeStream rejects invalid requests with etcd's errors, in etcd's order",
     [{ ...EVERYTHING, sort_order: 2, min_mod_revision: 1n }, 12, 'RangeStream does not support custom sort orders'],
     [{ ...EVERYTHING, sort_order: 1, sort_target: 3 }, 12, 'RangeStream does not support custom sort orders'],
     [{ ...EVERYTHING, max_create_revision: 1n }, 12, 'RangeStream does not support revision filters'],
+    [{ ...EVERYTHING, sort_target: 4 }, 12, etcdError(EtcdErrorCode.StreamSortTarget).message],
     [{ ...EVERYTHING, revision: 1n }, 11, 'etcdserver: mvcc: required revision has been compacted'],
     [{ ...EVERYTHING, revision: 99n }, 11, 'etcdserver: mvcc: required revision is a future revision'],
   ];
