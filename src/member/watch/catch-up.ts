@@ -117,14 +117,15 @@ export class CatchUp {
   }
 
   /** Reads complete revisions into the window, starting at the watcher's next one. */
-  #scan(mvcc: Mvcc, { next: from }: Watcher, recordsMax: number): void {
+  #scan(mvcc: Mvcc, watcher: Watcher, recordsMax: number): void {
+    const from = watcher.next;
     this.restart();
     this.#windowFrom = from;
     this.#windowTo = mvcc.currentRevision + 1;
     const { mains } = this.#window;
     let bytes = 0;
     mvcc.storage.scanRecords({ main: from, sub: 0 }, (main, _sub, tombstone, record) => {
-      const full = mains.length >= recordsMax || bytes >= this.#writer.catchUpBytes;
+      const full = mains.length >= recordsMax || bytes >= this.#writer.catchUpBytes(watcher);
       if (full && main !== mains[mains.length - 1]) {
         this.#windowTo = main;
         return false;
@@ -156,13 +157,14 @@ export class CatchUp {
    * Collects the events of about one response, because previous values can make them far larger than the window. Returns
    * the first revision that it has not covered.
    */
-  #collectFound(mvcc: Mvcc, { group }: Watcher): number {
+  #collectFound(mvcc: Mvcc, watcher: Watcher): number {
+    const { group } = watcher;
     const window = this.#window;
     let bytes = 0;
     for (const at of this.#found) {
       if (!group.accepts(window.tombstones[at]!)) continue;
       const main = window.mains[at]!;
-      if (bytes >= this.#writer.catchUpBytes && main !== this.#mains.at(-1)) return main;
+      if (bytes >= this.#writer.catchUpBytes(watcher) && main !== this.#mains.at(-1)) return main;
       const event = window.event(at, group.prevKv, mvcc);
       bytes += event.length;
       this.#events.push(event);
@@ -183,7 +185,7 @@ export class CatchUp {
     let at = start;
     let bytes = 0;
     for (; at < count; at += 1) {
-      const full = at - start >= revisionsMax || bytes >= this.#writer.catchUpBytes;
+      const full = at - start >= revisionsMax || bytes >= this.#writer.catchUpBytes(watcher);
       if (full && table.mainAt(slot, at) !== table.mainAt(slot, at - 1)) break;
       bytes += this.#readRevision(mvcc, group, slot, at);
     }
@@ -220,7 +222,7 @@ export class CatchUp {
         this.#watchers.updateReady(stream);
         return;
       }
-      const to = this.#writer.responseEnd(this.#mains, this.#events, from, this.#writer.catchUpBytes);
+      const to = this.#writer.responseEnd(this.#mains, this.#events, from, this.#writer.catchUpBytes(watcher));
       if (!this.#admit(watcher, from, to)) return;
       this.#writer.sendEvents(watcher, mvcc.currentRevision, this.#events, from, to);
       watcher.active = true;

@@ -8,7 +8,8 @@
  *
  * etcd sends one response for each live revision. A watcher that starts in the past or has fallen behind gets responses
  * of any size. Most gRPC clients reject a message above 4 MiB. To be accepted or rejected as with etcd, live revisions
- * are combined into small batches, and those of a watcher that catches up into large ones.
+ * are combined into small batches, and those of a watcher that catches up into large ones. A stream's
+ * credit ends much earlier than etcd's buffer, so the first revisions that a watcher has missed still count as live.
  *
  * Bytes sent beyond a credit stay in memory until the client reads them, so batches are large only as long as all
  * streams together have not overdrawn much. One revision can be far larger than a batch. The unread bytes of those
@@ -85,10 +86,11 @@ export class WatchResponseWriter {
     return Math.min(this.#options.responseBytesMax / 2, SMALL_BATCH_BYTES_MAX);
   }
 
-  /** The target size of a response to an unsynced watcher: only one with a single revision is larger. */
-  get catchUpBytes(): number {
+  /** Returns the target size of the next response to an unsynced watcher: only one with a single revision is larger. */
+  catchUpBytes({ next, bufferedEnd }: Watcher): number {
     const { batchBytesMax = BATCH_BYTES_MAX_DEFAULT } = this.#options;
-    return this.#overdrawnBytes < OVERDRAWN_BYTES_MAX ? Math.max(this.liveBytes, batchBytesMax) : this.liveBytes;
+    const isLarge = next >= bufferedEnd && this.#overdrawnBytes < OVERDRAWN_BYTES_MAX;
+    return isLarge ? Math.max(this.liveBytes, batchBytesMax) : this.liveBytes;
   }
 
   /** Whether oversized responses have to wait until clients have read earlier ones. */

@@ -59,6 +59,8 @@ export class Watcher implements Linked<Watcher> {
   next: number;
   /** Whether the watcher has received an event since its last progress notification was due. */
   active = false;
+  /** The revisions before this one, which the watcher has missed, would fit into etcd's buffer of live responses. */
+  bufferedEnd = 0;
 
   constructor(
     readonly stream: Stream,

@@ -18,6 +18,9 @@ import { LinkedQueue } from './linked-queue.js';
 import { addToGroup, removeFromGroup, type Stream, type Watcher, WatcherState } from './watcher.js';
 import { WatcherGroups } from './watcher-groups.js';
 
+/** The number of responses that etcd buffers for a stream before its watchers fall behind. */
+const BUFFERED_REVISIONS = 128;
+
 export class Watchers {
   readonly groups = new WatcherGroups();
   readonly ready = new LinkedQueue<Stream>();
@@ -73,6 +76,7 @@ export class Watchers {
     watcher.state = WatcherState.Unsynced;
     this.#unsynced += 1;
     advance(watcher, next);
+    watcher.bufferedEnd = next + BUFFERED_REVISIONS;
     watcher.stream.unsynced.push(watcher);
     this.updateReady(watcher.stream);
     this.#check();

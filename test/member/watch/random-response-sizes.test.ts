@@ -12,7 +12,7 @@ const BATCH_BYTES_MAX = 12 * 1024 * 1024 + 1024;
 const PUTS = 40;
 
 test('a watcher that starts in the past or falls behind gets all events, in responses of up to 12 MiB', t => {
-  const events = requireEvents(t, ['missed events above 4 MiB'], ['history above 4 MiB']);
+  const events = requireEvents(t, [], ['history above 4 MiB']);
   for (const seed of seeds(2, 10)) {
     const prng = new Prng(seed);
     const createdAt: number[] = [];
@@ -23,7 +23,7 @@ test('a watcher that starts in the past or falls behind gets all events, in resp
         const isLive = response.events.some(({ kv }) => Number(kv?.mod_revision) > createdAt[stream]!);
         const { length } = encode('etcdserverpb.WatchResponse', response);
         assert.ok(length <= BATCH_BYTES_MAX, `SEEDS=${seed}`);
-        if (length > CLIENT_BYTES_MAX) events.count(`${isLive ? 'missed events' : 'history'} above 4 MiB`);
+        if (length > CLIENT_BYTES_MAX && !isLive) events.count('history above 4 MiB');
       },
     });
     const read = (): void => {
@@ -42,5 +42,29 @@ test('a watcher that starts in the past or falls behind gets all events, in resp
     }
     for (let round = 0; round < PUTS; round += 1) read();
     assert.deepEqual(new Set(received), new Set([PUTS]), `SEEDS=${seed}`);
+  }
+});
+
+test('a watcher gets the first 128 revisions that it has missed in small responses, and later ones in large ones', () => {
+  for (const range of [{}, { range_end: FROM_KEY }]) {
+    const firstLarge: number[] = [];
+    const fixture = new WatchFixture({
+      observe: (_stream, response) => {
+        const isLarge = encode('etcdserverpb.WatchResponse', response).length > CLIENT_BYTES_MAX;
+        if (isLarge) firstLarge.push(Number(response.events[0]?.kv?.mod_revision));
+      },
+    });
+    fixture.open(0);
+    fixture.create(0, 'k', range);
+    // The first response uses up the stream's credit.
+    const missed = fixture.put(['k', 'v'.repeat(300_000)]) + 1;
+    fixture.settle();
+    for (let put = 0; put < 228; put += 1) fixture.put(['k', 'v'.repeat(100_000)]);
+    for (let round = 0; round < 40; round += 1) {
+      fixture.settle();
+      fixture.take(0);
+    }
+    assert.equal(firstLarge.length, 1);
+    assert.ok(firstLarge[0]! >= missed + 128, `a large response begins at revision ${firstLarge[0]}`);
   }
 });
