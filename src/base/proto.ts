@@ -28,6 +28,21 @@ const TWO_TO_32 = 4_294_967_296;
 const TWO_TO_63 = 2 ** 63;
 const FIELD_MAX = 536_870_911;
 
+let isLenient = false;
+
+/**
+ * Runs `read`, during which all readers drop the excess bits of a varint, and accept any end tag and depth of a group.
+ * A log of kvorum 0.7 or earlier may have such a request, which was acknowledged.
+ */
+export function readLeniently<Value>(read: () => Value): Value {
+  isLenient = true;
+  try {
+    return read();
+  } finally {
+    isLenient = false;
+  }
+}
+
 /**
  * A cursor over bytes[position, end).
  *
@@ -201,12 +216,12 @@ export class ProtoReader {
   private skipGroup(startTag: number): void {
     const open = [startTag];
     while (open.length > 0) {
-      if (open.length > NESTING_MAX) throw new ProtoError('proto: exceeded maximum recursion depth');
+      if (open.length > NESTING_MAX && !isLenient) throw new ProtoError('proto: exceeded maximum recursion depth');
       const tag = this.tag();
       const wireType = tag & 7;
       if (wireType === WireType.StartGroup) open.push(tag);
       else if (wireType !== WireType.EndGroup) this.skip(tag);
-      else if (open.pop() !== tag - 1) throw new ProtoError('proto: mismatching end group marker');
+      else if (open.pop() !== tag - 1 && !isLenient) throw new ProtoError('proto: mismatching end group marker');
     }
   }
 
@@ -226,7 +241,7 @@ export class ProtoReader {
         low |= bits << 28;
         high = bits >>> 4;
       } else {
-        if (shift === 63 && byte > 1) throw new ProtoError('proto: integer overflow');
+        if (shift === 63 && byte > (isLenient ? 0x7f : 1)) throw new ProtoError('proto: integer overflow');
         high |= bits << (shift - 32);
       }
       if (byte < 0x80) break;

@@ -9,7 +9,7 @@
  * decoded has no effect on any member: stopping all of them, again after every restart, would not help.
  */
 import { fail } from '../../base/assert.js';
-import { ProtoError } from '../../base/proto.js';
+import { ProtoError, readLeniently } from '../../base/proto.js';
 import { electionTicksOf, type MemberBoot, type MemberSettings } from '../../transport/control.js';
 import { MetricCells } from '../../transport/metric-cells.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
@@ -252,7 +252,9 @@ export class Applier {
     let reply: Reply | undefined;
     this.mvcc.source = entry.checksum === undefined ? undefined : entry;
     try {
-      reply = this.#dispatch(entry.data, request, { raftTerm, wanted, index: entry.index, identity: request });
+      const context = { raftTerm, wanted, index: entry.index, identity: request };
+      // An entry must have the same effect in every release. New requests were decoded strictly before their proposal.
+      reply = readLeniently(() => this.#dispatch(entry.data, request, context));
     } catch (error) {
       // A request is decoded completely before it has any effect.
       if (!(error instanceof ProtoError)) throw error;

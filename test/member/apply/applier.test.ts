@@ -107,6 +107,17 @@ test('an entry whose request cannot be decoded has no effect', () => {
   assert.equal(subject.applier.currentRevision, 1);
 });
 
+test('a logged put with protobuf that only earlier releases accepted is applied', () => {
+  const subject = createSubject();
+  // An unknown field with a varint of 70 bits, and an unknown group with the end tag of another.
+  for (const unknown of [`a006${'ff'.repeat(9)}7f`, 'a3060c']) {
+    const body = Buffer.from(`0a0161${unknown}`, 'hex');
+    assert.ok('ok' in (subject.propose(InternalField.Put, body) ?? {}));
+    assert.throws(() => decode('etcdserverpb.PutRequest', body), { name: 'ProtoError' });
+  }
+  assert.equal(subject.applier.currentRevision, 3);
+});
+
 test('whether a client waits for the response does not affect the applied state (etcd #18667)', () => {
   const options = {
     bigValues: false,
