@@ -76,7 +76,7 @@ export async function startFolder(t: TestContext) {
   const readStatus = async (): Promise<StatusReport> => {
     const { code, out } = await runSubcommand(statusCommand, '--json', '--data-dir', dataDir);
     const report = JSON.parse(out) as StatusReport;
-    assert.equal(code, report.hasQuorum ? 0 : 1);
+    assert.equal(code, report.level === 'unavailable' ? 1 : 0);
     return report;
   };
   /** Waits until each display shows the state. */

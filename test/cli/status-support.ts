@@ -15,7 +15,7 @@ export function untilStatus(
     timeoutMs = Math.min(2 * timeoutMs, 5_000);
     const { code, out } = await runSubcommand(statusCommand, '--json', `--command-timeout=${timeoutMs}ms`, ...args);
     const report = JSON.parse(out) as StatusReport;
-    assert.equal(code, report.hasQuorum ? 0 : 1);
+    assert.equal(code, report.level === 'unavailable' ? 1 : 0);
     return report;
   };
   return eventually(read, isWanted);

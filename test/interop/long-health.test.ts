@@ -1,10 +1,14 @@
-/** Compares the health checks with etcd: healthy, out of space, without a leader, and at a learner. */
+/** Compares the health checks with etcd's in each state, and the exit code of `kvorum status` with etcdctl's. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { statusCommand } from '../../src/cli/status/command.js';
 import { startTestCluster } from '../support/cluster.js';
+import { runCommand } from '../support/command.js';
 import { requireEtcd, startEtcd, startEtcdWithLearner } from '../support/etcd.js';
 import { scrape } from '../support/exposition.js';
 import { GrpcClient } from '../support/grpc-client.js';
+import { runSubcommand } from '../support/subcommand.js';
+import { ETCDCTL_TIMEOUT_FLAGS, HANG_TIMEOUT_MS } from '../support/timeouts.js';
 import { eventually } from '../support/wait.js';
 
 const electionTimeoutMs = 2_000;
@@ -117,4 +121,32 @@ test('a learner rejects gRPC health checks as in etcd', async t => {
   const ours = await checkGrpcHealth(new URL(learner.endpoint).host);
   assert.deepEqual(ours, await checkGrpcHealth(new URL(etcd.learner).host));
   assert.match(ours[0] as string, /: 9 .*learner$/);
+});
+
+test('kvorum status exits like etcdctl endpoint health during and after each alarm, on etcd and on kvorum', async t => {
+  const binaries = await requireEtcd(t);
+  if (binaries === undefined) return;
+  const etcd = await startEtcd({ members: 1 });
+  t.after(() => etcd.stop());
+  const cluster = await startTestCluster(t, { members: 1 });
+  for (const origin of [`http://${etcd.endpoints[0]}`, cluster.endpoints[0]!]) {
+    const post = async (path: string, body: object): Promise<unknown> => {
+      const response = await fetch(`${origin}/v3/maintenance/${path}`, { method: 'POST', body: JSON.stringify(body) });
+      assert.equal(response.status, 200);
+      return await response.json();
+    };
+    const { header } = (await post('status', {})) as { header: { member_id: string } };
+    const endpoints = `--endpoints=${origin}`;
+    const status = async (...flags: string[]): Promise<number> =>
+      (await runSubcommand(statusCommand, endpoints, `--command-timeout=${HANG_TIMEOUT_MS}ms`, ...flags)).code;
+    for (const alarm of ['NOSPACE', 'CORRUPT']) {
+      for (const action of ['ACTIVATE', 'DEACTIVATE']) {
+        await post('alarm', { action, alarm, memberID: header.member_id });
+        const health = await runCommand(binaries.control, [endpoints, ...ETCDCTL_TIMEOUT_FLAGS, 'endpoint', 'health']);
+        const code = action === 'ACTIVATE' ? 1 : 0;
+        const codes = [health.code, await status(), await status('--json')];
+        assert.deepEqual(codes, [code, code, code], `${origin} ${action} ${alarm}`);
+      }
+    }
+  }
 });

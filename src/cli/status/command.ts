@@ -37,7 +37,7 @@ const flags = {
 
 const help: HelpText = {
   usage: ['status [flags]'],
-  about: 'Prints the members of a kvorum or etcd cluster and its health. Exits with code 1 if it has no quorum.',
+  about: 'Prints the members of a kvorum or etcd cluster and its health. Exits with code 1 if it is unavailable.',
   examples: ['kvorum status', 'kvorum status --data-dir my.data --json', 'kvorum status --endpoints 10.0.0.1:2379'],
   groups: { Flags: flags },
   rest: { 'TLS and authentication': accessFlags },
@@ -53,7 +53,7 @@ export async function statusCommand(args: readonly string[], print: Printer): Pr
   const report = await collect(values, values['command-timeout']);
   const paint = createPaint(print.isTerminal === true);
   print.out(`${values.json === true ? JSON.stringify(report, undefined, 2) : formatReport(report, paint)}\n`);
-  return report.hasQuorum ? 0 : 1;
+  return report.level === 'unavailable' ? 1 : 0;
 }
 
 async function collect(values: ConnectionValues, timeoutMs: number): Promise<StatusReport> {
