@@ -33,7 +33,9 @@ test("go test takes no cached result under exec and exec --chaos, and keeps the 
   for (const flags of [[], [], ['--chaos']]) {
     const args = ['exec', '--members', '1', ...flags, '--', 'go', 'test', '-v', './...'];
     const { code, stdout, stderr } = await runKvorum(args, { cwd, env, timeoutMs: SLOW_STEP_TIMEOUT_MS });
-    assert.equal(code, 0, stdout + stderr);
+    // The test sends no request, so it meets no fault.
+    assert.equal(code, flags.includes('--chaos') ? 1 : 0, stdout + stderr);
+    assert.match(stdout, /^PASS$/m);
     assert.match(stdout, /GODEBUG=panicnil=1\b/);
     assert.doesNotMatch(stdout, /\(cached\)/);
   }

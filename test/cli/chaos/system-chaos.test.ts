@@ -5,6 +5,7 @@ import { runWithChaos } from '../../../src/cli/exec/chaos/chaos.js';
 import { injectClusterFault } from '../../../src/cli/exec/chaos/cluster-faults.js';
 import type { ChaosContext } from '../../../src/cli/exec/chaos/context.js';
 import { injectRequestFault } from '../../../src/cli/exec/chaos/request-faults.js';
+import { createSchedule, firstFaultMsMax } from '../../../src/cli/exec/chaos/schedule.js';
 import { formatTimeline } from '../../../src/cli/exec/chaos/timeline.js';
 import { execCommand } from '../../../src/cli/exec/command.js';
 import { connect } from '../../../src/client/connect.js';
@@ -13,6 +14,18 @@ import { GrpcCode } from '../../../src/wire/errors.js';
 import { followerOf, withTestDefaults } from '../../support/cluster.js';
 import { runSubcommand } from '../../support/subcommand.js';
 import { eventuallyResolves } from '../../support/wait.js';
+
+const SEEDS = Array.from({ length: 5_000 }, (_, seed) => seed);
+const NEED_FOLLOWERS = ['move-leader', 'kill', 'pause', 'partition'];
+
+function firstFaultMs(seed: number, skippedKinds: readonly string[]): number {
+  const { clusterFaults } = createSchedule(seed);
+  for (let atMs = 0; ; ) {
+    const { kind, gapMs } = clusterFaults.next().value;
+    atMs += gapMs;
+    if (!skippedKinds.includes(kind)) return atMs;
+  }
+}
 
 async function contextOf(cluster: Cluster): Promise<ChaosContext & { readonly notes: string[] }> {
   const notes: string[] = [];
@@ -51,11 +64,36 @@ test('a failed command gets the seed and an escaped timeline of faults and reque
   assert.deepEqual(cluster.rules, []);
 });
 
-test('a command that sends no request is told that it met no fault', async () => {
+test('a command that sends no request fails, with its own exit code if it has one', async () => {
   await using cluster = await Cluster.start({ members: 1 });
-  const { code, error } = await runSubcommand((_, print) => runWithChaos(cluster, 1, print, async () => 0));
-  assert.equal(code, 0);
-  assert.match(error, /injected no fault/);
+  for (const [own, expected] of [
+    [0, 1],
+    [3, 3],
+  ] as const) {
+    const { code, error } = await runSubcommand((_, print) => runWithChaos(cluster, 1, print, async () => own));
+    assert.equal(code, expected);
+    assert.match(error, /injected no fault, because the command sent no request.* 7\.5 s /);
+  }
+});
+
+test('a command whose requests end before the first fault fails, and is told how long it must run', async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const command = async (endpoints: readonly string[]): Promise<number> => {
+    await using client = connect({ endpoints });
+    await client.get('key');
+    return 0;
+  };
+  // One member is too few for the first four faults of this seed, so even a slow machine reaches no fault.
+  const seed = SEEDS.find(each => firstFaultMs(each, NEED_FOLLOWERS) > 5_000) ?? assert.fail('no such seed');
+  const { code, error } = await runSubcommand((_, print) => runWithChaos(cluster, seed, print, command));
+  assert.equal(code, 1);
+  assert.match(error, /injected no fault, because the command ended after 1 request.* 7\.5 s /);
+});
+
+test('every seed reaches a fault within the time that the message names', () => {
+  for (const [at, skipped] of [NEED_FOLLOWERS, NEED_FOLLOWERS.slice(1), []].entries()) {
+    for (const seed of SEEDS) assert.ok(firstFaultMs(seed, skipped) <= firstFaultMsMax(at + 1), `seed ${seed}`);
+  }
 });
 
 test('a stall lets a short lease expire and spares a long one', async () => {

@@ -12,13 +12,13 @@ import { injectClusterFault } from './cluster-faults.js';
 import type { ChaosContext } from './context.js';
 import { CHAOS_PROXY } from './flags.js';
 import { injectRequestFault } from './request-faults.js';
-import { createSchedule } from './schedule.js';
+import { createSchedule, firstFaultMsMax } from './schedule.js';
 import { formatTimeline, type Note } from './timeline.js';
 
 /** Maximum number of notes and of requests that are kept for the timeline. */
 const HISTORY_MAX = 10_000;
 
-/** Calls `run` with the endpoints for the command, and returns its exit code. */
+/** Calls `run` with the endpoints for the command, and returns its exit code, or 1 if it has passed without a fault. */
 export async function runWithChaos(
   cluster: Cluster,
   seed: number,
@@ -52,9 +52,14 @@ export async function runWithChaos(
   // A client gives up on each keep-alive that a stall holds, which would fill the timeline.
   const records = trace.stop().filter(({ kind }) => kind === 'request');
   const requests = records.length + trace.dropped;
-  if (requests + faults === 0) {
-    print.error('kvorum: chaos injected no fault, because the command sent no request to KVORUM_ENDPOINTS\n');
-    return exitCode;
+  if (faults === 0) {
+    const cause = requests === 0 ? 'sent no request to KVORUM_ENDPOINTS' : `ended after ${plural(requests, 'request')}`;
+    const seconds = firstFaultMsMax(cluster.members.length) / 1_000;
+    print.error(
+      `kvorum: chaos injected no fault, because the command ${cause}; ` +
+        `to meet a fault with any seed, it must run for more than ${seconds} s after its first request\n`,
+    );
+    return exitCode === 0 ? 1 : exitCode;
   }
   const summary = `${plural(faults, 'fault')} during ${plural(requests, 'request')}`;
   if (exitCode === 0) {

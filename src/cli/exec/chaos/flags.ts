@@ -4,7 +4,7 @@ import { invalidOption } from '../../../base/start-error.js';
 import type { FlagTable, FlagValues } from '../../args/flag.js';
 
 export const CHAOS_FLAGS = {
-  chaos: { kind: 'boolean', help: 'inject faults that a correct client survives' },
+  chaos: { kind: 'boolean', help: 'inject faults that a correct client survives; fail if there was none' },
   seed: {
     kind: 'integer',
     min: 0,

@@ -36,7 +36,8 @@ const REQUEST_ROUND = [
   { kind: 'stall' },
 ] as const;
 
-const CLUSTER_ROUND = ['move-leader', 'kill', 'pause', 'partition', 'disconnect', 'slow-watches', 'compact'] as const;
+const OUTAGE_KINDS = ['kill', 'pause', 'partition'] as const;
+const CLUSTER_ROUND = ['move-leader', ...OUTAGE_KINDS, 'disconnect', 'slow-watches', 'compact'] as const;
 
 /** The bound on the writes between two request faults. It doubles each round, so that a large suite still finishes. */
 const SKIP_BOUND = { first: 8, last: 256 } as const;
@@ -46,6 +47,13 @@ const STALL_MS = { min: 500, max: 1_500 } as const;
 const GAP_MS = { min: 50, max: 1_500 } as const;
 /** Both shorter and longer than the default election timeout of 1 s. */
 const DURATION_MS = { min: 300, max: 3_000 } as const;
+
+/** Returns how long after the first request every seed has injected a fault into a cluster of that size. */
+export function firstFaultMsMax(members: number): number {
+  // A fault that the cluster is too small for is skipped after its gap.
+  const skipped = (members < 3 ? OUTAGE_KINDS.length : 0) + (members < 2 ? 1 : 0);
+  return (skipped + 1) * GAP_MS.max;
+}
 
 /** Returns both sequences of a seed. */
 export function createSchedule(seed: number): {
