@@ -1,10 +1,13 @@
 /** `keep` and `expire` of the lab's `advance`. test/testing/contract.ts has their meaning. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
+import { Etcd3 } from 'etcd3';
 import { formatLeaseId } from '../../src/base/lease-id.js';
 import { labCommand } from '../../src/cli/lab/command.js';
 import { formatCommand, formatTypeScript } from '../../src/lab/actions.js';
 import { Lab } from '../../src/lab/lab.js';
+import { withDeadline } from '../support/wait.js';
 import { startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
 
@@ -50,6 +53,27 @@ test('with auth, advance finds keys without a login, and quotes them in no error
   assert.doesNotMatch(JSON.stringify(events), /secret/);
   const { body } = await advance({ keep: [], expire: ['secret'] });
   assert.deepEqual((body as { expired: string[] }).expired, [formatLeaseId(held.id)]);
+});
+
+test("advance fails with 409 for a silent client, and with auth does not quote the lease's key", async t => {
+  const { cluster, lab, readState } = await startTestLab(t, { members: 1, bcryptCost: 4 });
+  const etcd3 = new Etcd3({ hosts: [...cluster.endpoints] });
+  const lease = etcd3.lease(3_600);
+  t.after(() => {
+    lease.release();
+    etcd3.close();
+  });
+  await withDeadline(once(lease, 'keepaliveSucceeded'), 'the renewal');
+  await lease.put('secret').value('');
+  const client = cluster.client();
+  await client.user.add('root', 'pass');
+  await client.user.grantRole('root', 'root');
+  await client.auth.enable();
+  const { status, body } = await requestLab(lab.variable, '/lab/advance', { post: { seconds: 7_200 } });
+  assert.equal(status, 409);
+  assert.match(JSON.stringify(body), new RegExp(formatLeaseId(BigInt(await lease.grant()))));
+  assert.doesNotMatch(JSON.stringify(body), /secret/);
+  assert.equal((await readState()).clock.advancedSeconds, 0);
 });
 
 test('advance with keep and expire is formatted as a command and as TypeScript', () => {

@@ -1,7 +1,7 @@
 /**
  * Advances the clock of leases, tokens and auto-compaction, from the expiry of one lease to the next. The leader runs
  * each step (member/calls/lab.ts); the host sends it the leases that the clients of the other members keep alive.
- * Before the first step, third-party clients get the time that they need to show which leases they keep alive.
+ * Before the first step, third-party clients have to show which leases they keep alive (renewal-check.ts).
  *
  * Invariant: whether a lease is kept alive depends on everything that its client sent before the call, even if that was
  * still in a socket buffer.
@@ -17,7 +17,8 @@ import { checkOptionsArgument, nullableRules } from '../arguments.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
-import { findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
+import { createUndecidedError, findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
+import { RenewalCheck } from './renewal-check.js';
 import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
 import type { HostedMember } from './topology.js';
 
@@ -34,6 +35,8 @@ export interface ClusterClockContext<Member> {
 interface Jump extends NamedLeases {
   readonly fromMs: number;
   readonly untilMs: number;
+  /** Set once the clients have settled. */
+  renewals?: RenewalCheck;
 }
 
 /** A hundred years. */
@@ -120,7 +123,7 @@ export class ClusterClock<Member extends HostedMember> {
     const settle = async (leader: Member): Promise<void> => {
       if (leader === settledFor) return;
       await this.#settleClients(leader);
-      if (thirdPartyLeases?.mayRenew === true) await this.#awaitRenewals(thirdPartyLeases, leader, jump);
+      if (thirdPartyLeases !== undefined) await this.#awaitRenewals(thirdPartyLeases, leader, jump);
       settledFor = leader;
     };
     // The clients first, because in real time a holder also gives up before its lease expires and a successor begins.
@@ -151,7 +154,7 @@ export class ClusterClock<Member extends HostedMember> {
       await settle(leader);
       return await this.#listKeptAlive(this.#requests.topology.connectedTo(leader));
     });
-    for (const id of [...keptAlive, ...jump.keep]) unrenewed.delete(id);
+    for (const id of [...keptAlive, ...listKeptByHost(jump)]) unrenewed.delete(id);
     for (const id of jump.expire) unrenewed.add(id);
     for (const holder of holders) holder.advance(jump.untilMs - jump.fromMs, unrenewed);
   }
@@ -166,30 +169,39 @@ export class ClusterClock<Member extends HostedMember> {
       if (expired.length > 0) await this.#roundTrip([member]);
     });
     for (const member of this.#members) if (!reached.includes(member)) requests.post(member, reportRequestOf(member));
-    const { clock, thirdPartyLeases } = this.#context;
-    if (thirdPartyLeases === undefined) return;
-    if (thirdPartyLeases.reportDelayMs > 0) await sleep(clock, thirdPartyLeases.reportDelayMs);
-    if (thirdPartyLeases.reportExpired()) await this.#roundTrip(reached);
+    if (this.#context.thirdPartyLeases?.reportExpired() === true) await this.#roundTrip(reached);
   }
 
-  /** Waits until no lease would expire unless the user has asked for it, or the clients have had their time. */
+  /** Waits until third-party clients have shown which leases they keep alive. Rejects with StartError if they do not. */
   async #awaitRenewals(thirdPartyLeases: ThirdPartyLeases, leader: Member, jump: Jump): Promise<void> {
     const { clock } = this.#context;
-    const startedMs = clock.nowMs();
-    const isDone = async (): Promise<boolean> => {
-      const { expired } = await this.#step(leader, jump, true);
-      const due = expired.filter(id => !jump.expire.has(id));
-      if (due.length === 0) return true;
-      const connected = this.#requests.topology.connectedTo(leader);
+    const requests = this.#requests;
+    const renewals = new RenewalCheck(clock, thirdPartyLeases);
+    jump.renewals = renewals;
+    if (thirdPartyLeases.isUnused) return;
+    const listExpiring = async (untilMs: number): Promise<bigint[]> =>
+      (await this.#step(leader, { ...jump, untilMs }, true)).expired.filter(id => !jump.expire.has(id));
+    const due = new Set(await listExpiring(jump.untilMs));
+    const listUndecided = async (): Promise<bigint[] | undefined> => {
+      const unrenewed = await listExpiring(Number.MAX_SAFE_INTEGER);
+      if (unrenewed.length === 0) return [];
+      const connected = requests.topology.connectedTo(leader);
       // A paused member ends no stream, however much time passes.
       for (const member of this.#members) {
         if (!connected.includes(member) && !member.paused) thirdPartyLeases.failOver(member.name);
       }
-      if (clock.nowMs() - startedMs < thirdPartyLeases.graceMs(due)) return false;
+      if (renewals.poll(unrenewed, due) === undefined) return undefined;
+      // A renewal may still be in a socket.
       await this.#roundTrip(connected);
-      return true;
+      const keptAlive = new Set(renewals.listKeptAlive());
+      return renewals.poll(
+        unrenewed.filter(id => !keptAlive.has(id)),
+        due,
+      );
     };
-    await poll(clock, isDone, { delayMs: RENEWAL_POLL_MS });
+    const undecided = (await poll(clock, listUndecided, { delayMs: RENEWAL_POLL_MS })) ?? [];
+    if (undecided.length === 0) return;
+    throw await createUndecidedError(requests.clientOf(leader), undecided, requests.timeoutOf(leader));
   }
 
   /** Waits until the keep-alive streams at the members are those that the clients intend to have. */
@@ -216,26 +228,34 @@ export class ClusterClock<Member extends HostedMember> {
     const held = await this.#listKeptAlive(followers);
     const pass = {
       until_ms: jump.untilMs,
-      held: [...held, ...jump.keep, ...(this.#context.thirdPartyLeases?.listKeptAlive() ?? [])],
+      held: [...held, ...listKeptByHost(jump)],
       ...(jump.expire.size > 0 && { unrenewed: [...jump.expire], from_ms: jump.fromMs }),
       is_dry_run: isDryRun,
     };
-    return await this.#requests.send(leader, { pass, ...silentStreamsOf(leader) });
+    return await this.#requests.send(leader, { pass, ...this.#ignoredStreamsOf(leader) });
   }
 
   async #listKeptAlive(members: readonly Member[]): Promise<bigint[]> {
     // A member in a delayed sync would not respond for up to a minute.
     const list = (member: Member): Promise<LabResponse> =>
       member.handle.diskFaults.withoutDelay(
-        this.#requests.send(member, { list_held: true, ...silentStreamsOf(member) }),
+        this.#requests.send(member, { list_held: true, ...this.#ignoredStreamsOf(member) }),
       );
     return (await Promise.all(members.map(list))).flatMap(({ held }) => held);
   }
+
+  /**
+   * Returns the field of a request that lists the streams whose past renewals keep no lease alive: those that a proxy or
+   * a rule blocks, and those of third-party clients.
+   */
+  #ignoredStreamsOf({ handle: { port } }: Member): LabRequest {
+    const thirdParty = this.#context.thirdPartyLeases === undefined ? [] : port.thirdPartyStreams();
+    return { cut_streams: [...port.cutStreams(), ...port.stalledStreams(), ...thirdParty].map(BigInt) };
+  }
 }
 
-/** Returns the field of a request that lists the streams that keep no lease alive, because of a proxy or a rule. */
-function silentStreamsOf({ handle: { port } }: HostedMember): LabRequest {
-  return { cut_streams: [...port.cutStreams(), ...port.stalledStreams()].map(BigInt) };
+function listKeptByHost({ keep, renewals }: Jump): bigint[] {
+  return [...keep, ...(renewals?.listKeptAlive() ?? [])];
 }
 
 /** A proxy that is cut holds the report by itself, but a rule holds only responses to requests. */

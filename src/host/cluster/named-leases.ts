@@ -1,9 +1,9 @@
-/** Finds the leases that the options `keep` and `expire` of `advance` name. */
+/** Finds the leases that the options `keep` and `expire` of `advance` name, and names those that need an option. */
 
 import { utf8Encode } from '../../base/bytes.js';
-import { quote } from '../../base/escape.js';
+import { quote, quoteKey } from '../../base/escape.js';
 import { formatLeaseId, parseLeaseId } from '../../base/lease-id.js';
-import { invalidOption } from '../../base/start-error.js';
+import { invalidOption, StartError } from '../../base/start-error.js';
 import type { CallOptions } from '../../client/channel.js';
 import type { EtcdClient } from '../../client/client.js';
 import type { Bytes } from '../../runtime/value-rules.js';
@@ -18,6 +18,7 @@ export interface NamedLeases {
 }
 
 const HEXADECIMAL_ID = /^[0-9a-f]{1,16}$/i;
+const LISTED_LEASES_MAX = 3;
 
 /** Returns the ids of the leases. Rejects with StartError if an entry has none, or a lease is in both lists. */
 export async function findNamedLeases(
@@ -37,6 +38,25 @@ export async function findNamedLeases(
   if (shared === undefined) return { keep: new Set(kept), expire };
   const entries = `keep[${kept.indexOf(shared)}] and expire[${expired.indexOf(shared)}]`;
   throw invalidOption(`${entries} name the same lease, ${formatLeaseId(shared)}; remove one of them`);
+}
+
+/** Returns the error for leases that a client may or may not keep alive. It names each with one of its keys. */
+export async function createUndecidedError(
+  client: EtcdClient,
+  ids: readonly bigint[],
+  options: CallOptions,
+): Promise<StartError> {
+  const describe = async (id: bigint): Promise<string> => {
+    const [key] = (await client.leaseTimeToLive(id, { ...options, keys: true }))?.keyBytes ?? [];
+    return key === undefined ? formatLeaseId(id) : `${formatLeaseId(id)} ${quoteKey(key)}`;
+  };
+  const listed = await Promise.all(ids.slice(0, LISTED_LEASES_MAX).map(describe));
+  const more = ids.length > listed.length ? ` and ${ids.length - listed.length} more` : '';
+  return new StartError(
+    'KVORUM_LEASE_UNDECIDED',
+    `cannot tell whether a client keeps ${ids.length === 1 ? 'lease' : 'the leases'} ${listed.join(', ')}${more} alive: ` +
+      'its keep-alive stream is open, but no renewal has arrived; list a key or the ID of each lease in keep or expire',
+  );
 }
 
 async function findLease(client: EtcdClient, entry: string, name: LeaseName, options: CallOptions): Promise<bigint> {

@@ -6,11 +6,12 @@
  */
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import type { Method } from '../../wire/methods.js';
-import { type Call, type CallListener, type Peer, requiresLeader } from '../grpc/call.js';
+import { Method } from '../../wire/methods.js';
+import { type Call, type CallListener, isThirdParty, type Peer, requiresLeader } from '../grpc/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
 export class StreamCall implements CallListener, StreamWaiter {
+  readonly isThirdPartyKeepAlive: boolean;
   readonly #call: Call;
   readonly #port: MemberPort;
   readonly #credit = new CreditReturn();
@@ -18,6 +19,7 @@ export class StreamCall implements CallListener, StreamWaiter {
   #ended = false;
 
   constructor(call: Call, method: Method, port: MemberPort, principal: Uint8Array | undefined) {
+    this.isThirdPartyKeepAlive = method === Method.LeaseKeepAlive && isThirdParty(call);
     this.#call = call;
     this.#port = port;
     this.#streamId = port.openStream(method, requiresLeader(call), this, principal, call.peer.local?.isInternal);

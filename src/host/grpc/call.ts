@@ -9,6 +9,7 @@
  * of them must still be called when the work for the call has stopped. Until then the call counts as one of its
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
+import { PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
 
 /** Reasons why a call ends other than by its service's response. */
 export type CancelReason =
@@ -142,6 +143,11 @@ export const NOOP_LISTENER: CallListener = {
 export function replyInParts(call: Pick<Call, 'reply' | 'replyInParts'>, parts: readonly Uint8Array[]): void {
   if (call.replyInParts === undefined) call.reply(Buffer.concat(parts));
   else call.replyInParts(parts);
+}
+
+/** Returns whether a call of the Lease service comes from a client other than kvorum's own. */
+export function isThirdParty({ peer, metadata }: Call): boolean {
+  return peer.local === undefined && metadata.get(PROMPT_RENEWALS_METADATA) !== 'true';
 }
 
 /** etcd's metadata `hasleader`: the client prefers an error to waiting for an election. */

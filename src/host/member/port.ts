@@ -61,6 +61,8 @@ export interface StreamWaiter {
   received(message: Uint8Array, isOwned: boolean, head: Uint8Array | undefined): void;
   /** The client at the other end; undefined for the host itself. */
   readonly peer?: Peer;
+  /** Whether the stream is the keep-alive stream of a client other than kvorum's. */
+  readonly isThirdPartyKeepAlive?: boolean;
   /** Returns whether a rule keeps the client's next message from the member. */
   readonly isStalled?: (() => boolean) | undefined;
   /** The stream has ended. Code 0 means status OK. */
@@ -153,18 +155,23 @@ export class MemberPort {
 
   /** Returns the ids of the streams whose clients are cut off by their proxy. */
   cutStreams(): number[] {
-    const ids: number[] = [];
-    this.#pending.visit((waiter, streamId) => {
-      if ('received' in waiter && waiter.peer?.proxy?.isCut === true) ids.push(streamId);
-    });
-    return ids;
+    return this.#listStreams(({ peer }) => peer?.proxy?.isCut === true);
   }
 
   /** Returns the ids of the streams whose next message a rule would hold or fail. */
   stalledStreams(): number[] {
+    return this.#listStreams(waiter => waiter.isStalled?.() === true);
+  }
+
+  /** Returns the ids of the keep-alive streams of clients other than kvorum's. */
+  thirdPartyStreams(): number[] {
+    return this.#listStreams(waiter => waiter.isThirdPartyKeepAlive === true);
+  }
+
+  #listStreams(isListed: (waiter: StreamWaiter) => boolean): number[] {
     const ids: number[] = [];
     this.#pending.visit((waiter, streamId) => {
-      if ('received' in waiter && waiter.isStalled?.() === true) ids.push(streamId);
+      if ('received' in waiter && isListed(waiter)) ids.push(streamId);
     });
     return ids;
   }

@@ -13,8 +13,8 @@
  *
  * Leases thus expire in order, and a client that observes one expiry can act before the next. A lease is kept alive
  * (`held` in the messages) if a client with an open keep-alive stream has renewed it within its TTL: that client would
- * have renewed it again, unless a proxy has cut it off. The host adds the leases that it knows to be kept alive, and
- * names those that the user wants to expire.
+ * have renewed it again, unless a proxy has cut it off. That holds only for kvorum's client, so the host excludes the
+ * streams of others. It adds the leases that it knows to be kept alive, and names those that the user wants to expire.
  */
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { ClockOffset } from '../../transport/clock-offset.js';

@@ -67,7 +67,7 @@ const CHECKPOINTS_PER_CALL_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /**
  * Time allowed for a client to open its keep-alive stream after its lease was granted or renewed. The host allows more
- * for the clients that need it (host/endpoint/third-party-leases.ts).
+ * for the clients that need it (host/cluster/renewal-check.ts).
  */
 const KEEP_ALIVE_GRACE_MS = 50;
 /** Maximum time allowed for a client to find a new leader. It is the election timeout, if that is shorter. */

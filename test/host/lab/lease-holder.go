@@ -25,13 +25,16 @@ func must[Value any](value Value, err error) Value {
 func main() {
 	ctx := context.Background()
 	client := must(clientv3.New(clientv3.Config{Endpoints: os.Args[1:]}))
+	cancels := map[string]context.CancelFunc{}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		command, key, _ := strings.Cut(lines.Text(), " ")
 		switch command {
 		case "lease":
 			id := must(client.Grant(ctx, ttlSeconds)).ID
 			must(client.Put(ctx, key, "", clientv3.WithLease(id)))
-			renewals := must(client.KeepAlive(ctx, id))
+			keepAliveCtx, cancel := context.WithCancel(ctx)
+			cancels[key] = cancel
+			renewals := must(client.KeepAlive(keepAliveCtx, id))
 			go func() {
 				for range renewals {
 					fmt.Println("renewed", key)
@@ -41,6 +44,8 @@ func main() {
 		case "session":
 			session := must(concurrency.NewSession(client, concurrency.WithTTL(ttlSeconds)))
 			must(client.Put(ctx, key, "", clientv3.WithLease(session.Lease())))
+		case "cancel":
+			cancels[key]()
 		case "close":
 			client.Close()
 		}

@@ -1,11 +1,16 @@
 /** `advance()` with clients in other languages, and with followers that are slow. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
+import { Etcd3 } from 'etcd3';
 import type { EtcdClient } from 'kvorum';
 import { followerOf, leaderOf, startTestCluster } from '../../support/cluster.js';
 import { startCommand } from '../../support/command.js';
 import { requirePeer, requirePython } from '../../support/peers.js';
 import { ETCDCTL_TIMEOUT_FLAGS } from '../../support/timeouts.js';
+import { withDeadline } from '../../support/wait.js';
+
+const UNDECIDED = { code: 'KVORUM_LEASE_UNDECIDED' };
 
 async function putWithLease(client: EtcdClient, key: string, ttlSeconds: number): Promise<bigint> {
   const { id } = await client.leaseGrant({ ttlSeconds });
@@ -13,7 +18,7 @@ async function putWithLease(client: EtcdClient, key: string, ttlSeconds: number)
   return id;
 }
 
-test('advance() keeps the leases of etcdctl and Python clients alive until the clients exit', async t => {
+test('advance() keeps the lease of etcdctl, and needs keep for a silent Python stream, until the clients exit', async t => {
   const etcdctl = requirePeer(t, 'etcdctl');
   const python = requirePython(t);
   if (etcdctl === undefined || python === undefined) return;
@@ -38,11 +43,28 @@ for response in client.leasestub.LeaseKeepAlive(requests()):
   const py = startCommand(t, python, ['-c', script]);
   await go.waitForLine('keepalived', 'stdout');
   assert.equal(await py.waitForLine(/./, 'stdout'), '400');
-  assert.deepEqual((await cluster.advance({ seconds: 3_600 })).expired, []);
+  await assert.rejects(cluster.advance({ seconds: 3_600 }), { ...UNDECIDED, message: /lease \w+ "of Python" alive/ });
+  assert.deepEqual((await cluster.advance({ seconds: 3_600, keep: [second] })).expired, []);
   for (const command of [go, py]) await command.stop();
   const { expired } = await cluster.advance({ seconds: 600 });
   assert.deepEqual(new Set(expired), new Set([first, second]));
   assert.equal((await client.getAll({ prefix: '' })).kvs.length, 0);
+});
+
+test("advance() needs keep for a long lease of npm's etcd3, keeps a short one, and expires a released one", async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = new Etcd3({ hosts: [...cluster.endpoints] });
+  const [short, long] = [client.lease(6), client.lease(3_600)];
+  t.after(() => {
+    for (const lease of [short, long]) lease.release();
+    client.close();
+  });
+  await withDeadline(Promise.all([short, long].map(lease => once(lease, 'keepaliveSucceeded'))), 'the renewals');
+  const [shortId, longId] = [BigInt(await short.grant()), BigInt(await long.grant())];
+  await assert.rejects(cluster.advance({ seconds: 7_200 }), UNDECIDED);
+  assert.deepEqual((await cluster.advance({ seconds: 7_200, keep: [longId] })).expired, []);
+  long.release();
+  assert.deepEqual(await cluster.advance({ seconds: 7_200 }), { expired: [longId], keptAlive: [shortId] });
 });
 
 test('advance does not wait for a follower with a slow link or a slow disk', async t => {

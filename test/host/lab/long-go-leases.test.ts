@@ -1,7 +1,7 @@
-/** `advance()` with etcd's Go client, which renews in rounds and renews nothing on a stream that it has reopened. */
+/** `advance()` with etcd's Go client and jetcd, which renew in rounds and renew nothing on a stream that they reopen. */
 import assert from 'node:assert/strict';
-import { copyFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync, readFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { Cluster, ClusterMember } from 'kvorum';
 import { STABLE_ELECTIONS } from '../../lab/lab-fixture.js';
@@ -15,24 +15,39 @@ import { withDeadline } from '../../support/wait.js';
 
 const TWO_TTLS = { seconds: 7_200 } as const;
 
-async function buildHolder(t: TestContext): Promise<string> {
+/** A program with its first arguments. */
+type Holder = readonly [string, ...string[]];
+
+async function buildGoHolder(t: TestContext): Promise<Holder> {
   const cwd = temporaryDirectory(t);
   createGoModule(cwd);
   copyFileSync(join(packageRoot, 'test', 'host', 'lab', 'lease-holder.go'), join(cwd, 'main.go'));
   await readOutput('go', ['build', '-ldflags=-s -w', '-o', 'holder', '.'], { cwd, timeoutMs: SLOW_STEP_TIMEOUT_MS });
-  return join(cwd, 'holder');
+  return [join(cwd, 'holder')];
+}
+
+async function buildJavaHolder(t: TestContext): Promise<Holder> {
+  const cwd = temporaryDirectory(t);
+  const options = { cwd, timeoutMs: SLOW_STEP_TIMEOUT_MS };
+  copyFileSync(join(packageRoot, 'examples', 'java', 'pom.xml'), join(cwd, 'pom.xml'));
+  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath';
+  await readOutput('mvn', ['-B', '-q', goal, '-Dmdep.outputFile=classpath'], options);
+  const classpath = [cwd, readFileSync(join(cwd, 'classpath'), 'utf8')].join(delimiter);
+  const source = join(packageRoot, 'test', 'host', 'lab', 'LeaseHolder.java');
+  await readOutput('javac', ['-cp', classpath, '-d', cwd, source], options);
+  return ['java', '-XX:TieredStopAtLevel=1', '-cp', classpath, 'LeaseHolder'];
 }
 
 /** Starts a client that holds a lease for `key`. Returns it with the member that has its keep-alive stream. */
 async function startHolder(
   t: TestContext,
-  program: string,
+  [program, ...args]: Holder,
   cluster: Cluster,
   key: string,
   endpoints = cluster.endpoints,
 ) {
   const trace = cluster.trace({ method: 'LeaseKeepAlive' });
-  const command = startCommand(t, program, endpoints);
+  const command = startCommand(t, program, [...args, ...endpoints]);
   const run = async (line: string): Promise<void> => {
     command.child.stdin.write(`${line}\n`);
     await command.waitForLine(`done ${line}`, 'stdout');
@@ -48,6 +63,18 @@ async function listKeysAfterAdvance(cluster: Cluster, expire: string[] = []): Pr
   return (await cluster.client().getAll({ prefix: '' })).kvs.map(({ key }) => key);
 }
 
+async function checkCancel(t: TestContext, program: Holder): Promise<void> {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { command, run } = await startHolder(t, program, cluster, 'first');
+  await run('lease second');
+  await command.waitForLine('renewed second', 'stdout');
+  await run('cancel first');
+  assert.deepEqual(await listKeysAfterAdvance(cluster), ['second']);
+  assert.deepEqual(await listKeysAfterAdvance(cluster), ['second']);
+  await run('cancel second');
+  assert.deepEqual(await listKeysAfterAdvance(cluster), []);
+}
+
 /** Faults of the member that has the keep-alive stream, and whether that member is the leader. */
 const FAULTS: Record<string, [isLeader: boolean, inject: (cluster: Cluster, member: ClusterMember) => unknown]> = {
   'the leader was killed': [true, (_, member) => member.kill()],
@@ -57,7 +84,9 @@ const FAULTS: Record<string, [isLeader: boolean, inject: (cluster: Cluster, memb
 
 test("advance with etcd's Go client", async t => {
   if (requirePeer(t, 'go') === undefined) return;
-  const program = await buildHolder(t);
+  const program = await buildGoHolder(t);
+
+  await t.test('expires a lease whose KeepAlive was canceled, and keeps the others', t => checkCancel(t, program));
 
   await t.test('keeps further leases and sessions, and expires those of a closed or cut-off client', async t => {
     const cluster = await startTestCluster(t, { members: 1 });
@@ -90,4 +119,19 @@ test("advance with etcd's Go client", async t => {
       assert.deepEqual(await listKeysAfterAdvance(cluster), []);
     });
   }
+});
+
+test('advance with jetcd', async t => {
+  if (requirePeer(t, 'mvn') === undefined) return;
+  const program = await buildJavaHolder(t);
+
+  await t.test('expires a lease whose keepAlive was closed, and keeps the others', t => checkCancel(t, program));
+
+  await t.test('keeps the lease of a stream that has to be reopened', async t => {
+    const cluster = await startTestCluster(t, { members: 1 });
+    const proxy = await cluster.proxy('holder');
+    await startHolder(t, program, cluster, 'first', proxy.endpoints);
+    proxy.reset();
+    assert.deepEqual(await listKeysAfterAdvance(cluster), ['first']);
+  });
 });

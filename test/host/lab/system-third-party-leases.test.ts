@@ -1,4 +1,4 @@
-/** `advance()` with a client that behaves like etcd's Go client. long-go-leases.test.ts has the real one. */
+/** `advance()` with models of third-party clients. long-go-leases.test.ts and long-clock.test.ts have real ones. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
@@ -13,17 +13,19 @@ const TWO_TTLS = { seconds: 7_200 } as const;
 /** The interval at which Go's client sends renewals and reopens a stream. */
 const ROUND_MS = 500;
 
-/** Opens a keep-alive stream on a connection of its own. */
-function openStream(t: TestContext, endpoint: string, userAgent = 'grpc-go') {
+const GO_HEADERS = { 'client-api-version': '3.7', hasleader: 'true' };
+const UNDECIDED = { code: 'KVORUM_LEASE_UNDECIDED' };
+
+/** Opens a keep-alive stream on a connection of its own. It renews one of `leases` when a response has a short TTL. */
+function openStream(t: TestContext, endpoint: string, leases = new Set<bigint>(), headers: object = GO_HEADERS) {
   const connection = connect(endpoint).on('error', () => {});
   t.after(() => connection.destroy());
   const stream = connection.request({
     ':method': 'POST',
     ':path': '/etcdserverpb.Lease/LeaseKeepAlive',
     'content-type': 'application/grpc',
-    'user-agent': userAgent,
-    hasleader: 'true',
     te: 'trailers',
+    ...headers,
   });
   const ttls = new Map<bigint, bigint>();
   stream.on('error', () => {});
@@ -32,6 +34,7 @@ function openStream(t: TestContext, endpoint: string, userAgent = 'grpc-go') {
       const message = chunk.subarray(at + 5, at + 5 + chunk.readUInt32BE(at + 1));
       const { ID, TTL } = decode('etcdserverpb.LeaseKeepAliveResponse', message);
       ttls.set(ID, TTL);
+      if (TTL > 0n && TTL < 10n && leases.has(ID)) send(ID);
     }
   });
   const send = (ID: bigint): void => {
@@ -45,6 +48,7 @@ function openStream(t: TestContext, endpoint: string, userAgent = 'grpc-go') {
       .once('close', resolve),
   );
   return {
+    leases,
     ttls,
     send,
     ended,
@@ -68,11 +72,60 @@ async function grant(cluster: Cluster): Promise<bigint> {
 }
 
 /** Returns a stream at `endpoint` and the lease that it has renewed. */
-async function hold(t: TestContext, cluster: Cluster, endpoint: string) {
-  const [id, stream] = [await grant(cluster), openStream(t, endpoint)];
+async function hold(t: TestContext, cluster: Cluster, endpoint: string, headers?: object) {
+  const id = await grant(cluster);
+  const stream = openStream(t, endpoint, new Set([id]), headers);
   await stream.renew(id);
   return { id, stream };
 }
+
+test('advance expires the lease that a Go client has stopped renewing, and keeps its other one', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!);
+  const abandoned = await grant(cluster);
+  await stream.renew(abandoned);
+  assert.deepEqual(await cluster.advance(TWO_TTLS), { expired: [abandoned], keptAlive: [id] });
+  assert.equal(stream.ttls.get(id), 3_600n);
+});
+
+test('a renewal during one advance does not keep a lease alive during the next, even a short one', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!);
+  assert.deepEqual(await cluster.advance({ seconds: 600 }), { expired: [], keptAlive: [id] });
+  stream.leases.clear();
+  assert.deepEqual(await cluster.advance({ seconds: 600 }), { expired: [], keptAlive: [] });
+  assert.ok((await cluster.client().leaseTimeToLive(id))!.ttlSeconds <= 3_000);
+});
+
+test('advance fails before time passes if an unknown client is silent, unless keep or expire decides', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const client = cluster.client();
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!, {});
+  await client.put('services/api', '', { lease: { id } });
+  assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
+  stream.leases.clear();
+  const unrenewed = await grant(cluster);
+  await assert.rejects(cluster.advance(TWO_TTLS), { ...UNDECIDED, message: /"services\/api".*keep or expire/ });
+  assert.ok(stream.ttls.get(id)! > 3_000n, 'the client has the real TTL again');
+  assert.deepEqual(await cluster.advance({ ...TWO_TTLS, keep: [id] }), { expired: [unrenewed], keptAlive: [id] });
+  assert.deepEqual(await cluster.advance({ ...TWO_TTLS, expire: [id] }), { expired: [id], keptAlive: [] });
+});
+
+test('advance keeps the lease of an unknown client that renews on a timer of its own', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!, {});
+  stream.leases.clear();
+  const timer = setInterval(() => stream.send(id), 3 * ROUND_MS);
+  assert.deepEqual((await cluster.advance(TWO_TTLS).finally(() => clearInterval(timer))).keptAlive, [id]);
+});
+
+test('a client whose renewal gets no response is told the real TTL after the short one', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!);
+  cluster.inject({ method: 'LeaseKeepAlive', when: 'after', hold: true, times: Number.POSITIVE_INFINITY });
+  assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
+  await eventually(() => stream.ttls.get(id)! > 3_000n);
+});
 
 test('advance keeps a second lease whose first renewal comes a round later', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
@@ -91,7 +144,7 @@ for (const fault of ['kill', 'stop', 'partition'] as const) {
     const reopened = stream.ended.then(async () => {
       stream.close();
       await new Promise(resolve => setTimeout(resolve, ROUND_MS));
-      return openStream(t, other.endpoint);
+      return openStream(t, other.endpoint, stream.leases);
     });
     await waitUntilSettled(cluster);
     if (fault === 'partition') cluster.partition(member);
@@ -108,13 +161,13 @@ test('advance keeps a lease across a reset of its proxy and an injected error, a
   const { id, stream } = await hold(t, cluster, proxy.endpoints[0]!);
   proxy.reset();
   await withDeadline(stream.ended, 'the reset');
-  const second = openStream(t, proxy.endpoints[0]!);
+  const second = openStream(t, proxy.endpoints[0]!, stream.leases);
   await second.opened();
   assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
   cluster.inject({ method: 'LeaseKeepAlive', error: 'timeout' });
   second.send(id);
   await withDeadline(second.ended, 'the error');
-  const third = openStream(t, proxy.endpoints[0]!);
+  const third = openStream(t, proxy.endpoints[0]!, stream.leases);
   await third.opened();
   assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
   proxy.cut();
@@ -123,7 +176,7 @@ test('advance keeps a lease across a reset of its proxy and an injected error, a
   await eventually(() => third.ttls.get(id) === 0n);
 });
 
-test('a new stream does not inherit the lease of a client that has closed its connection', async t => {
+test('advance expires the lease of a closed connection, although another client has opened a stream', async t => {
   const cluster = await startTestCluster(t, { members: 1 });
   const proxy = await cluster.proxy('holder');
   for (const endpoint of [cluster.endpoints[0]!, proxy.endpoints[0]!]) {
@@ -135,21 +188,29 @@ test('a new stream does not inherit the lease of a client that has closed its co
   }
 });
 
-test('the lease of a broken stream is not inherited by an older stream, another proxy or another user agent', async t => {
+test('advance expires the lease of a client that has exited after a fault, although others have new streams', async t => {
   const cluster = await startTestCluster(t, ONE_THREAD);
   const [member] = followersOf(cluster);
   const { endpoint } = leaderOf(cluster);
   const { id } = await hold(t, cluster, member.endpoint);
-  await openStream(t, endpoint).opened();
-  const proxy = await cluster.proxy('other');
   await waitUntilSettled(cluster);
   await member.kill();
-  await openStream(t, endpoint, 'grpc-java').opened();
-  await openStream(t, proxy.endpoints[cluster.members.indexOf(leaderOf(cluster))]!).opened();
+  const [like, unknown] = [openStream(t, endpoint), openStream(t, endpoint, new Set(), {})];
+  await Promise.all([like.opened(), unknown.opened()]);
   assert.deepEqual((await cluster.advance(TWO_TTLS)).expired, [id]);
+  assert.equal(unknown.ttls.size, 0, "an unknown client could take the response for its own lease's");
 });
 
-test("the lease of kvorum's client on a socket is not inherited, because that client would have renewed it", async t => {
+test('advance keeps the lease of a client that has replaced its connection by itself', async t => {
+  const cluster = await startTestCluster(t, { members: 1 });
+  const { id, stream } = await hold(t, cluster, cluster.endpoints[0]!);
+  stream.close();
+  await withDeadline(stream.ended, 'the end of the stream');
+  await openStream(t, cluster.endpoints[0]!, stream.leases).opened();
+  assert.deepEqual((await cluster.advance(TWO_TTLS)).keptAlive, [id]);
+});
+
+test("advance expires the lease of kvorum's client on a socket whose only member was killed", async t => {
   const cluster = await startTestCluster(t, ONE_THREAD);
   const [member, other] = followersOf(cluster);
   const lease = ({ endpoint }: typeof member) => {
