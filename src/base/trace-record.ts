@@ -130,7 +130,7 @@ export function formatSeconds(elapsedMs: number): string {
 }
 
 /** Formats the first keys of a request as one line that is safe to print. */
-export function formatKeys({ kind, method, keys }: RequestInfo): string {
+export function formatKeys({ kind, method, keys }: Pick<RequestInfo, 'kind' | 'method' | 'keys'>): string {
   const namesOperation = method === 'Txn' || kind === 'event';
   const shown = keys.slice(0, KEYS_MAX).map(key => (namesOperation ? `${key.operation} ` : '') + formatRange(key));
   if (keys.length > KEYS_MAX) shown.push(`${keys.length - KEYS_MAX} more`);

@@ -70,7 +70,8 @@ export class Rules {
 
   clear(): { count: number } {
     const rules = [...this.#cluster.rules];
-    for (const rule of rules) rule.remove();
+    // A fixture still expects a rule that `heal` has ended.
+    for (const rule of [...rules, ...this.#added]) rule.remove();
     return { count: rules.length };
   }
 

@@ -33,7 +33,8 @@ export interface UseClusterOptions extends FixtureOptions {
 
 /**
  * Gives each test of the current file or `describe` block a clean cluster. Registers hooks that start the cluster, reset
- * it before each test, print its log when a test fails, and compare its members and close it at the end.
+ * it before each test, fail a test whose rule has never fired, print the log when a test fails, and compare the members
+ * and close the cluster at the end.
  *
  * @param options - The options of `startCluster`, `setup` for seed data, and those of `kubernetes`.
  * @returns Getters for the calling test's values. Read them in tests, and in hooks that are registered later.

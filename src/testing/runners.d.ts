@@ -4,7 +4,11 @@
  */
 declare module 'vitest' {
   type Use<Value> = (value: Value) => Promise<void>;
-  type Context<Extra> = Extra & { readonly task: { readonly name: string }; onTestFailed(hook: () => void): void };
+  type Context<Extra> = Extra & {
+    readonly task: { readonly name: string; readonly result?: { readonly state: string } };
+    onTestFailed(hook: () => void): void;
+    onTestFinished(hook: () => void): void;
+  };
   type Fixture<Extra, Value> = (context: Context<Extra>, use: Use<Value>) => Promise<void>;
   export interface TestAPI<Extra = object> {
     extend<More extends object>(

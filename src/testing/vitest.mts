@@ -8,6 +8,7 @@ import { HOOK_TIMEOUT_MS } from './core/options.js';
 import { ClusterPool } from './core/pool.js';
 import { TestSession } from './core/session.js';
 import { checkRunnerVersion } from './runners/version.js';
+import { outcomeOf } from './runners/vitest.js';
 import type { ClusterFixtures, FixtureOptions, KubernetesFixtures } from './types.js';
 
 export type { ClusterFixtures, FixtureOptions, KubernetesFixtureOptions, KubernetesFixtures } from './types.js';
@@ -44,11 +45,17 @@ export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixture
       { scope: 'worker' },
     ],
     kvorumSession: [
-      async ({ kvorumPool, onTestFailed, task }, use) => {
+      async ({ kvorumPool, onTestFailed, onTestFinished, task }, use) => {
         const session = await TestSession.begin(kvorumPool, { baseline: pool.initial, slot: pool.primary });
         let log = '';
         onTestFailed(() => void process.stderr.write(log));
+        let error: Error | undefined;
+        // A fixture that throws in its teardown would cancel that of others.
+        onTestFinished(() => {
+          if (error !== undefined) throw error;
+        });
         await use(session);
+        if (outcomeOf(task) === 'passed') error = session.checkRules();
         log = session.report(task.name);
         session.end();
       },

@@ -155,12 +155,17 @@ test(
           const { cluster } = fixtures.kubernetes;
           await create(fixtures.kubernetes, 'left');
           cluster.inject({ method: 'Range', error: 'timeout', times: Infinity });
+          cluster.client().get('key').catch(() => {});
+          await cluster.rules[0].triggered;
           await Promise.all(cluster.members.slice(1).map(member => member.kill()));
         });
         test('closes Kubernetes', async () => {
           await expectNames(fixtures.kubernetes, 'hook');
           await fixtures.kubernetes.close();
         });
+      });
+      test('has a rule that never fires', { todo: true }, () => {
+        fixtures.kubernetes.cluster.inject({ key: '/registry/unused', error: 'timeout' });
       });
       describe('concurrent', { concurrency: 2 }, () => {
         const waiting = [];
@@ -171,7 +176,11 @@ test(
         });
       });`,
     });
-    await assertPasses(project, ['--test', '--test-reporter=tap'], /# pass 4/);
+    await assertPasses(
+      project,
+      ['--test', '--test-reporter=tap'],
+      /rule 1 has never fired: \{ key: '\/registry\/unused'.*# pass 4/s,
+    );
     if (project !== undefined)
       await eventually(
         () => listTemporaryFiles(project.temporary),

@@ -172,7 +172,8 @@ async function runSeeds(t: TestContext, own: readonly number[], expected: unknow
       unexpected,
       events,
     );
-    await run('afterEach');
+    // A skipped test may leave rules that have not fired.
+    await hooks.get('afterEach')?.call({ currentTest: { state: 'pending' } });
     await run('beforeEach');
     const actual = await observe(etcd.cluster).catch(cause => assert.fail(new Error(label, { cause })));
     const traced = traces.flatMap(trace => trace.read()).filter(({ key }) => key === 'probe');

@@ -88,6 +88,11 @@ export const SERVER_STREAMS: ReadonlySet<RequestMethod> = new Set(['RangeStream'
 
 const CONCURRENCY_METHODS = ['Lock', 'Unlock', 'Campaign', 'Proclaim', 'Leader', 'Observe', 'Resign'] as const;
 
+/** Returns whether a method belongs to the Lock or the Election service. */
+export function isConcurrencyMethod(method: RequestMethod): boolean {
+  return CONCURRENCY_METHODS.some(name => name === method);
+}
+
 /** Methods whose requests name keys. */
 export const KEY_METHODS: ReadonlySet<RequestMethod> = new Set([
   'Range',
@@ -116,6 +121,6 @@ const STATUSES: Readonly<Record<InjectedError, ErrorStatus>> = {
 /** Returns the status for an error. In etcd, the errors of the inner calls of locks and elections lose their code. */
 export function injectedStatus(error: InjectedError, method: RequestMethod): ErrorStatus {
   const status = STATUSES[error];
-  const isInner = (ERROR_BITS[error] & TRANSPORT) === 0 && CONCURRENCY_METHODS.some(name => name === method);
+  const isInner = (ERROR_BITS[error] & TRANSPORT) === 0 && isConcurrencyMethod(method);
   return isInner ? { grpcCode: GrpcCode.Unknown, message: status.message } : status;
 }

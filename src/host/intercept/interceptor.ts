@@ -18,6 +18,7 @@ import { checkTraceOptions, proxyName, resolveRuleOptions } from './options.js';
 import { type Observer, type OpenStream, type Origin, Registry } from './registry.js';
 import { InterceptedRequest } from './single-request.js';
 import type { RequestMatcher, RequestMethod, Rule, RuleOptions, Trace, TraceOptions } from './types.js';
+import { UnfiredRules } from './unfired-rules.js';
 import { InterceptedWatches } from './watch-stream.js';
 
 /** Health checks and kvorum's own methods are not requests of an application. */
@@ -82,9 +83,20 @@ export class Interceptor {
     return this.#registry.addTrace(options);
   }
 
-  /** Removes every rule. The requests that wait for them continue. */
+  /** Ends every rule. The requests that wait for them continue. */
   removeRules(): void {
-    for (const rule of this.#registry.rules) rule.remove();
+    for (const rule of this.#registry.rules) rule.heal();
+  }
+
+  /** Starts to list the rules that have not fired, for a fixture. */
+  trackUnfiredRules(): UnfiredRules {
+    this.#registry.unfired ??= new UnfiredRules();
+    return this.#registry.unfired;
+  }
+
+  /** Makes the fixture of this cluster, if there is one, also check the rules of `fork`. */
+  shareUnfiredRules(fork: Interceptor): void {
+    fork.#registry.unfired = this.#registry.unfired;
   }
 
   /** Numbers the next rules from 1, as in a new cluster, unless a rule still exists. */

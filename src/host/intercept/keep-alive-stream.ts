@@ -29,7 +29,10 @@ export class InterceptedKeepAlives extends InterceptedStream {
     const waiting = [...this.#unrecorded].filter(renewal => !this.#unanswered.has(renewal));
     if (waiting.some(({ passage }) => passage.rule?.options.hold === true && passage.response === undefined))
       return true;
-    return this.registry.rules.some(rule => rule.blocks(next, this.origin.proxy));
+    const blocker = this.registry.rules.find(rule => rule.blocks(next, this.origin.proxy));
+    // The rule has its effect without a renewal on which it could fire.
+    blocker?.waive();
+    return blocker !== undefined;
   }
 
   protected override onRequest(bytes: Uint8Array): void {

@@ -10,6 +10,7 @@ import type { RequestSummary, ResponseSummary } from './request.js';
 import { InjectedRule } from './rule.js';
 import { RequestTrace } from './trace.js';
 import type { RequestInfo, RequestKey, ResolvedRuleOptions, TraceOptions, TraceRecord } from './types.js';
+import type { UnfiredRules } from './unfired-rules.js';
 
 /** The client of a call, and the member that it calls. */
 export interface Origin {
@@ -80,6 +81,8 @@ export class Registry {
   /** A revision that has only a write of kvorum's own. A watch that asks to start there starts after it. */
   skippedRevision: number | undefined;
   lastRuleId = 0;
+  /** Present if a fixture checks that the rules fire. */
+  unfired: UnfiredRules | undefined;
   readonly clock: Clock;
   readonly #keepAlive: typeof keepAliveUntil;
 
@@ -90,8 +93,12 @@ export class Registry {
 
   addRule(options: ResolvedRuleOptions): InjectedRule {
     this.lastRuleId += 1;
-    const onFinished = (): void => this.#set(without(this.rules, rule), this.traces);
+    const onFinished = (): void => {
+      this.unfired?.update(rule);
+      this.#set(without(this.rules, rule), this.traces);
+    };
     const rule = new InjectedRule(this.lastRuleId, options, this.clock, this.#keepAlive, onFinished);
+    this.unfired?.add(rule);
     this.#set([...this.rules, rule], this.traces);
     return rule;
   }
@@ -125,8 +132,10 @@ export class Registry {
 
   /** Returns the oldest rule that takes a request. Later rules do not see it. */
   claim({ request, origin }: Passage): InjectedRule | undefined {
-    for (const rule of this.rules) if (rule.claim(request, origin.proxy)) return rule;
-    return undefined;
+    if (this.rules.length === 0) return undefined;
+    const taker = this.rules.find(rule => rule.claim(request, origin.proxy));
+    this.unfired?.observe(this.rules, request, origin.proxy, taker);
+    return taker;
   }
 
   describe(passage: Passage): RequestInfo {

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../runtime/clock.js';
 import { createDeferred, type Deferred } from '../../runtime/deferred.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
 import { ERROR_BITS, SERVER_STREAMS } from './failures.js';
-import { Matcher } from './matcher.js';
+import { type Difference, Matcher } from './matcher.js';
 import type { RequestSummary } from './request.js';
 import type { HeldRequest, RequestInfo, ResolvedRuleOptions, Rule } from './types.js';
 
@@ -32,6 +32,12 @@ interface Wait {
   timer?: Timer;
   held?: HeldRequest;
 }
+
+/** Why the effect of a rule is impossible for a request. */
+type Obstacle = 'server-stream' | 'watch-creation' | 'error';
+
+/** Why a rule has not fired on a request. */
+export type MissCause = Difference | Obstacle | 'older-rule' | 'skip' | 'reserved' | 'unfinished';
 
 /** Maximum number of requests that are no longer held, but that `next` has yet to return. */
 const FINISHED_UNREAD_MAX = 1_000;
@@ -54,6 +60,7 @@ export class InjectedRule implements Rule {
   #claims = 0;
   #count = 0;
   #isRemoved = false;
+  #isOptional = false;
 
   /** `onFinished` is called when the rule can no longer fire and no request waits for it. */
   constructor(
@@ -80,6 +87,11 @@ export class InjectedRule implements Rule {
     return !this.#isRemoved && this.#count < this.options.times;
   }
 
+  /** Whether the rule has yet to fire, and `waive` has not been called. */
+  get isExpected(): boolean {
+    return this.#count === 0 && !this.#isOptional;
+  }
+
   get triggered(): Promise<void> {
     this.#triggered ??= awaitable(this.#keepAlive(this.#firstFiring.promise));
     return this.#triggered;
@@ -102,11 +114,22 @@ export class InjectedRule implements Rule {
   }
 
   remove(): void {
-    this.#end(target => target.proceed());
+    this.waive();
+    this.heal();
   }
 
   [Symbol.dispose](): void {
-    this.remove();
+    this.heal();
+  }
+
+  /** Lets the test pass even if the rule never fires. */
+  waive(): void {
+    this.#isOptional = true;
+  }
+
+  /** Like `remove`, but a rule that has not fired is still expected to. */
+  heal(): void {
+    this.#end(target => target.proceed());
   }
 
   /** Removes the rule, and ends its waiting requests without executing them. */
@@ -123,6 +146,17 @@ export class InjectedRule implements Rule {
     }
     this.#claims += 1;
     return true;
+  }
+
+  /** Returns why the rule has not fired on a request that has just been offered to the rules, and claimed by `taker`. */
+  explainMiss(request: RequestSummary, proxy: string | undefined, taker: InjectedRule | undefined): MissCause[] {
+    const differences = this.#matcher.listDifferences(request, proxy);
+    if (differences.length > 0) return differences;
+    const obstacle = findObstacle(this.options, request);
+    if (obstacle !== undefined) return [obstacle];
+    if (taker === this) return ['unfinished'];
+    if (taker !== undefined && taker.id < this.id) return ['older-rule'];
+    return [this.#claims > 0 ? 'reserved' : 'skip'];
   }
 
   unclaim(): void {
@@ -160,7 +194,7 @@ export class InjectedRule implements Rule {
 
   #matches(request: RequestSummary, proxy: string | undefined): boolean {
     if (this.#isRemoved || this.#claims >= this.options.times) return false;
-    return canApply(this.options, request) && this.#matcher.matches(request, proxy);
+    return findObstacle(this.options, request) === undefined && this.#matcher.matches(request, proxy);
   }
 
   #hold(wait: Wait, release: () => void): void {
@@ -212,12 +246,14 @@ export class InjectedRule implements Rule {
   }
 }
 
-/** Returns whether the effect of a rule is possible for a request. */
-function canApply({ error, when }: ResolvedRuleOptions, { kind, method, errors }: RequestSummary): boolean {
-  if (when === 'after' && SERVER_STREAMS.has(method)) return false;
+function findObstacle(
+  { error, when }: ResolvedRuleOptions,
+  { kind, method, errors }: RequestSummary,
+): Obstacle | undefined {
+  if (when === 'after' && SERVER_STREAMS.has(method)) return 'server-stream';
   // A rule that only delays or holds a watch is meant for its events, and must not be used up by its creation.
-  if (error === undefined) return method !== 'Watch' || kind === 'event';
-  return (errors & ERROR_BITS[error]) !== 0;
+  if (error === undefined) return method === 'Watch' && kind !== 'event' ? 'watch-creation' : undefined;
+  return (errors & ERROR_BITS[error]) === 0 ? 'error' : undefined;
 }
 
 function describeFault({ error, delayMs, hold, when }: ResolvedRuleOptions): string {

@@ -125,9 +125,12 @@ export interface Rule {
    * request.release();
    */
   next(): Promise<HeldRequest>;
-  /** Removes the rule. The requests that it holds or delays continue at once. */
+  /**
+   * Removes the rule. The requests that it holds or delays continue at once. A fixture then does not fail the test if
+   * the rule has never fired.
+   */
   remove(): void;
-  /** Calls {@link Rule.remove}, for `using`. */
+  /** Ends the rule like {@link Rule.remove}, for `using`. A fixture still fails the test if the rule has never fired. */
   [Symbol.dispose](): void;
 }
 

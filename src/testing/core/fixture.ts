@@ -17,6 +17,9 @@ export interface Task {
   readonly title?: string | undefined;
 }
 
+/** How a test has ended. A test that is expected to fail counts as skipped, unless the runner reports a failure. */
+export type Outcome = 'passed' | 'failed' | 'skipped';
+
 const currentTask = new AsyncLocalStorage<Task | undefined>();
 
 /** Runs `callback`, and all asynchronous work that it starts, on behalf of `task`. */
@@ -118,6 +121,18 @@ export class Fixture {
   printLog(test: Task): void {
     const log = this.#tests.get(test)?.report(test.name ?? test.title);
     if (log) process.stderr.write(log);
+  }
+
+  /** Returns the error for `test`, which has passed so far, if one of its rules has not fired. */
+  checkRules(test: Task): KvorumError | undefined {
+    return this.#tests.get(test)?.checkRules();
+  }
+
+  /** Ends `test` like `endTest`, and throws if it has passed although one of its rules has not fired. */
+  finishTest(test: Task, outcome: Outcome): void {
+    const error = outcome === 'passed' ? this.checkRules(test) : undefined;
+    this.endTest(test, outcome === 'failed' || error !== undefined);
+    if (error !== undefined) throw error;
   }
 
   /** Closes the clients of `test` and frees its cluster. Does nothing the second time. */

@@ -32,6 +32,8 @@ export interface StartingPoint {
   readonly slot: Slot | undefined;
   /** The same in the pool of Kubernetes, if a hook has used that. */
   readonly kubernetes?: StartingPoint | undefined;
+  /** The message for the hooks' rules that have not fired. It fails the suite's tests, which run without those rules. */
+  readonly unfiredRules?: string | undefined;
 }
 
 export class ClusterPool {
@@ -181,6 +183,8 @@ export class ClusterPool {
       const isNew = baseline.snapshot === undefined;
       if (isNew) await this.#setup?.({ cluster, client: cluster.client(), endpoints: cluster.endpoints });
       if (isNew) await setupKubernetes?.({ kubernetes: running.kubernetes as Kubernetes });
+      const unfiredRules = running.takeUnfiredSetupRules();
+      if (unfiredRules !== '') throw new KvorumError('KVORUM_RULE_NOT_FIRED', unfiredRules);
       await running.recover();
       await running.save(baseline, isNew && this.#hasExternalData);
       return running;

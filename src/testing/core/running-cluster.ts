@@ -18,6 +18,11 @@ import { Inputs } from './inputs.js';
 import { RecentRequests } from './recent-requests.js';
 
 export type Scope = ReturnType<Cluster['internals']['openScope']>;
+type UnfiredRules = ReturnType<Cluster['internals']['interceptor']['trackUnfiredRules']>;
+
+const SETUP_REMEDY =
+  'The rule was added in setup or a beforeAll hook, and the reset before each test ends all rules. Add it in the test ' +
+  'or in a beforeEach hook. If it need not fire, remove it with rule.remove().';
 
 /** A cluster that has not recovered after this time is replaced. */
 const RECOVERY_TIMEOUT_MS = 20_000;
@@ -33,6 +38,7 @@ export class RunningCluster {
   readonly cluster: Cluster;
   readonly kubernetes: Kubernetes | undefined;
   readonly inputs: Inputs;
+  readonly unfiredRules: UnfiredRules;
   readonly #log: ClusterLog | undefined;
   /** What the clients did during a test. Under Kubernetes, the cluster's only client is the API server. */
   readonly #requests: RecentRequests | ApiServerLog;
@@ -55,6 +61,7 @@ export class RunningCluster {
     this.inputs = inputs;
     this.cluster = cluster;
     this.kubernetes = kubernetes;
+    this.unfiredRules = cluster.internals.interceptor.trackUnfiredRules();
     this.#log = log;
     this.#requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
     this.initialEndpoints = cluster.endpoints;
@@ -146,14 +153,26 @@ export class RunningCluster {
   beginTest(): Scope {
     this.#log?.mark();
     this.#requests.mark();
+    this.unfiredRules.take();
     this.cluster.internals.interceptor.restartRuleIds();
     return this.cluster.internals.openScope();
+  }
+
+  /** Returns the message for the rules of `setup` or of beforeAll hooks that have not fired, or an empty string. */
+  takeUnfiredSetupRules(): string {
+    return this.unfiredRules.take(undefined, SETUP_REMEDY);
   }
 
   /** Returns the cluster's log and its last requests since the test began, or an empty string if there are none. */
   report(): string {
     const title = this.kubernetes === undefined ? 'Cluster log' : 'kubernetes.cluster log';
     return [this.#log?.read(title), this.#requests.read()].filter(Boolean).join('\n');
+  }
+
+  /** Like `report`, followed by the rules that have not fired. A test may have failed because it waited for one. */
+  reportWithRules(): string {
+    const rules = this.unfiredRules.describe();
+    return [this.report(), rules && `${rules}\n`].filter(Boolean).join('\n');
   }
 
   /** Opens a scope that lasts until `closeSuiteScopes`. */

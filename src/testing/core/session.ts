@@ -1,5 +1,5 @@
 /** The exclusive use of one cluster by a test, or by the beforeAll hooks of a suite. */
-import type { Cluster, EtcdClient } from 'kvorum';
+import { type Cluster, type EtcdClient, KvorumError } from 'kvorum';
 import { escapeLine } from '../../base/escape.js';
 import type { FixtureGetters, LazyKubernetes } from '../types.js';
 import type { Baseline } from './baseline.js';
@@ -38,8 +38,15 @@ export class TestSession implements FixtureGetters {
   readonly #slot: Slot;
   readonly #kubernetes: KubernetesSession<TestSession>;
   readonly #scope: Scope;
+  readonly #from: StartingPoint;
 
-  private constructor(slot: Slot, running: RunningCluster, kubernetes: KubernetesSession<TestSession>) {
+  private constructor(
+    from: StartingPoint,
+    slot: Slot,
+    running: RunningCluster,
+    kubernetes: KubernetesSession<TestSession>,
+  ) {
+    this.#from = from;
     this.#slot = slot;
     this.#kubernetes = kubernetes;
     this.running = running;
@@ -49,7 +56,7 @@ export class TestSession implements FixtureGetters {
   static async begin(pool: ClusterPool, from: StartingPoint): Promise<TestSession> {
     const { slot, running } = await acquire(pool, from);
     const kubernetes = new KubernetesSession(pool, from, TestSession.begin);
-    const session = new TestSession(slot, running, kubernetes);
+    const session = new TestSession(from, slot, running, kubernetes);
     try {
       await kubernetes.acquireIfExpected(slot);
     } catch (error) {
@@ -80,10 +87,18 @@ export class TestSession implements FixtureGetters {
     return this.cluster.endpoints;
   }
 
+  /** Returns the error for a test that has passed although a rule has not fired. To be called before `end`. */
+  checkRules(): KvorumError | undefined {
+    if (this.#scope.isClosed) return undefined;
+    const clusters = [this.running, this.#kubernetes.session?.running];
+    const message = joinLines(this.#from.unfiredRules, ...clusters.map(running => running?.unfiredRules.take()));
+    return message === '' ? undefined : new KvorumError('KVORUM_RULE_NOT_FIRED', message);
+  }
+
   /** Returns the report for the failed test `name`, or an empty string if the test has ended or has done nothing. */
   report(name: string | undefined): string {
     if (this.#scope.isClosed) return '';
-    const log = [this.running.report(), this.#kubernetes.session?.report(undefined)].filter(Boolean).join('\n');
+    const log = joinLines(this.running.reportWithRules(), this.#kubernetes.session?.report(undefined));
     return log === '' || name === undefined ? log : `Failed test: ${escapeLine(name)}\n\n${log}`;
   }
 
@@ -108,6 +123,7 @@ export interface SetupSession {
 export async function beginSetup(pool: ClusterPool, from: StartingPoint): Promise<SetupSession> {
   const { slot, running } = await acquire(pool, from);
   running.openSuiteScope();
+  running.unfiredRules.take();
   const indexBefore = await running.raftIndex();
   const kubernetes = new KubernetesSession(pool, from, beginSetup);
   const endCluster = async (): Promise<StartingPoint> => {
@@ -123,8 +139,10 @@ export async function beginSetup(pool: ClusterPool, from: StartingPoint): Promis
     }
   };
   const end = async (): Promise<StartingPoint> => {
+    const clusters = [running, kubernetes.session?.running];
+    const unfiredRules = joinLines(from.unfiredRules, ...clusters.map(each => each?.takeUnfiredSetupRules()));
     const [own, ofKubernetes = from.kubernetes] = await Promise.all([endCluster(), kubernetes.detach()?.end()]);
-    return { ...own, kubernetes: ofKubernetes };
+    return { ...own, kubernetes: ofKubernetes, unfiredRules };
   };
   try {
     await kubernetes.acquireIfExpected(slot);
@@ -141,4 +159,8 @@ export async function beginSetup(pool: ClusterPool, from: StartingPoint): Promis
       return ended;
     },
   };
+}
+
+function joinLines(...texts: readonly (string | undefined)[]): string {
+  return texts.filter(Boolean).join('\n');
 }

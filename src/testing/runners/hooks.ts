@@ -43,7 +43,11 @@ export function registerHooks(hooks: Hooks, fixture: Fixture, close: () => Promi
     const [context] = args as Context[];
     if (context !== undefined && running !== undefined && context !== running) return;
     running = undefined;
-    if (context?.error || (self as Context | undefined)?.currentTest?.state === 'failed') fixture.printLog(test);
+    const state = (self as Context | undefined)?.currentTest?.state;
+    const hasFailed = Boolean(context?.error) || state === 'failed';
+    const error = hasFailed || state === 'pending' ? undefined : fixture.checkRules(test);
+    if (hasFailed || error !== undefined) fixture.printLog(test);
+    if (error !== undefined) throw error;
   };
   hooks.before(() => fixture.open(), HOOK_TIMEOUT_MS);
   hooks.beforeEach(withoutParameters(beforeEach), HOOK_TIMEOUT_MS);

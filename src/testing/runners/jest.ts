@@ -3,7 +3,7 @@
  * hooks to that tree, and wraps the concurrent tests, for which jest runs no beforeEach hooks.
  */
 import { KvorumError } from 'kvorum';
-import { bindToTask, type Fixture, runAs } from '../core/fixture.js';
+import { bindToTask, type Fixture, type Outcome, runAs } from '../core/fixture.js';
 import { HOOK_TIMEOUT_MS } from '../core/options.js';
 import { callToCompletion, type UserFunction } from './user-functions.js';
 
@@ -22,6 +22,7 @@ interface JestTest {
   readonly parent: DescribeBlock;
   readonly mode: string | undefined;
   readonly concurrent: boolean;
+  readonly failing?: boolean;
   readonly errors: readonly unknown[];
 }
 
@@ -47,7 +48,7 @@ export function registerJest(global: object, fixture: Fixture, close: () => Prom
   const isJest29 = !(Symbol.for('EVENT_HANDLERS') in global);
   const afterEach = createHook(block, 'afterEach', () => {
     const test = state.currentlyRunningTest;
-    fixture.endTest(test, test.errors.length > 0);
+    fixture.finishTest(test, outcomeOf(test));
   });
   const afterAll = createHook(block, 'afterAll', close);
   const beforeEach = createHook(block, 'beforeEach', async () => {
@@ -73,6 +74,11 @@ export function registerJest(global: object, fixture: Fixture, close: () => Prom
   });
   block.hooks.push(beforeAll, beforeEach, afterEach, afterAll);
   return true;
+}
+
+function outcomeOf({ errors, failing }: JestTest): Outcome {
+  if (errors.length > 0) return 'failed';
+  return failing === true ? 'skipped' : 'passed';
 }
 
 function createHook(parent: DescribeBlock, type: JestHook['type'], fn: () => unknown): JestHook {
@@ -113,10 +119,9 @@ function wrapConcurrent(test: JestTest, fixture: Fixture): UserFunction {
     try {
       await runAs(test, () => callToCompletion(fn, this, []));
     } catch (error) {
-      fixture.printLog(test);
+      fixture.endTest(test, true);
       throw error;
-    } finally {
-      fixture.endTest(test);
     }
+    fixture.finishTest(test, outcomeOf(test));
   };
 }

@@ -22,8 +22,8 @@ interface Suite {
 }
 
 interface Context {
-  /** The running hook. */
-  readonly test: Runnable;
+  /** The running hook. Its `error` fails the current test; a hook that throws would also cancel the remaining tests. */
+  readonly test: Runnable & { error(error: Error): void };
   readonly currentTest: Runnable;
   timeout(ms: number): void;
 }
@@ -54,7 +54,14 @@ export function registerMocha(fixture: Fixture, close: () => Promise<void>): boo
     }
     for (const child of suite.suites) instrument(child, true);
   };
-  const afterEachHook = withTimeout(async () => endTest());
+  const afterEachHook = withTimeout(async ({ test: hook, currentTest }) => {
+    const error = currentTest.state === 'passed' ? fixture.checkRules(currentTest) : undefined;
+    if (error !== undefined) {
+      hook.error(error);
+      fixture.printLog(currentTest);
+    }
+    endTest();
+  });
   const afterHook = withTimeout(close);
   before(
     withTimeout(async ({ test: { parent: suite } }) => {

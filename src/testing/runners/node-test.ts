@@ -7,6 +7,7 @@
  */
 import { type AsyncResource, createHook } from 'node:async_hooks';
 import { createRequire } from 'node:module';
+import type { TestContext } from 'node:test';
 import { type Fixture, runAs } from '../core/fixture.js';
 import { HOOK_TIMEOUT_MS } from '../core/options.js';
 import type { Register } from '../types.js';
@@ -18,6 +19,7 @@ interface NodeTest extends AsyncResource {
   readonly parent: NodeTest | null;
   readonly signal: AbortSignal;
   readonly error: unknown;
+  readonly skipped: boolean;
   readonly hooks: { readonly after: unknown[] };
   getRunArgs(): { readonly ctx: object };
   createHook(name: string, fn: UserFunction, options: unknown): unknown;
@@ -62,6 +64,14 @@ export function registerNodeTest(fixture: Fixture, close: () => Promise<void>): 
     const end = (): void => fixture.endTest(test, test.error !== null);
     if (test.signal.aborted) end();
     else test.signal.addEventListener('abort', end, { once: true });
+  }, options);
+  runner.afterEach(context => {
+    const test = testsByContext.get(context) as NodeTest;
+    // A hook that throws cancels the later ones, so the check becomes the test's last hook.
+    (context as TestContext).after(() => {
+      const error = test.error === null && !test.skipped ? fixture.checkRules(test) : undefined;
+      if (error !== undefined) throw error;
+    });
   }, options);
   runner.after(close, options);
   const owner = latestOwner as NodeTest;

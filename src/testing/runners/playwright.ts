@@ -50,9 +50,12 @@ export class PlaywrightWorker {
     if (!this.#isInTest && info !== this.#test) return await this.#provideToBeforeAll(info, path, use);
     const session = await TestSession.begin(this.#pool, this.#startingPoint);
     await use(session);
-    if (this.#isInTest && info.status !== info.expectedStatus)
+    const hasPassed = this.#isInTest && info.status === 'passed' && info.expectedStatus === 'passed';
+    const error = hasPassed ? session.checkRules() : undefined;
+    if (error !== undefined || (this.#isInTest && info.status !== info.expectedStatus))
       process.stderr.write(session.report(info.titlePath.at(-1)));
     session.end();
+    if (error !== undefined) throw error;
   }
 
   close(): Promise<void> {

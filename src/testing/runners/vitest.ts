@@ -1,7 +1,7 @@
 /** The adapter of `useCluster` for vitest. `kvorum/testing/vitest` uses vitest's own fixtures instead. */
 import { createRequire } from 'node:module';
 import { KvorumError } from 'kvorum';
-import { type Fixture, runAs, type Task } from '../core/fixture.js';
+import { type Fixture, type Outcome, runAs, type Task } from '../core/fixture.js';
 import { HOOK_TIMEOUT_MS } from '../core/options.js';
 import { type UserFunction, withoutParameters } from './user-functions.js';
 
@@ -12,6 +12,7 @@ interface VitestTask {
   readonly file: VitestTask & { readonly filepath: string };
   readonly tasks?: readonly VitestTask[];
   readonly concurrent?: boolean;
+  readonly fails?: boolean;
   readonly result?: { readonly state: string; readonly hooks?: { readonly beforeAll?: string } };
 }
 
@@ -63,7 +64,7 @@ export function registerVitest(fixture: Fixture, close: () => Promise<void>): bo
     }
     const test = toTask(task);
     await fixture.beginTest(test);
-    onTestFinished(() => fixture.endTest(test, task.result?.state === 'fail'));
+    onTestFinished(() => fixture.finishTest(test, outcomeOf(task)));
   };
   const aroundEach = ([runTest, context]: unknown[]) => runAs(toTask((context as Context).task), runTest as () => void);
   vitest.aroundEach?.(withoutParameters(aroundEach), HOOK_TIMEOUT_MS);
@@ -71,6 +72,18 @@ export function registerVitest(fixture: Fixture, close: () => Promise<void>): bo
   vitest.beforeEach(withoutParameters(beforeEach), HOOK_TIMEOUT_MS);
   vitest.afterAll(close, HOOK_TIMEOUT_MS);
   return true;
+}
+
+/** Returns how a test of vitest has ended. */
+export function outcomeOf({
+  result,
+  fails,
+}: {
+  readonly result?: { readonly state: string };
+  readonly fails?: boolean;
+}): Outcome {
+  if (result?.state === 'fail') return 'failed';
+  return result?.state === 'skip' || fails === true ? 'skipped' : 'passed';
 }
 
 function unsupported(reason: string): KvorumError {

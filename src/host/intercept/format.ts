@@ -1,0 +1,30 @@
+/** The text form of a rule, for logs and messages. Pure. */
+import { EMPTY_BYTES, utf8Encode } from '../../base/bytes.js';
+import { formatRange } from '../../base/trace-record.js';
+import type { ResolvedRuleOptions } from './types.js';
+
+/** Formats the options that differ from their defaults, as in a call of `inject`. */
+export function formatRule(options: ResolvedRuleOptions): string {
+  const { method, key, prefix, proxy, error, delayMs, hold, when, skip, times } = options;
+  const fields = {
+    method: typeof method === 'object' ? `[${method.map(quote).join(', ')}]` : quote(method),
+    key: quote(key),
+    prefix: quote(prefix),
+    proxy: quote(proxy),
+    error: quote(error),
+    delayMs,
+    hold: hold || undefined,
+    when: when === 'before' ? undefined : quote(when),
+    skip: skip || undefined,
+    times: times === 1 ? undefined : times,
+  };
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return `{ ${given.map(([name, value]) => `${name}: ${value}`).join(', ')} }`;
+}
+
+/** Returns a key or name in quotes, escaped and shortened like the keys of a trace. */
+export function quote(text: string | Uint8Array | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  const key = typeof text === 'string' ? utf8Encode(text) : text;
+  return `'${formatRange({ operation: 'get', key, rangeEnd: EMPTY_BYTES })}'`;
+}
