@@ -3,6 +3,7 @@
  *
  *     POST /clusters             responds with one line, and lends the cluster until the caller closes the response
  *     GET /clusters/ID/report    the log and the last requests of that loan, as text
+ *     POST /clusters/ID/check    the message for its rules that have never fired, as text; each rule is reported once
  *     DELETE /clusters/ID        ends the loan, and responds with its report
  *
  * A caller that names its test, as in `POST /clusters?test=NAME`, promises to end the loan with DELETE. If the loan ends
@@ -14,6 +15,7 @@ import { checkCredentials } from '../lab/access.js';
 import { LabError } from '../lab/error.js';
 import { type LocalServer, parseBody, readText, sendBody, serveLocally } from '../lab/local-server.js';
 import { realClock } from '../runtime/real-clock.js';
+import type { RunningCluster } from '../testing/core/running-cluster.js';
 import { Clusters, type PoolLimits } from './clusters.js';
 import { withExactInitialKeys } from './initial-keys.js';
 import { openLoan } from './loan.js';
@@ -22,12 +24,12 @@ import { type PooledCluster, startPooledCluster } from './pooled-cluster.js';
 import { MACHINE_RESOURCES } from './resources.js';
 import { UsedPorts } from './used-ports.js';
 
-const ROUTES = 'POST /clusters, GET /clusters/ID/report or DELETE /clusters/ID';
+const ROUTES = 'POST /clusters, GET /clusters/ID/report, POST /clusters/ID/check or DELETE /clusters/ID';
 
 interface OpenLoan {
   /** The name of the test, if the caller has given one. */
   readonly test: string | null;
-  report(): string;
+  readonly running: RunningCluster;
   /** Closes the loan's addresses and its response, and returns the cluster to the pool. */
   end(): void;
 }
@@ -66,7 +68,7 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
       release();
       response.end();
     };
-    loans.set(loan.id, { test, report: () => running.report(), end });
+    loans.set(loan.id, { test, running, end });
     response.once('close', () => abandon(loan.id));
     response.writeHead(200, { 'Content-Type': 'application/x-ndjson', 'Cache-Control': 'no-store' });
     response.write(`${JSON.stringify(loan)}\n`);
@@ -74,17 +76,17 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
 
   function abandon(id: string): void {
     const loan = loans.get(id);
-    const report = loan?.test ? loan.report() : '';
+    const report = loan?.test ? loan.running.reportWithRules() : '';
     if (report !== '') print(`\nkvorum: the test ${escapeLine(loan?.test ?? '')} did not finish\n\n${report}`);
     loan?.end();
   }
 
-  function sendReport(id: string, response: ServerResponse): OpenLoan {
+  function sendText(id: string, response: ServerResponse, read: (running: RunningCluster) => string): OpenLoan {
     const loan = loans.get(id);
     if (loan === undefined) {
       throw new LabError(404, 'cluster', `unknown cluster ${id}; read the report before you close the response`);
     }
-    sendBody(response, 200, loan.report(), { 'Content-Type': 'text/plain; charset=utf-8' });
+    sendBody(response, 200, read(loan.running), { 'Content-Type': 'text/plain; charset=utf-8' });
     return loan;
   }
 
@@ -93,8 +95,10 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
     const route = `${request.method} ${pathname}`;
     const [, , id = ''] = pathname.split('/');
     if (route === 'POST /clusters') await lend(request, response, searchParams.get('test'));
-    else if (route === `GET /clusters/${id}/report`) sendReport(id, response);
-    else if (route === `DELETE /clusters/${id}`) sendReport(id, response).end();
+    else if (route === `GET /clusters/${id}/report`) sendText(id, response, running => running.report());
+    else if (route === `POST /clusters/${id}/check`)
+      sendText(id, response, running => running.unfiredRules.take(parseRuleIds(searchParams)));
+    else if (route === `DELETE /clusters/${id}`) sendText(id, response, running => running.report()).end();
     else throw new LabError(404, 'path', `unknown route ${route}; use ${ROUTES}`);
   });
   const close = async (): Promise<void> => {
@@ -102,4 +106,13 @@ export async function openPool(limits: PoolLimits, print: (text: string) => void
     await server.close();
   };
   return { ...server, close };
+}
+
+/** Reads `?rules=1,2`. Returns undefined without that parameter. */
+function parseRuleIds(query: URLSearchParams): Set<number> | undefined {
+  const list = query.get('rules');
+  if (list === null) return undefined;
+  const ids = list === '' ? [] : list.split(',');
+  if (ids.every(id => /^\d+$/.test(id))) return new Set(ids.map(Number));
+  throw new LabError(400, 'value', `invalid rules ${escapeLine(list)}; separate the IDs with commas, as in rules=1,2`);
 }

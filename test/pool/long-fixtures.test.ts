@@ -21,6 +21,12 @@ function assertReported(output: string, ...keys: readonly string[]): void {
   assert.deepEqual(reported.sort(), keys.toSorted(), output);
 }
 
+/** Asserts which rules of suites/ the output reports as unfired, by their keys. */
+function assertUnfired(output: string, ...keys: readonly string[]): void {
+  const reported = [...output.matchAll(/has never fired: \{[^}]*key: '([\w-]+)'/g)].map(([, key]) => key);
+  assert.deepEqual([...new Set(reported)].sort(), keys.toSorted(), output);
+}
+
 test("go test passes with kvorum in the project's node_modules, and every failure has its report", async t => {
   if (requirePeer(t, 'go') === undefined) return;
   const project = await FixtureProject.create(t, 'go');
@@ -46,6 +52,14 @@ test("go test passes with kvorum in the project's node_modules, and every failur
   assert.match(await project.run('go test ./cached'), /\(cached\)/);
   writeKeys('other');
   assert.equal((await project.run('go test ./cached ./suite', { fails: true })).match(/^--- FAIL/gm)?.length, 2);
+
+  const rules = await project.run('go test -v ./rules', { fails: true });
+  assertUnfired(rules, 'unfired', 'healed', 'failed', 'of-test', 'of-suite');
+  assert.deepEqual(rules.match(/(?<=--- )(FAIL|SKIP): \w+/g)?.sort(), [
+    ...['Failed', 'Healed', 'SharedUnfired', 'Unfired'].map(name => `FAIL: Test${name}`),
+    'SKIP: TestSharedSkipped',
+    'SKIP: TestSkipped',
+  ]);
 
   await project.run('go test -c ./failures');
   for (const name of ['TestKillsTheOnlyMember', 'TestPanics', 'TestPanicsInAGoroutine', 'TestExits', 'TestIsKilled']) {
@@ -80,6 +94,17 @@ test('pytest passes with kvorum installed globally, and the fixture has strict t
     await project.run('KVORUM_POOL_MAX_CLUSTERS=2 pytest -W error tests/integration/test_suites.py'),
     /\b4 passed/,
   );
+  const rules = await project.run('pytest -W error tests/integration/test_rules.py', { fails: true });
+  assertUnfired(rules, 'unfired', 'healed', 'failed', 'of-test', 'of-suite');
+  assert.deepEqual(
+    rules.match(/(?<=^FAILED .*::test_)\w+/gm),
+    ['unfired', 'healed', 'failed', 'shared_unfired'],
+    rules,
+  );
+  assert.match(rules, /on purpose.*4 failed, 3 passed, 2 skipped in /s);
+  const ofSuite = await project.run("pytest tests/integration/test_rules.py -k 'suite or begins'", { fails: true });
+  assertUnfired(ofSuite, 'of-suite');
+  assert.match(ofSuite, /1 passed, 1 skipped, 7 deselected, 1 error/);
   const failed = await project.run('pytest tests/integration/test_failures.py -k "not killed"', { fails: true });
   assertReported(failed, 'call', 'teardown', 'suite', 'suite');
   for (const expected of [NO_SUCCESSOR, /unknown member m9/, /did you mean members/]) assert.match(failed, expected);
@@ -101,6 +126,16 @@ test('mvn test passes with kvorum in KVORUM_BIN, and the fixture passes Checksty
   assert.match(await project.run('mvn -B checkstyle:check test'), /Tests run: 12, Failures: 0, Errors: 0, Skipped: 0/);
 
   const threads = '-Djunit.jupiter.execution.parallel.config.dynamic.factor=2';
+  const rules = await project.run(`mvn -B test '-Dtest=Rules*' ${threads}`, { fails: true });
+  assertUnfired(rules, 'unfired', 'healed', 'failed', 'skipped', 'of-test', 'of-suite');
+  assert.deepEqual(rules.match(/(?<=\.)\w+(?= -- .* <<< )/g)?.sort(), [
+    'failed',
+    'healed',
+    'unfired',
+    'unfiredInSuite',
+  ]);
+  assert.match(rules, /\.failed -- .*\s+java.lang.IllegalStateException: on purpose/);
+  assert.match(rules, /\.unfiredInSuite -- .*\s+java.lang.AssertionError:\s+.*key: 'of-test'/);
   const failed = await project.run(`mvn -B test '-Dtest=Failures*' ${threads}`, { fails: true });
   assertReported(failed, 'lab', 'kill', 'interrupted', 'static');
   for (const expected of [NO_SUCCESSOR, /unknown member m9/, /parallel tests share/]) assert.match(failed, expected);

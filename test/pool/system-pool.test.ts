@@ -138,6 +138,33 @@ test('DELETE ends a loan with its report, and the pool prints the report of a na
   assert.deepEqual(printed, ['the test Crashes\\x1b', 'Put closed', 'the test TimesOut', 'Put open']);
 });
 
+test('check reports each unfired rule of a loan once, and a loan that is not checked leaves none to the next', async t => {
+  const cluster = await borrow(pool.url, ONE_MEMBER);
+  t.after(cluster.release);
+  const check = (id: string, query = '') => callPool(pool.url, 'POST', `/clusters/${id}/check${query}`);
+  const listUnfired = async (id: string, query = '') =>
+    (await (await check(id, query)).text()).match(/(?<=^rule )\d+/gm)?.map(Number) ?? [];
+  for (const key of ['fires', 'removed', 'b', 'c', 'd']) await act(cluster, 'inject', { key, delayMs: 1 });
+  await connectTo(t, cluster).put('fires', '1');
+  await act(cluster, 'heal');
+  await act(cluster, 'remove-rule', { rule: 2 });
+  assert.equal((await check(cluster.id, '?rules=1;2')).status, 400);
+  assert.deepEqual(await listUnfired(cluster.id, '?rules='), []);
+  assert.deepEqual(await listUnfired(cluster.id, '?rules=1,2,4,99'), [4]);
+  assert.deepEqual(await listUnfired(cluster.id), [3, 5]);
+  assert.deepEqual(await listUnfired(cluster.id), []);
+  await act(cluster, 'inject', { hold: true });
+  await act(cluster, 'heal');
+  await act(cluster, 'clear-rules');
+  assert.deepEqual(await listUnfired(cluster.id), []);
+  // As a fixture does that was saved before the check existed.
+  await act(cluster, 'inject', { hold: true });
+  assert.equal((await callPool(pool.url, 'DELETE', `/clusters/${cluster.id}`)).status, 200);
+  const next = await borrow(pool.url, ONE_MEMBER);
+  t.after(next.release);
+  assert.deepEqual(await listUnfired(next.id), []);
+});
+
 test('a loan lists the files that its options name, and has their current contents', async t => {
   const initialKeys = join(temporaryDirectory(t), 'keys.yaml');
   for (const value of ['first', 'other']) {
