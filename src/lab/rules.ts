@@ -70,8 +70,7 @@ export class Rules {
 
   clear(): { count: number } {
     const rules = [...this.#cluster.rules];
-    // A fixture still expects a rule that `heal` has ended.
-    for (const rule of [...rules, ...this.#added]) rule.remove();
+    for (const rule of rules) rule.remove();
     return { count: rules.length };
   }
 

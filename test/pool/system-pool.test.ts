@@ -146,7 +146,6 @@ test('check reports each unfired rule of a loan once, and a loan that is not che
     (await (await check(id, query)).text()).match(/(?<=^rule )\d+/gm)?.map(Number) ?? [];
   for (const key of ['fires', 'removed', 'b', 'c', 'd']) await act(cluster, 'inject', { key, delayMs: 1 });
   await connectTo(t, cluster).put('fires', '1');
-  await act(cluster, 'heal');
   await act(cluster, 'remove-rule', { rule: 2 });
   assert.equal((await check(cluster.id, '?rules=1;2')).status, 400);
   assert.deepEqual(await listUnfired(cluster.id, '?rules='), []);
@@ -154,7 +153,6 @@ test('check reports each unfired rule of a loan once, and a loan that is not che
   assert.deepEqual(await listUnfired(cluster.id), [3, 5]);
   assert.deepEqual(await listUnfired(cluster.id), []);
   await act(cluster, 'inject', { hold: true });
-  await act(cluster, 'heal');
   await act(cluster, 'clear-rules');
   assert.deepEqual(await listUnfired(cluster.id), []);
   // As a fixture does that was saved before the check existed.

@@ -25,13 +25,10 @@ async function createRunner(t: TestContext) {
   };
 }
 
-test('only a firing or remove() keeps a rule from failing its test', async t => {
+test('only a firing or a removal keeps a rule from failing its test', async t => {
   const run = await createRunner(t);
   const ends: Record<string, (cluster: Cluster, rule: Rule) => unknown> = {
     nothing: () => {},
-    heal: cluster => cluster.heal(),
-    healAll: cluster => cluster.healAll(),
-    using: (_, rule) => rule[Symbol.dispose](),
     restore: async cluster => (await cluster.checkpoint()).restore(),
     close: cluster => cluster.close(),
   };
@@ -43,6 +40,14 @@ test('only a firing or remove() keeps a rule from failing its test', async t => 
       rule.remove();
     });
     assert.equal(removed, '', name);
+  }
+  const removals: typeof ends = {
+    heal: cluster => cluster.heal(),
+    healAll: cluster => cluster.healAll(),
+    using: (_, rule) => rule[Symbol.dispose](),
+  };
+  for (const [name, remove] of Object.entries(removals)) {
+    assert.equal(await run(cluster => remove(cluster, cluster.inject(UNUSED))), '', name);
   }
   const firedOnce = await run(async (cluster, client) => {
     cluster.inject({ ...UNUSED, times: 3 });

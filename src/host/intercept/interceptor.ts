@@ -83,9 +83,9 @@ export class Interceptor {
     return this.#registry.addTrace(options);
   }
 
-  /** Ends every rule. The requests that wait for them continue. */
+  /** Removes every rule. The requests that wait for them continue. */
   removeRules(): void {
-    for (const rule of this.#registry.rules) rule.heal();
+    for (const rule of this.#registry.rules) rule.remove();
   }
 
   /** Starts to list the rules that have not fired, for a fixture. */

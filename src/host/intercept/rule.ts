@@ -115,21 +115,16 @@ export class InjectedRule implements Rule {
 
   remove(): void {
     this.waive();
-    this.heal();
+    this.#end(target => target.proceed());
   }
 
   [Symbol.dispose](): void {
-    this.heal();
+    this.remove();
   }
 
   /** Lets the test pass even if the rule never fires. */
   waive(): void {
     this.#isOptional = true;
-  }
-
-  /** Like `remove`, but a rule that has not fired is still expected to. */
-  heal(): void {
-    this.#end(target => target.proceed());
   }
 
   /** Removes the rule, and ends its waiting requests without executing them. */

@@ -130,7 +130,7 @@ export interface Rule {
    * the rule has never fired.
    */
   remove(): void;
-  /** Ends the rule like {@link Rule.remove}, for `using`. A fixture still fails the test if the rule has never fired. */
+  /** Calls {@link Rule.remove}, for `using`. */
   [Symbol.dispose](): void;
 }
 

@@ -1,8 +1,7 @@
 /**
  * The rules of a fixture's cluster that must still fire. All fixtures fail a test with the message from here.
  *
- * A rule need not fire after its own `remove`, or once it has kept `advance` from renewing leases. It still must if `heal`,
- * a reset, `using` or the cluster's close ends it: tests use those to clean up after a fault that they assume.
+ * A rule need not fire once it is removed, or has kept `advance` from renewing leases.
  */
 import { formatRule } from './format.js';
 import { NearMisses } from './near-misses.js';
@@ -14,7 +13,7 @@ const LISTED_MAX = 10;
 
 const REMEDY =
   "Correct the rule, or wait for it with rule.triggered or the lab's triggered. If it need not fire, remove it with " +
-  "rule.remove() or the lab's remove-rule; healing the cluster is not enough.";
+  "rule.remove() or the lab's remove-rule.";
 
 export class UnfiredRules {
   readonly #rules = new Map<InjectedRule, NearMisses>();
