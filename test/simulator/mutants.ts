@@ -103,7 +103,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'index < core.termStartIndex || ',
     to: '',
     by: ANY_LOSS,
-    seed: 3,
+    seed: 7,
   },
   'a member votes twice in a term': {
     file: 'raft/election',
@@ -118,7 +118,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'mayVote && core.log.isUpToDate(message.index, message.logTerm)',
     to: 'mayVote',
     by: ANY_LOSS,
-    seed: 21,
+    seed: 23,
   },
   'a leader is elected without a majority': {
     file: 'raft/quorum',
@@ -162,7 +162,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'this.#send(ready.sendNow, ready);',
     to: 'this.#send(ready.sendNow, ready); this.#send(ready.sendAfterPersist.splice(0)); peers.flush();',
     by: ANY_LOSS,
-    seed: 78,
+    seed: 79,
   },
   'a non-quorum follower acknowledges deferred entries': {
     file: 'batching/deferred-append',
@@ -178,7 +178,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'const isDeferred = this.batcher.tryDefer(ready, nowMs); if (isDeferred) this.batcher.tryHoldAcks(ready);',
     by: ANY_LOSS,
     plan: { ...repeated('power'), syncMs: [20], limits: {} },
-    seed: 6,
+    seed: 7,
   },
   'a delayed proposal is also appended at once': {
     file: 'batching/group-commit-delay',
@@ -194,7 +194,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'store.commit();',
     by: ['disk'],
     plan: { ...repeated('full disk'), syncMs: [3], limits: { alignedCommitEntries: 3 } },
-    seed: 1,
+    seed: 2,
   },
   'the state is committed before the deferred entries': {
     file: 'open',
@@ -453,7 +453,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: 'batch.index = index;',
     to: 'batch.index = 0;',
     by: ANY_READ,
-    seed: 6,
+    seed: 8,
   },
   'an uncertain vote counts as a normal one': {
     file: 'raft/election',
@@ -501,7 +501,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'if (false)',
     by: LOST_WRITE,
     plan: repeated('damaged last record'),
-    seed: 3,
+    seed: 4,
   },
   'uncertain votes never count': {
     file: 'raft/quorum',
@@ -590,7 +590,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     from: '...holding.map(',
     to: '...holding.slice(-1).map(',
     by: ['invariant'],
-    seed: 27,
+    seed: 85,
   },
   'a restore keeps a checkpoint of the same revision with a later compaction': {
     file: 'lab/checkpoints',
@@ -606,7 +606,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     to: 'vote, commit: Math.max(state.commit, index) }',
     by: ['invariant', 'disk'],
     plan: { ...repeated('leader change after a snapshot'), settings: SHORT_LOG },
-    seed: 17,
+    seed: 18,
   },
   'request IDs derive from 16 bits of the member ID and the time': {
     file: 'server/services',

@@ -97,7 +97,7 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: ' && this.#pairs.size === count',
     to: '',
     by: ['mirror'],
-    seed: 1,
+    seed: 37,
   },
   'a failed login hides that there was no connection': {
     file: '../client/remote/call',
@@ -160,6 +160,6 @@ export const CLIENT_MUTANTS: Readonly<Record<string, ClientMutant>> = {
     from: 'watch.endAtReconnect()',
     to: 'watch',
     by: ['mirror'],
-    seed: 88,
+    seed: 140,
   },
 };
