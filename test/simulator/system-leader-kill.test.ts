@@ -48,6 +48,19 @@ test('cluster.client() serves a serializable read and applies its timeout during
   });
 });
 
+test('a watch or a lock of cluster.client() that begins at any moment of an election survives it', async () => {
+  await simulate({ ...CALM, runs: 3 }, async world => {
+    await killLeader(world);
+    const pending = [];
+    while (world.cluster.leader() === undefined) {
+      const client = world.cluster.client();
+      pending.push(client.watch('k').created, client.lock(`job-${pending.length}`));
+      await world.sleep(2);
+    }
+    await Promise.all(pending);
+  });
+});
+
 test('without a quorum, a write of cluster.client() succeeds if a member returns, and otherwise times out', async () => {
   await simulate(CALM, async world => {
     const client = world.cluster.client();

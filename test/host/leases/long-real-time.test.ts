@@ -100,6 +100,7 @@ test("without a leader, requests time out with etcd's errors and leases do not e
   await client.grant(5n, 5);
   await client.put('k', 5n);
   await Promise.all([leader.kill(), second.kill()]);
+  await eventually(async () => (await cluster.client({ member: survivor }).status()).leader === 0n);
   const timeoutMs = 5_000 + 2 * FAST_ELECTIONS.electionTimeoutMs;
   const beganMs = performance.now();
   const tookMs = (): number => performance.now() - beganMs;
