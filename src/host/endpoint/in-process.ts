@@ -42,6 +42,8 @@ interface InProcessSettings extends RouterContext {
  */
 export function inProcessClient(port: () => MemberPort, settings: InProcessSettings): EtcdClient {
   const { context, isClosed: isClusterClosed = () => false, failsOver = false, clock = realClock } = settings;
+  // A pinned client and one behind a proxy stand for an application, which gets etcd's errors.
+  const findElection = failsOver && context.proxy === undefined ? settings.findElection : undefined;
   const local = createLocalChannel(clock, { ...context, failsOver }, (call, info) => {
     const open = (): CallListener => {
       const target = port();
@@ -50,7 +52,7 @@ export function inProcessClient(port: () => MemberPort, settings: InProcessSetti
       return routeCall(call, info, target, context.principal, settings);
     };
     const isRetried = info.kind !== MethodKind.Unary || IDEMPOTENT_METHODS.has(info.method);
-    const election = isRetried ? undefined : settings.findElection?.();
+    const election = isRetried ? undefined : findElection?.();
     return election === undefined ? open() : openDeferred(call, election, open);
   });
   let isClientClosed = false;
