@@ -7,14 +7,14 @@ import type { ResolvedRuleOptions } from './types.js';
 export function formatRule(options: ResolvedRuleOptions): string {
   const { method, key, prefix, proxy, error, delayMs, hold, when, skip, times } = options;
   const fields = {
-    method: typeof method === 'object' ? `[${method.map(quote).join(', ')}]` : quote(method),
-    key: quote(key),
-    prefix: quote(prefix),
-    proxy: quote(proxy),
-    error: quote(error),
+    method: typeof method === 'object' ? `[${method.map(formatLiteral).join(', ')}]` : formatLiteral(method),
+    key: formatLiteral(key),
+    prefix: formatLiteral(prefix),
+    proxy: formatLiteral(proxy),
+    error: formatLiteral(error),
     delayMs,
     hold: hold || undefined,
-    when: when === 'before' ? undefined : quote(when),
+    when: when === 'before' ? undefined : formatLiteral(when),
     skip: skip || undefined,
     times: times === 1 ? undefined : times,
   };
@@ -23,7 +23,7 @@ export function formatRule(options: ResolvedRuleOptions): string {
 }
 
 /** Returns a key or name in quotes, escaped and shortened like the keys of a trace. */
-export function quote(text: string | Uint8Array | undefined): string | undefined {
+export function formatLiteral(text: string | Uint8Array | undefined): string | undefined {
   if (text === undefined) return undefined;
   const key = typeof text === 'string' ? utf8Encode(text) : text;
   return `'${formatRange({ operation: 'get', key, rangeEnd: EMPTY_BYTES })}'`;

@@ -7,7 +7,7 @@
 import { EMPTY_BYTES, utf8Encode } from '../../base/bytes.js';
 import { formatKeys } from '../../base/trace-record.js';
 import { isConcurrencyMethod } from './failures.js';
-import { quote } from './format.js';
+import { formatLiteral } from './format.js';
 import type { RequestSummary } from './request.js';
 import type { MissCause } from './rule.js';
 import type { RequestMethod, ResolvedRuleOptions } from './types.js';
@@ -53,7 +53,7 @@ export class NearMisses {
     const words = [kind === 'event' ? 'Watch event' : method, formatKeys(request), proxy && `via ${proxy}`];
     entry.closeness = closeness;
     entry.request = words.filter(Boolean).join(' ');
-    entry.lock = quote(lock);
+    entry.lock = formatLiteral(lock);
   }
 
   /** Returns the lines that follow the rule in a message. */
