@@ -30,7 +30,7 @@ import {
 import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
-import type { Call, CallListener } from '../grpc/call.js';
+import { type Call, type CallListener, failCall } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 
 const SESSION_TTL_SECONDS = 60;
@@ -111,8 +111,7 @@ class ConcurrencyCall extends OneRequest {
     if (this.#canceled.signal.aborted) this.call.end(GrpcCode.Canceled, cancelError.message);
     else if (error instanceof EtcdError) this.#failAs(error);
     else if (error instanceof ProtoError) {
-      const { grpcCode, message } = etcdError(EtcdErrorCode.Undecodable, error.message);
-      this.call.end(grpcCode, message);
+      failCall(this.call, EtcdErrorCode.Undecodable, error.message);
     } else this.call.end(GrpcCode.Internal, `kvorum: ${String(error)}`);
   }
 

@@ -7,10 +7,10 @@
  * Like any other call, a health call is rejected by a learner, and by a member without the leader that the call requires.
  */
 import { ProtoError } from '../../base/proto.js';
-import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method, type MethodInfo } from '../../wire/methods.js';
 import { decode, encode } from '../../wire/schema.js';
-import { type Call, type CallListener, requiresLeader } from '../grpc/call.js';
+import { type Call, type CallListener, failCall, requiresLeader } from '../grpc/call.js';
 import type { MemberPort } from '../member/port.js';
 import { CHECK_RESPONSE, HEALTH_STATUS, type ServingStatus } from '../member/serving-status.js';
 
@@ -31,7 +31,7 @@ export function openHealth(call: Call, { method }: MethodInfo, port: MemberPort)
         respond(call, method, bytes, port);
       } catch (error) {
         if (!(error instanceof ProtoError)) throw error;
-        fail(call, EtcdErrorCode.Undecodable, error.message);
+        failCall(call, EtcdErrorCode.Undecodable, error.message);
       }
     },
     halfClose() {},
@@ -49,17 +49,12 @@ function respond(call: Call, method: Method, bytes: Uint8Array, { isLearner, has
   if (isList) decode('grpc.health.v1.HealthListRequest', bytes);
   const service = isList ? '' : decode('grpc.health.v1.HealthCheckRequest', bytes).service;
   const value = { status: serving.get() };
-  if (isLearner) fail(call, EtcdErrorCode.NotSupportedForLearner);
-  else if (!hasLeader && requiresLeader(call)) fail(call, EtcdErrorCode.NoLeader);
+  if (isLearner) failCall(call, EtcdErrorCode.NotSupportedForLearner);
+  else if (!hasLeader && requiresLeader(call)) failCall(call, EtcdErrorCode.NoLeader);
   else if (isList) call.reply(encode('grpc.health.v1.HealthListResponse', { statuses: [{ key: '', value }] }));
   else if (method === Method.HealthWatch) watch(call, service, serving);
   else if (service === '') call.reply(encode(CHECK_RESPONSE, value));
-  else fail(call, EtcdErrorCode.HealthUnknownService);
-}
-
-function fail(call: Call, code: EtcdErrorCode, detail = ''): void {
-  const { grpcCode, message } = etcdError(code, detail);
-  call.end(grpcCode, message);
+  else failCall(call, EtcdErrorCode.HealthUnknownService);
 }
 
 function watch(call: Call, service: string, serving: ServingStatus): void {

@@ -8,10 +8,10 @@
 import { read } from 'node:fs';
 import { promisify } from 'node:util';
 import { ProtoError, ProtoWriter } from '../../base/proto.js';
-import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { etcdserverpb } from '../../wire/schema/etcdserverpb.js';
 import { decode } from '../../wire/schema.js';
-import type { CallListener, StreamResponder } from '../grpc/call.js';
+import { type CallListener, failCall, type StreamResponder } from '../grpc/call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { SnapshotFailure, type SpooledSnapshot, spoolSnapshot } from '../member/snapshots.js';
@@ -78,15 +78,10 @@ class SnapshotCall implements CallListener {
       this.#call.end(GrpcCode.Ok, '');
     } catch (error) {
       if (this.#aborter.signal.aborted) this.#call.end(GrpcCode.Canceled, '');
-      else if (error instanceof SnapshotFailure) this.#fail(error.code);
-      else if (error instanceof ProtoError) this.#fail(EtcdErrorCode.Undecodable, error.message);
+      else if (error instanceof SnapshotFailure) failCall(this.#call, error.code);
+      else if (error instanceof ProtoError) failCall(this.#call, EtcdErrorCode.Undecodable, error.message);
       else this.#call.end(GrpcCode.Unknown, `kvorum: the snapshot failed: ${(error as Error).message}`);
     }
-  }
-
-  #fail(code: EtcdErrorCode, detail = ''): void {
-    const { grpcCode, message } = etcdError(code, detail);
-    this.#call.end(grpcCode, message);
   }
 
   async #send({ descriptor, bytes, version, digestWritten }: SpooledSnapshot): Promise<void> {

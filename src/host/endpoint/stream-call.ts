@@ -5,9 +5,9 @@
  *                                          credit <-- what the client's connection has taken
  */
 import { CreditReturn } from '../../transport/stream-credit.js';
-import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { type EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
-import { type Call, type CallListener, isThirdParty, type Peer, requiresLeader } from '../grpc/call.js';
+import { type Call, type CallListener, failCall, isThirdParty, type Peer, requiresLeader } from '../grpc/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
 export class StreamCall implements CallListener, StreamWaiter {
@@ -69,8 +69,7 @@ export class StreamCall implements CallListener, StreamWaiter {
       this.#call.end(GrpcCode.Ok, '');
       return;
     }
-    const { grpcCode, message } = etcdError(code, detail);
-    this.#call.end(grpcCode, message);
+    failCall(this.#call, code, detail);
   }
 
   #returnCredit(bytes: number): void {

@@ -10,12 +10,13 @@
  */
 import { ProtoError } from '../../base/proto.js';
 import type { Clock, Timer } from '../../runtime/clock.js';
-import { EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { decode, encode, type MessageInput } from '../../wire/schema.js';
 import {
   type Call,
   type CallListener,
   type CancelReason,
+  failCall,
   NOOP_LISTENER,
   type Peer,
   requiresLeader,
@@ -150,11 +151,10 @@ export class ThirdPartyStream implements CallListener {
   endIfLeaderRequired(): void {
     const call = this.#call;
     if (call === undefined || !this.canRenew || !requiresLeader(call)) return;
-    const { grpcCode, message } = etcdError(EtcdErrorCode.NoLeader);
     const inner = this.#inner;
     this.#hasFailed = true;
     this.#noteEnd(true);
-    call.end(grpcCode, message);
+    failCall(call, EtcdErrorCode.NoLeader);
     inner.cancel('client');
   }
 

@@ -1,9 +1,9 @@
 /** A unary call that waits for the member's response. */
 import { SOURCES_HASHED } from '../../transport/envelope.js';
-import { type EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
+import { type EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
 import type { EncodedPrincipal } from '../auth/principals.js';
-import { type Call, type Peer, replyInParts, requiresLeader } from '../grpc/call.js';
+import { type Call, failCall, type Peer, replyInParts, requiresLeader } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
 import type { MemberPort, Waiter } from '../member/port.js';
 
@@ -58,8 +58,7 @@ export class UnaryCall extends OneRequest implements Waiter {
   end(code: EtcdErrorCode, detail: string): void {
     if (this.#ended) return;
     this.#ended = true;
-    const { grpcCode, message } = etcdError(code, detail);
-    this.call.end(grpcCode, message);
+    failCall(this.call, code, detail);
   }
 }
 

@@ -9,6 +9,7 @@
  * of them must still be called when the work for the call has stopped. Until then the call counts as one of its
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
+import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
 
 /** Reasons why a call ends other than by its service's response. */
@@ -143,6 +144,12 @@ export const NOOP_LISTENER: CallListener = {
 export function replyInParts(call: Pick<Call, 'reply' | 'replyInParts'>, parts: readonly Uint8Array[]): void {
   if (call.replyInParts === undefined) call.reply(Buffer.concat(parts));
   else call.replyInParts(parts);
+}
+
+/** Ends a call with the status and the text of one of etcd's errors. */
+export function failCall(call: Pick<Call, 'end'>, code: EtcdErrorCode, detail = ''): void {
+  const { grpcCode, message } = etcdError(code, detail);
+  call.end(grpcCode, message);
 }
 
 /** Returns whether a call of the Lease service comes from a client other than kvorum's own. */

@@ -2,8 +2,8 @@
  * A call that cannot be opened yet, because its token is being verified, the member is not ready, an election is in
  * progress, or an incident keeps the clients out. The client's messages are buffered until then.
  */
-import { EtcdErrorCode, etcdError } from '../../wire/errors.js';
-import type { Call, CallListener, CancelReason } from './call.js';
+import { EtcdErrorCode } from '../../wire/errors.js';
+import { type Call, type CallListener, type CancelReason, failCall } from './call.js';
 
 /**
  * Limit on the buffered bytes of all deferred calls, equal to a member's backlog limit. Calls beyond it are rejected.
@@ -76,8 +76,7 @@ class DeferredCall<Principal> implements CallListener {
   #end(error: EtcdErrorCode): void {
     this.#finished = true;
     this.#takeMessages();
-    const { grpcCode, message } = etcdError(error);
-    this.#call.end(grpcCode, message);
+    failCall(this.#call, error);
   }
 
   /** Removes and returns the messages that have waited. */
