@@ -5,7 +5,7 @@ import { describeProxyFault } from '../../lab/client-faults.js';
 import type { ClusterState, ProxyState } from '../../lab/responses.js';
 import { RowButton } from '../components/action.js';
 import { formatMs } from '../format/numbers.js';
-import { runAction } from '../lab/store.js';
+import { runAction } from '../lab/run-action.js';
 
 const DELAYS_MS = [50, 200, 1000, 5000];
 

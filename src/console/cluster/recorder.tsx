@@ -10,7 +10,7 @@ import { RadioGroup } from '../components/radio-group.js';
 import { generateTest } from '../format/generated-test/test-file.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
-import { recording } from '../lab/store.js';
+import { recording } from '../lab/recorder.js';
 import { Storage } from './storage.js';
 
 const MEMBERS_MAX = 7;

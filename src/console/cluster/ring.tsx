@@ -7,7 +7,8 @@ import { useEffect } from 'preact/hooks';
 import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatMs } from '../format/numbers.js';
-import { runAction, selected, votes } from '../lab/store.js';
+import { runAction } from '../lab/run-action.js';
+import { selected, votes } from '../lab/store.js';
 import {
   type LinkPair,
   labelPosition,

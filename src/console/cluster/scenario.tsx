@@ -4,7 +4,8 @@ import { LOAD_LIMITS } from '../../lab/actions.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { advanceScenario, beginScenario, describeScenario, findObstacle, type Scenario } from '../format/scenario.js';
 import { sendBeforeClose } from '../lab/api.js';
-import { runAction, state } from '../lab/store.js';
+import { runAction } from '../lab/run-action.js';
+import { state } from '../lab/store.js';
 
 /** Puts per second and member: few enough that single entries remain visible in the logs. */
 const RATE_PER_MEMBER = 5;

@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
 import { findQuestion } from '../format/questions.js';
 import { formatActionLine, LANGUAGES, type Language } from '../format/recording.js';
-import { pendingActions, runAction } from '../lab/store.js';
+import { pendingActions, runAction } from '../lab/run-action.js';
 import { askFirst } from './confirm.js';
 
 const LANGUAGE_STORAGE_KEY = 'kvorum.language';

@@ -1,6 +1,6 @@
 /** A button that copies a text to the clipboard. */
 import { useSignal } from '@preact/signals';
-import { errorMessage } from '../lab/store.js';
+import { errorMessage } from '../lab/run-action.js';
 
 /** How long the button shows "Copied". */
 const COPIED_MS = 1500;

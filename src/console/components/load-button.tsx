@@ -2,7 +2,7 @@
 import { formatCommand, LOAD_LIMITS } from '../../lab/actions.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { formatCount } from '../format/numbers.js';
-import { pendingActions, runAction } from '../lab/store.js';
+import { pendingActions, runAction } from '../lab/run-action.js';
 
 export function LoadButton({ load }: Pick<ClusterState, 'load'>) {
   const { rate, seconds } = LOAD_LIMITS;

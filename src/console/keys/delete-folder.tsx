@@ -6,7 +6,7 @@ import { askFirst } from '../components/confirm.js';
 import { encodeBase64 } from '../format/bytes.js';
 import { formatName } from '../format/names.js';
 import { type ApiError, request } from '../lab/api.js';
-import { recordWrite } from '../lab/store.js';
+import { recordWrite } from '../lab/recorder.js';
 
 /** The gateway sends numbers as strings, and omits zero and false. */
 interface CountResponse {

@@ -4,7 +4,7 @@ import type { KeyName } from '../../lab/responses.js';
 import { encodeBase64 } from '../format/bytes.js';
 import { toGatewayKey } from '../format/names.js';
 import { request } from '../lab/api.js';
-import { recordWrite } from '../lab/store.js';
+import { recordWrite } from '../lab/recorder.js';
 
 /**
  * Puts `text`, or deletes the key if `text` is undefined. Returns false if the key's mod revision is not `revision`,

@@ -4,8 +4,9 @@
  * The lab sends an event every second. A frozen process keeps its connections open, so only the silence reveals it.
  */
 import { signal } from '@preact/signals';
-import type { LabEvents } from '../../lab/responses.js';
+import type { LabEvents, StreamEvent } from '../../lab/responses.js';
 import { ApiError, listen, token } from './api.js';
+import { recordEvent } from './recorder.js';
 import { handleEvent, program } from './store.js';
 
 /**
@@ -29,10 +30,11 @@ let silentChecks = 0;
 /** Follows the event stream until `aborted`, and reopens it with exponential backoff. */
 async function follow(aborted: AbortSignal): Promise<void> {
   let retryMs: number = RETRY_MS.first;
-  const onEvent: typeof handleEvent = (event, data) => {
+  const onEvent = (...event: StreamEvent<LabEvents>): void => {
     retryMs = RETRY_MS.first;
     silentChecks = 0;
-    handleEvent(event, data);
+    recordEvent(...event);
+    handleEvent(event[0], event[1]);
     connection.value = 'live';
   };
   while (!aborted.aborted) {

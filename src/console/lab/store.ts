@@ -1,9 +1,7 @@
 /** The console's state, as signals. A component that reads a signal renders again when it changes. */
 import { computed, signal } from '@preact/signals';
-import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
+import { formatCommand } from '../../lab/actions.js';
 import type { ClusterState, LabEvents, MetricsSample, ProgramEvent, WriteSample } from '../../lab/responses.js';
-import { type RecordedEvent, recordAction, recordState, type Write } from '../format/recording.js';
-import { needsLogIn, request } from './api.js';
 
 /** The number of write samples, one per second, within which a healthy member receives an entry. */
 const SETTLE_SAMPLES = 4;
@@ -20,18 +18,12 @@ export const settledIndex = computed(() => commitIndexes.value.at(-SETTLE_SAMPLE
 export const writes = signal<readonly WriteSample[]>([]);
 /** The other statistics of the same time. */
 export const metrics = signal<readonly MetricsSample[]>([]);
-/** Recorded actions and their outcomes, oldest first. */
-export const recording = signal<readonly RecordedEvent[]>([]);
 /** Actions and leader changes, as annotations for the charts. */
 export const marks = signal<readonly Mark[]>([]);
 /** Votes that are being animated. */
 export const votes = signal<readonly Vote[]>([]);
 /** The selection in the Cluster view: a member's name, or the two ends of a link. Null selects the leader. */
 export const selected = signal<string | readonly [from: string, to: string] | null>(null);
-/** In-flight actions, as command lines. There can be several, because `start` waits until there is a leader. */
-export const pendingActions = signal<ReadonlySet<string>>(new Set());
-/** Error message of the last failed action. */
-export const errorMessage = signal<string | null>(null);
 
 export interface Mark {
   readonly at: number;
@@ -49,33 +41,6 @@ const MARKS_MAX = 100;
 /** How long a vote's animation lasts. */
 const VOTE_ANIMATION_MS = 1600;
 
-/** Runs a lab action, as `kvorum lab` does. Returns false if it has failed, and displays the error. */
-export async function runAction(action: ActionName, body: AnyBody = {}): Promise<boolean> {
-  const line = formatCommand(action, body);
-  pendingActions.value = new Set([...pendingActions.value, line]);
-  errorMessage.value = null;
-  // Keep the affected member selected, even if it loses leadership.
-  const { member, groups } = body as { member?: string; groups?: readonly (readonly string[])[] };
-  const name = action === 'remove' ? undefined : (member ?? groups?.[0]?.[0]);
-  if (name !== undefined) selected.value = name;
-  try {
-    await request(`/lab/${action}`, body);
-    return true;
-  } catch (error) {
-    const remedy = needsLogIn(error) ? 'authentication is enabled; log in on the Keys page' : undefined;
-    errorMessage.value = `${line}: ${remedy ?? (error as Error).message}`;
-    return false;
-  } finally {
-    pendingActions.value = new Set([...pendingActions.value].filter(other => other !== line));
-  }
-}
-
-/** Appends a write of the console to the recording. */
-export function recordWrite(write: Pick<Write, 'key' | 'value' | 'isPrefix'>): void {
-  if (state.value === null) return;
-  recording.value = [...recording.value, { kind: 'write', at: Date.now(), before: state.value, ...write }];
-}
-
 function mark(text: string, at = Date.now()): void {
   marks.value = [...marks.value.slice(1 - MARKS_MAX), { at, text }];
 }
@@ -84,9 +49,7 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
   state(next) {
     const before = state.value;
     state.value = next;
-    if (before === null) return;
-    recording.value = recordState(recording.value, before, next, Date.now());
-    if (next.leader === before.leader) return;
+    if (before === null || next.leader === before.leader) return;
     const term = next.members.find(({ name }) => name === next.leader)?.term;
     mark(term === undefined ? 'no leader' : `${next.leader} leads term ${term}`);
   },
@@ -101,9 +64,7 @@ const HANDLERS: { readonly [Name in keyof LabEvents]?: (data: LabEvents[Name]) =
       votes.value = votes.value.filter(other => other !== vote);
     }, VOTE_ANIMATION_MS);
   },
-  lab(event) {
-    const { phase, at = Date.now(), verb, body } = event;
-    if (state.value !== null) recording.value = recordAction(recording.value, event, state.value, at);
+  lab({ phase, at = Date.now(), verb, body }) {
     if (phase === 'begun') mark(formatCommand(verb, body).replace('kvorum lab ', ''), at);
   },
   writes(sample) {
