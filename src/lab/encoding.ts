@@ -1,7 +1,21 @@
 /** Encodes and decodes the keys and values of the lab API. */
+import { equalBytes, isOpenEnded } from '../base/bytes.js';
+import { encodeField } from '../base/json-bytes.js';
+import type { KeySpan } from '../base/key-ranges.js';
+import { parseRange } from '../client/kv/ranges.js';
 import { LabError } from './error.js';
+import type { KeyRange } from './responses.js';
 
-export { encodeField } from '../base/json-bytes.js';
+export { encodeField };
+
+/** Encodes a range as a key, a prefix, or a start and an end. */
+export function encodeRange({ key, rangeEnd }: KeySpan): KeyRange {
+  if (rangeEnd.length === 0) return encodeField('key', key);
+  // The empty prefix starts at the lowest possible key.
+  const prefix = key.length === 1 && key[0] === 0 ? key.subarray(1) : key;
+  if (equalBytes(parseRange({ prefix }).rangeEnd, rangeEnd)) return encodeField('prefix', prefix);
+  return { ...encodeField('from', key), ...(isOpenEnded(rangeEnd) ? {} : encodeField('to', rangeEnd)) };
+}
 
 /** Decodes a parameter from its text or base64 form; undefined if both are absent. Throws LabError if it is invalid. */
 export function decodeField(name: string, text: string | undefined, base64: string | undefined): Buffer | undefined {

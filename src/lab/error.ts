@@ -35,12 +35,12 @@ export function toLabError(error: unknown): LabError {
 
 function classifyEtcdError({ code, message }: EtcdError): readonly [status: number, code: string] {
   const is = (known: EtcdErrorCode): boolean => message === etcdError(known).message;
-  if (code === GrpcCode.Unauthenticated || is(EtcdErrorCode.UserEmpty)) return [401, 'login'];
+  // A signed token is outdated after every change of a user or role, and only a new login helps.
+  const needsLogIn = is(EtcdErrorCode.UserEmpty) || is(EtcdErrorCode.AuthOldRevision);
+  if (code === GrpcCode.Unauthenticated || needsLogIn) return [401, 'login'];
   if (code === GrpcCode.PermissionDenied) return [403, 'permission'];
   if (code === GrpcCode.NotFound) return [404, is(EtcdErrorCode.MemberNotFound) ? 'member' : 'lease'];
-  // An old revision of the auth store is transient, despite its code.
-  const isInvalid = code === GrpcCode.InvalidArgument && !is(EtcdErrorCode.AuthOldRevision);
-  return isInvalid || is(EtcdErrorCode.BadLeaderTransferee) ? [400, 'value'] : [503, 'etcd'];
+  return code === GrpcCode.InvalidArgument || is(EtcdErrorCode.BadLeaderTransferee) ? [400, 'value'] : [503, 'etcd'];
 }
 
 /** A message may quote the request. Its middle is dropped, because the remedy is at the end. */

@@ -1,9 +1,17 @@
-/** Writes and reads server-sent events. The console does not use `EventSource`, which cannot send a token. */
+/** Writes and reads server-sent events. `EventSource` cannot send a token. */
 import { escapeJson } from '../base/escape.js';
 import type { StreamEvent } from './responses.js';
 
 export function formatEvent(event: string, data: unknown): string {
   return `event: ${event}\ndata: ${escapeJson(JSON.stringify(data))}\n\n`;
+}
+
+/** Parses the texts between the empty lines of a stream, and skips those that are not events. */
+export function parseEvents<Events>(blocks: readonly string[]): StreamEvent<Events>[] {
+  return blocks.flatMap(block => {
+    const [, event, data] = /^event: (.*)\ndata: (.*)$/s.exec(block) ?? [];
+    return data === undefined ? [] : [[event, JSON.parse(data)] as unknown as StreamEvent<Events>];
+  });
 }
 
 /** Yields the events of each chunk of `body`, and cancels it when the iteration ends. */
@@ -15,10 +23,7 @@ export async function* readEvents<Events>(body: ReadableStream<Uint8Array>): Asy
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
       const blocks = (rest + decoder.decode(chunk.value, { stream: true })).split('\n\n');
       rest = blocks.pop() as string;
-      yield blocks.flatMap(block => {
-        const [, event, data] = /^event: (.*)\ndata: (.*)$/s.exec(block) ?? [];
-        return data === undefined ? [] : [[event, JSON.parse(data)] as unknown as StreamEvent<Events>];
-      });
+      yield parseEvents<Events>(blocks);
     }
   } finally {
     reader.cancel().catch(() => undefined);

@@ -1,9 +1,11 @@
 /** Paginated key listings, searches and key history. The work for a page has a bound, whatever the number of keys. */
 import { compareBytes, isOpenEnded, successorKey } from '../base/bytes.js';
+import type { BoundedRange, KeyRanges } from '../base/key-ranges.js';
 import { formatLeaseId } from '../base/lease-id.js';
 import type { EtcdClient, KeyValue } from '../client/client.js';
 import { parseRange } from '../client/kv/ranges.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
+import { createEtcdError } from '../host/member/call.js';
 import type { KeyRevision } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { decodeField, encodeField } from './encoding.js';
@@ -12,7 +14,7 @@ import { clampLimit, PageBudget } from './page-budget.js';
 import { createPreview, findText } from './preview.js';
 import type { QueryParams } from './queries.js';
 import type { Folder, HistoryPage, KeyItem, KeyPage, Revision } from './responses.js';
-import { queryMember } from './state.js';
+import { requireResponse } from './state.js';
 
 /** A longer key is shortened for `next`, so that it fits in a URL. */
 const NEXT_BYTES_MAX = 1_000;
@@ -26,16 +28,22 @@ interface Scope {
   readonly prefix: Uint8Array;
   readonly start: Uint8Array;
   readonly revision: number;
+  readonly readable: KeyRanges;
 }
 
 type PageContents = Pick<KeyPage, 'items' | 'searched'> & { readonly next: Uint8Array | undefined };
 
-/** Returns a page of the keys with a prefix: those of its folder, or those that match a search. */
-export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>, signal: AbortSignal): Promise<KeyPage> {
+/** Returns a page of the readable keys with a prefix: those of its folder, or those that match a search. */
+export async function listKeys(
+  client: EtcdClient,
+  readable: KeyRanges,
+  params: QueryParams<'keys'>,
+  signal: AbortSignal,
+): Promise<KeyPage> {
   const prefix = decodeField('prefix', params.prefix, params.prefix64) ?? Buffer.alloc(0);
   const from = decodeField('from', params.from, params.from64) ?? prefix;
-  const { count, revision } = await client.getAll({ prefix }, { countOnly: true, serializable: true });
-  const scope = { prefix, start: compareBytes(from, prefix) < 0 ? prefix : from, revision };
+  const { count, revision } = await countKeys(client, splitPrefix(prefix, readable));
+  const scope = { prefix, start: compareBytes(from, prefix) < 0 ? prefix : from, revision, readable };
   const { next, ...contents } =
     params.search === undefined
       ? await listFolder(client, scope, params)
@@ -46,7 +54,7 @@ export async function listKeys(client: EtcdClient, params: QueryParams<'keys'>, 
 /** Keys that share a folder, up to the next delimiter, become one item with a count. */
 async function listFolder(
   client: EtcdClient,
-  { prefix, start, revision }: Scope,
+  { prefix, start, revision, readable }: Scope,
   params: QueryParams<'keys'>,
 ): Promise<PageContents> {
   const delimiter = Buffer.from(params.delimiter ?? '/');
@@ -66,11 +74,12 @@ async function listFolder(
   let next: Uint8Array | undefined;
   // Key sizes are not known in advance, so the batches start small.
   for (let batch = 1; from !== undefined && next === undefined; ) {
-    const range: { from: Uint8Array; to?: Uint8Array } = end === undefined ? { from } : { from, to: end };
+    const [range]: Iterable<BoundedRange> = readable.within(from, end);
+    if (range === undefined) break;
     const options = { ...readOptions, keysOnly: true, limit: Math.min(batch, limit + 1 - items.length) };
     const { kvs, more } = await client.getAll(range, options);
     const last = kvs.at(-1);
-    from = more && last !== undefined ? successorKey(last.keyBytes) : undefined;
+    from = more && last !== undefined ? successorKey(last.keyBytes) : range.to;
     batch = Math.min(2 * batch, BATCH_KEYS_MAX);
     for (const kv of kvs) {
       const key = Buffer.from(kv.keyBytes);
@@ -79,7 +88,10 @@ async function listFolder(
       const item =
         folder === undefined
           ? await readItem(kv)
-          : { ...encodeField('prefix', folder), count: await countKeys(client, folder, revision) };
+          : {
+              ...encodeField('prefix', folder),
+              count: (await countKeys(client, splitPrefix(folder, readable), revision)).count,
+            };
       if (items.length === limit || !budget.take(item)) {
         next = cursorBetween(previous, key);
         break;
@@ -98,18 +110,20 @@ async function listFolder(
 /** Lists the keys whose name or value contains `text`, in upper or lower case. */
 async function searchKeys(
   client: EtcdClient,
-  { prefix, start, revision }: Scope,
+  { prefix, start, revision, readable }: Scope,
   text: string,
   params: QueryParams<'keys'>,
   signal: AbortSignal,
 ): Promise<PageContents> {
   const limit = clampLimit(params.limit);
-  const to = prefixEnd(prefix);
   const budget = new PageBudget(encodeField('prefix', prefix));
   const items: KeyItem[] = [];
   let [previous, searched, bytes] = [start, 0, 0];
   const options = { revision, serializable: true, limit: SEARCH_KEYS_MAX + 1, signal };
-  for await (const kv of client.stream({ from: start, ...(to && { to }) }, options)) {
+  async function* readKeys(): AsyncGenerator<KeyValue> {
+    for (const range of readable.within(start, prefixEnd(prefix))) yield* client.stream(range, options);
+  }
+  for await (const kv of readKeys()) {
     const { keyBytes: key, valueBytes: value } = kv;
     const offset = findText(key, text) === undefined ? findText(value, text) : 0;
     const item = offset !== undefined && { ...describeKey(kv), ...(params.previews && createPreview(value, offset)) };
@@ -134,8 +148,26 @@ function describeKey({ keyBytes, version, modRevision, lease }: KeyValue): KeyIt
   };
 }
 
-async function countKeys(client: EtcdClient, prefix: Uint8Array, revision: number): Promise<number> {
-  return (await client.getAll({ prefix }, { revision, serializable: true, countOnly: true })).count;
+/** Returns the parts of a prefix that lie within `readable`. Throws EtcdError if there is none. */
+export function splitPrefix(prefix: Uint8Array, readable: KeyRanges): BoundedRange[] {
+  const parts = [...readable.within(prefix, prefixEnd(prefix))];
+  if (parts.length === 0) throw createEtcdError(EtcdErrorCode.PermissionDenied);
+  return parts;
+}
+
+/** Counts the keys in all `ranges` at one revision, by default the current one. */
+async function countKeys(
+  client: EtcdClient,
+  ranges: readonly BoundedRange[],
+  revision = 0,
+): Promise<{ count: number; revision: number }> {
+  const total = { count: 0, revision };
+  for (const range of ranges) {
+    const page = await client.getAll(range, { revision: total.revision, serializable: true, countOnly: true });
+    total.count += page.count;
+    total.revision ||= page.revision;
+  }
+  return total;
 }
 
 /** Returns `key`, or for a long key a prefix of it that still sorts after `previous`. */
@@ -158,8 +190,7 @@ export async function readHistory(
   const { revision: current } = await client.getAll(key, { serializable: true, countOnly: true });
   const before = params.before ?? Number.MAX_SAFE_INTEGER;
   const limit = clampLimit(params.limit);
-  const revisions = await queryMember(member, control => control.revisions(key, before, limit + 1));
-  if (revisions === undefined) throw new LabError(503, 'no-answer', `${member.name} did not respond; try again`);
+  const revisions = await requireResponse(member, control => control.revisions(key, before, limit + 1));
   const page = { ...encodeField('key', key), compactRevision, revisions: [] as Revision[] };
   const budget = new PageBudget(page);
   for (const each of revisions) {

@@ -2,6 +2,8 @@
  * The lab of a running cluster: fault injection actions, queries that etcd does not offer, and the event stream for the
  * console. It is only reachable through its HTTP server (server.ts).
  */
+import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
+import type { KeyRanges } from '../base/key-ranges.js';
 import type { TraceBatch } from '../base/trace-json.js';
 import type { EtcdClient, Watch } from '../client/client.js';
 import { followTrace } from '../host/api/trace-feed.js';
@@ -28,8 +30,9 @@ import { Events } from './events.js';
 import { type AnyBody, mapMembers, validateBody } from './fields.js';
 import { HistogramWindows } from './histogram-windows.js';
 import { type ExportedFile, exportKeyFile, importKeyFile } from './key-files.js';
-import { listKeys, readHistory } from './keys.js';
+import { listKeys, readHistory, splitPrefix } from './keys.js';
 import { waitForLeader } from './leader.js';
+import { listLeases } from './leases.js';
 import { LoadGenerator } from './load.js';
 import { readLog } from './log.js';
 import { decodeMatcher } from './matcher.js';
@@ -47,8 +50,9 @@ import {
 } from './queries.js';
 import type { ClusterState, ImportReport, LabEventListener } from './responses.js';
 import { Rules } from './rules.js';
+import { readSession } from './session.js';
 import { findMember, findServingMember, isAuthEnabled, type LabContext, listMembers, readState } from './state.js';
-import { listLeases, listWatchers } from './watchers.js';
+import { listWatchers } from './watchers.js';
 import { WriteSampler } from './writes.js';
 
 /** Only this module needs TypeBox. */
@@ -94,10 +98,12 @@ export class Lab {
     state: async () => this.state(),
     leader: (params, { signal }) => waitForLeader(this.#context, params, signal),
     log: async ({ limit, before = Number.MAX_SAFE_INTEGER }, requester) => {
-      await this.#checkFullReadAccess(requester);
+      // The log reveals every key.
+      await (await this.#accessFor(requester)).require({ prefix: EMPTY_BYTES });
       return await readLog(listMembers(this.cluster), clampLimit(limit), before);
     },
-    keys: async (params, requester) => listKeys(await this.#clientFor(requester), params, requester.signal),
+    keys: async (params, requester) =>
+      listKeys(await this.#clientFor(requester), await this.#readableKeysFor(requester), params, requester.signal),
     history: async (params, requester) =>
       readHistory(
         await this.#clientFor(requester),
@@ -105,8 +111,16 @@ export class Lab {
         this.state().compactRevision,
         params,
       ),
-    watchers: params => listWatchers(listMembers(this.cluster), params),
-    leases: async (params, requester) => listLeases(await this.#clientFor(requester), params),
+    session: async (_, requester) => readSession(await this.#accessFor(requester)),
+    watchers: async (params, requester) =>
+      listWatchers(listMembers(this.cluster), await this.#readableKeysFor(requester), this.state().revision, params),
+    leases: async (params, requester) =>
+      listLeases(
+        await this.#clientFor(requester),
+        await this.#readableKeysFor(requester),
+        findServingMember(this.cluster),
+        params,
+      ),
     proxies: async () => ({ proxies: readProxies(this.cluster) }),
     rules: async (params, requester) => this.#context.rules.list(params, await this.#accessFor(requester)),
     triggered: (params, { signal }) => this.#context.rules.waitForTrigger(params, signal),
@@ -173,18 +187,17 @@ export class Lab {
 
   /**
    * Sends cluster events to `send` until the returned function is called. If `changes` is a key prefix, also sends
-   * every change of a key with that prefix.
+   * every change of a readable key with that prefix.
    */
   async subscribe(send: LabEventListener, changes: string | null, requester: RequestContext): Promise<() => void> {
-    const watch = changes === null ? undefined : (await this.#clientFor(requester)).watch({ prefix: changes });
-    // Wait for the watch first, so that a permission error fails the request before the event stream starts.
-    await watch?.created;
+    // Wait for the watches first, so that a permission error fails the request before the event stream starts.
+    const watches = changes === null ? [] : await this.#watchPrefix(changes, requester);
     const stop = this.#events.subscribe(send);
     const { startedBy, isEphemeral } = this.cluster.internals;
     send('program', { startedBy, isEphemeral });
-    if (watch !== undefined) void forwardChanges(watch, send);
+    for (const watch of watches) void forwardChanges(watch, send);
     return () => {
-      watch?.cancel();
+      for (const watch of watches) watch.cancel();
       stop();
     };
   }
@@ -242,11 +255,22 @@ export class Lab {
     return this.cluster.internals.readAccess(etcdToken);
   }
 
-  /** The log reveals every key, so with auth enabled the user must have read permission for the whole key space. */
-  async #checkFullReadAccess(requester: RequestContext): Promise<void> {
-    if (!isAuthEnabled(this.cluster)) return;
+  async #readableKeysFor(requester: RequestContext): Promise<KeyRanges> {
+    return (await (await this.#accessFor(requester)).identify()).keys;
+  }
+
+  /** Returns the watches of the readable parts of a prefix, once they are created. */
+  async #watchPrefix(prefix: string, requester: RequestContext): Promise<Watch[]> {
+    const ranges = splitPrefix(utf8Encode(prefix), await this.#readableKeysFor(requester));
     const client = await this.#clientFor(requester);
-    await client.getAll({ prefix: '' }, { limit: 1, keysOnly: true, serializable: true });
+    const watches = ranges.map(range => client.watch(range));
+    try {
+      await Promise.all(watches.map(({ created }) => created));
+      return watches;
+    } catch (error) {
+      for (const watch of watches) watch.cancel();
+      throw error;
+    }
   }
 }
 

@@ -1,9 +1,11 @@
 /** An HTTP server on loopback with a token, JSON bodies and the lab's errors. The lab and the pool each run one. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
+import type { Duplex } from 'node:stream';
 import { utf8Decode } from '../base/bytes.js';
 import { listenAt } from '../host/endpoint/listening.js';
+import { restoreRequest, UPGRADE_OPTIONS } from '../host/gateway/http1.js';
 import { attempt } from '../runtime/file-errors.js';
 import { toListenOptions } from '../runtime/listen-options.js';
 import { checkHost } from './access.js';
@@ -30,22 +32,39 @@ export interface LocalServer extends LocalAddress {
 /** Serves a request whose Host header is valid, and must check its credentials. A rejection is sent as an error. */
 type Handler = (request: IncomingMessage, response: ServerResponse, url: URL) => Promise<void>;
 
+/** Like {@link Handler}, for the handshake of a WebSocket. A rejection is sent as an empty response. */
+type WebSocketHandler = (request: IncomingMessage, socket: Duplex, head: Buffer, url: URL) => Promise<void>;
+
 /** Listens at the `earlier` address, or else on a free port with a new token. Rejects with StartError. */
-export async function serveLocally(handle: Handler, earlier?: LocalAddress): Promise<LocalServer> {
+export async function serveLocally(
+  handle: Handler,
+  earlier?: LocalAddress,
+  handleWebSocket?: WebSocketHandler,
+): Promise<LocalServer> {
   let port = 0;
-  const serve = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    checkHost(request.headers, port);
-    const { url: target = '/' } = request;
-    const base = `http://127.0.0.1:${port}`;
-    if (!URL.canParse(target, base)) throw new LabError(400, 'path', `invalid path ${target}`);
-    const url = new URL(target, base);
-    // URLSearchParams would replace other bytes with U+FFFD, and so name another key.
-    if (attempt(() => url.search.replace(/(%[0-9a-f]{2})+/gi, decodeURIComponent)) === undefined)
-      throw new LabError(400, 'path', 'the query is not valid UTF-8; send bytes in base64, as in key64');
-    await handle(request, response, url);
-  };
-  const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) => {
-    serve(request, response).catch((error: unknown) => sendError(response, error));
+  const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX, ...UPGRADE_OPTIONS }, async (request, response) => {
+    try {
+      await handle(request, response, parseTarget(request, port));
+    } catch (error) {
+      sendError(response, error);
+    }
+  });
+  // `closeAllConnections` does not know these.
+  const upgraded = new Set<Duplex>();
+  server.on('upgrade', async (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+    // Java's HTTP client asks for h2c in every request.
+    if (handleWebSocket === undefined || request.headers.upgrade?.toLowerCase() !== 'websocket') {
+      restoreRequest(request, socket, head);
+      return void server.emit('connection', socket);
+    }
+    upgraded.add(socket);
+    socket.on('error', () => undefined).once('close', () => upgraded.delete(socket));
+    try {
+      await handleWebSocket(request, socket, head, parseTarget(request, port));
+    } catch (error) {
+      const { status } = toLabError(error);
+      socket.end(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nContent-Length: 0\r\n\r\n`, () => socket.destroy());
+    }
   });
   // Closing an idle connection races with the client's next POST, which the client cannot retry.
   server.keepAliveTimeout = 0;
@@ -65,9 +84,22 @@ export async function serveLocally(handle: Handler, earlier?: LocalAddress): Pro
     close: async () => {
       const closed = new Promise(resolve => server.close(resolve));
       server.closeAllConnections();
+      for (const socket of upgraded) socket.destroy();
       await closed;
     },
   };
+}
+
+/** Returns the URL of a request to `port`. Throws LabError if it or the Host header is invalid. */
+function parseTarget({ headers, url: target = '/' }: IncomingMessage, port: number): URL {
+  checkHost(headers, port);
+  const base = `http://127.0.0.1:${port}`;
+  if (!URL.canParse(target, base)) throw new LabError(400, 'path', `invalid path ${target}`);
+  const url = new URL(target, base);
+  // URLSearchParams would replace other bytes with U+FFFD, and so name another key.
+  if (attempt(() => url.search.replace(/(%[0-9a-f]{2})+/gi, decodeURIComponent)) === undefined)
+    throw new LabError(400, 'path', 'the query is not valid UTF-8; send bytes in base64, as in key64');
+  return url;
 }
 
 export async function readBytes(request: IncomingMessage, bytesMax: number, remedy = ''): Promise<Buffer> {

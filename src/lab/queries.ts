@@ -120,6 +120,7 @@ export const QUERIES = {
       before,
     },
   },
+  session: { description: 'show the etcd user and the keys that it may read', fields: {} },
   watchers: {
     description: 'list watchers and their lag',
     fields: { limit, from: { kind: 'count', description: NEXT_PAGE, isOptional: true, flag: 'from' } },

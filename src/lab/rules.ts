@@ -3,6 +3,7 @@
  * properties of a rule need no login, so that a forgotten rule is always visible and removable.
  */
 import { utf8Encode } from '../base/bytes.js';
+import type { KeySpan } from '../base/key-ranges.js';
 import { toRequestJson } from '../base/trace-json.js';
 import { EtcdError, GrpcCode } from '../client/client.js';
 import { parseRange } from '../client/kv/ranges.js';
@@ -11,7 +12,6 @@ import type { Cluster } from '../host/cluster/cluster.js';
 import type { HeldRequest, Rule, RuleOptions } from '../host/intercept/types.js';
 import { realClock } from '../runtime/real-clock.js';
 import { poll } from '../runtime/retry.js';
-import type { KeySpan } from '../transport/control.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import type { ActionBody } from './actions.js';
 import { encodeField } from './encoding.js';

@@ -5,29 +5,28 @@
  *     /lab/events        server-sent events   /v3/…              etcd's JSON gateway, served by the leader
  *     /lab/trace         the request trace    any other path     the console's static files
  *     GET /lab/export    a key file           POST /lab/import   loads a key file
+ *
+ * The console reads the two streams through WebSockets (websocket.ts).
  */
-import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { TraceBatch } from '../base/trace-json.js';
+import type { Duplex } from 'node:stream';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { serveGateway } from '../host/gateway/gateway.js';
 import { Http1Exchange, headersOf } from '../host/gateway/http1.js';
-import { realClock } from '../runtime/real-clock.js';
+import { lazyImport } from '../runtime/lazy-import.js';
 import { checkCredentials } from './access.js';
-import { LabError, toLabError } from './error.js';
-import { formatEvent } from './event-stream.js';
+import { LabError } from './error.js';
 import type { ExportedFile } from './key-files.js';
-import { Lab, type LabOptions, type RequestContext } from './lab.js';
+import { Lab, type LabOptions } from './lab.js';
 import { type LocalAddress, parseBody, readBytes, readText, send, sendBody, serveLocally } from './local-server.js';
 import { IMPORT_BYTES_MAX } from './queries.js';
-import type { LabEventListener } from './responses.js';
 import { findServingMember } from './state.js';
 import { serveStaticFile } from './static-files.js';
+import { isStream, serveStream } from './streams.js';
 
-/** Maximum size of the buffered events. Further events are dropped until a slow reader has caught up. */
-const UNSENT_BYTES_MAX = 1_000_000;
-/** An idle trace sends a comment this often. Many clients give up on a silent response; `fetch` does after 5 minutes. */
-const HEARTBEAT_MS = 30_000;
+/** Only the console needs the package `ws`. */
+const loadWebSocket = lazyImport(() => import('./websocket.js'));
+
 const STREAM_HEADERS = { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store' };
 
 /** A running lab server. */
@@ -48,7 +47,7 @@ export interface LabServer {
 export async function openLab(cluster: Cluster, earlier?: LocalAddress, options?: LabOptions): Promise<LabServer> {
   const lab = new Lab(cluster, options);
   const actionListeners: (() => void)[] = [];
-  const server = await serveLocally(handleRequest, earlier);
+  const server = await serveLocally(handleRequest, earlier, handleWebSocket);
   const { port, token } = server;
 
   async function handleRequest(request: IncomingMessage, response: ServerResponse, url: URL): Promise<void> {
@@ -71,10 +70,21 @@ export async function openLab(cluster: Cluster, earlier?: LocalAddress, options?
       notifyAction();
       return send(response, 200, await lab.runAction(name, body, requester).finally(notifyAction));
     }
-    if (name === 'events') return await serveEvents(lab, url.searchParams.get('changes'), requester, response);
+    if (isStream(url.pathname))
+      return await serveStream(lab, url, requester, () => response.writeHead(200, STREAM_HEADERS));
     if (name === 'export') return sendFile(response, await lab.exportKeys(url.searchParams, requester));
-    if (name === 'trace') return await serveTrace(lab.trace(url.searchParams, requester), requester, response);
     send(response, 200, await lab.runQuery(name, url.searchParams, requester));
+  }
+
+  async function handleWebSocket(request: IncomingMessage, socket: Duplex, head: Buffer, url: URL): Promise<void> {
+    // A browser cannot set headers for a WebSocket, so the subprotocols are `Bearer`, the lab's token and etcd's.
+    const [scheme, given, etcdToken] = request.headers['sec-websocket-protocol']?.split(/\s*,\s*/) ?? [];
+    checkCredentials({ ...request.headers, authorization: `${scheme} ${given}` }, token);
+    if (!isStream(url.pathname)) throw new LabError(404, 'path', `${url.pathname} is not a stream`);
+    const { serveWebSocket } = await loadWebSocket();
+    serveWebSocket(request, socket, head, (output, signal) =>
+      serveStream(lab, url, { etcdToken, signal }, () => output),
+    );
   }
 
   function notifyAction(): void {
@@ -98,55 +108,6 @@ function serveEtcd(cluster: Cluster, request: IncomingMessage, response: ServerR
     .filter(([name]) => name !== 'authorization')
     .map(([name, value]) => [name === 'etcd-token' ? 'authorization' : name, value] as const);
   serveGateway(findServingMember(cluster).gateway, new Http1Exchange(request, response, headers), path);
-}
-
-async function serveEvents(
-  lab: Lab,
-  changes: string | null,
-  requester: RequestContext,
-  response: ServerResponse,
-): Promise<void> {
-  const early: string[] = [];
-  let dropped = 0;
-  const sendEvent: LabEventListener = (event, data) => {
-    if (!response.headersSent) early.push(formatEvent(event, data));
-    else if (dropped === 0 && response.writableLength < UNSENT_BYTES_MAX) response.write(formatEvent(event, data));
-    else dropped += 1;
-  };
-  response.on('drain', () => {
-    const count = dropped;
-    if (count === 0) return;
-    dropped = 0;
-    sendEvent('dropped', { count });
-    sendEvent('state', lab.state());
-  });
-  const stop = await lab.subscribe(sendEvent, changes, requester);
-  if (requester.signal.aborted) return stop();
-  response.once('close', stop);
-  response.writeHead(200, STREAM_HEADERS);
-  response.write(early.join(''));
-}
-
-async function serveTrace(
-  batches: AsyncIterable<TraceBatch>,
-  { signal }: RequestContext,
-  response: ServerResponse,
-): Promise<void> {
-  const heartbeat = realClock.setInterval(() => response.headersSent && response.write(':\n\n'), HEARTBEAT_MS).unref();
-  try {
-    for await (const { dropped, records } of batches) {
-      if (!response.headersSent) response.writeHead(200, STREAM_HEADERS).write(formatEvent('started', {}));
-      const gap = dropped > 0 ? formatEvent('dropped', { count: dropped }) : '';
-      const text = gap + records.map(record => formatEvent('request', record)).join('');
-      if (text !== '' && !response.write(text)) await once(response, 'drain', { signal });
-    }
-  } catch (error) {
-    if (!response.headersSent || signal.aborted) throw error;
-    const { code, message } = toLabError(error);
-    response.end(formatEvent('end', { code, message }));
-  } finally {
-    heartbeat.close();
-  }
 }
 
 function sendFile(response: ServerResponse, { contentType, contents, exported, leased }: ExportedFile): void {

@@ -4,7 +4,10 @@
  * Control calls use comlink and are rare (start, campaign, stop, pause). Clients' requests never use them.
  */
 
+import type { KeySpan } from '../base/key-ranges.js';
 import type { FileIdentity } from '../runtime/file-identity.js';
+import type { EtcdErrorCode } from '../wire/errors.js';
+import type { UndeliveredRevisions } from '../wire/watch.js';
 import { Cells } from './cells.js';
 import type { DoorbellBuffer } from './doorbell.js';
 import type { Failure } from './failure.js';
@@ -196,14 +199,32 @@ export interface KeyRevision {
   readonly isDeletion: boolean;
 }
 
-/** Keys as in a request: `rangeEnd` is empty for a single key, and one zero byte for no end. */
-export interface KeySpan {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
+/** The keys that a principal may read. */
+export interface ReadPermissions {
+  /** Undefined if authentication is disabled, and for the server itself. */
+  readonly user: string | undefined;
+  readonly readable: readonly KeySpan[];
+  /** Whether the principal's token was signed before the last change of a user or role. */
+  readonly isOutdated: boolean;
 }
 
-/** For each range, whether a user may read all of it. A number is the EtcdErrorCode that rejects the user. */
-export type ReadableSpans = readonly boolean[] | number;
+/** The watchers that the lab asks for, and what only the host knows about them. */
+export interface WatcherQuery {
+  readonly limit: number;
+  /** The revision of the cluster, which may be ahead of the member's. */
+  readonly revision: number;
+  /** Only watchers within these keys are listed. */
+  readonly readable: readonly KeySpan[];
+  /** Only watchers of these streams are listed. */
+  readonly streams: ReadonlyMap<number, UndeliveredRevisions>;
+}
+
+export interface WatcherList {
+  /** Number of watchers, including those beyond the limit. */
+  readonly count: number;
+  /** Ordered by decreasing lag. */
+  readonly views: readonly WatcherView[];
+}
 
 /** A watcher, as the lab reports it. */
 export interface WatcherView {
@@ -213,9 +234,9 @@ export interface WatcherView {
   readonly rangeEnd: Uint8Array;
   /** The start revision that the client requested; 0 means from the watcher's creation on. */
   readonly startRevision: number;
-  /** The watcher was sent everything up to this revision. */
+  /** The client has everything up to this revision. */
   readonly revision: number;
-  /** How many revisions the watcher has not been sent. */
+  /** Number of later revisions in the cluster, from the start revision on. */
   readonly behind: number;
 }
 
@@ -242,10 +263,12 @@ export interface MemberControl {
   entries(from: number, to: number): LogEntry[];
   /** Returns the last revisions of a key below `before`, newest first. */
   revisions(key: Uint8Array, before: number, limit: number): KeyRevision[];
-  /** Returns the watchers, ordered by decreasing lag. */
-  watchers(limit: number): WatcherView[];
-  /** Checks the read permissions of an encoded principal. Returns undefined if the member has not started. */
-  readable(principal: Uint8Array | undefined, spans: readonly KeySpan[]): ReadableSpans | undefined;
+  /** Returns the watchers that lag the most. */
+  watchers(query: WatcherQuery): WatcherList;
+  /** Returns the ids of the leases whose keys all lie within `readable`. */
+  leases(readable: readonly KeySpan[]): bigint[];
+  /** Returns what an encoded principal may read, or the error that rejects it; undefined if the member cannot tell yet. */
+  permissions(principal: Uint8Array | undefined): ReadPermissions | EtcdErrorCode | undefined;
   /** Suspends the member's loop until it is resumed, stopped or crashed. Calls are served between two turns. */
   pause(): void;
   resume(): void;

@@ -106,3 +106,6 @@ export function encodeWatchResponse(
 /** Separate slabs: events live as long as their turn or history chunk, responses only until they are copied. */
 const events = new ProtoWriter();
 const responses = new ProtoWriter();
+
+/** By watch id, the first revision that the member has sent and that a rule or proxy keeps from the client. */
+export type UndeliveredRevisions = ReadonlyMap<bigint, number>;

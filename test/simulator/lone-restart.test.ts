@@ -33,7 +33,7 @@ test('a lone member serves no client while an acknowledged AuthEnable is not kno
     enableAuth(fixture);
     restartAlone(fixture, leader);
     assert.equal(fixture.request(leader, Method.KvRange, READ, GUEST), EtcdErrorCode.Timeout);
-    assert.equal(leader.running!.readable(GUEST, []), undefined);
+    assert.equal(leader.running!.permissions(GUEST), undefined);
     const waiting = fixture.send(leader, Method.KvRange, READ, GUEST);
     for (const member of followers) cluster.start(member);
     fixture.until(() => waiting.outcome !== undefined);

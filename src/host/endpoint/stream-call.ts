@@ -4,9 +4,11 @@
  *     client --message*--> member          member --message*--> client
  *                                          credit <-- what the client's connection has taken
  */
+
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { type EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
+import type { UndeliveredRevisions } from '../../wire/watch.js';
 import { type Call, type CallListener, failCall, isThirdParty, type Peer, requiresLeader } from '../grpc/call.js';
 import type { MemberPort, StreamWaiter } from '../member/port.js';
 
@@ -31,6 +33,10 @@ export class StreamCall implements CallListener, StreamWaiter {
 
   isStalled(): boolean {
     return this.#call.isStalled?.() === true;
+  }
+
+  listUndelivered(): UndeliveredRevisions | undefined {
+    return this.#call.listUndelivered?.();
   }
 
   // Client side (CallListener).

@@ -47,15 +47,19 @@ const STATUS_BY_ERROR_CODE: ReadonlyMap<string, string> = new Map([
   ['ERR_HTTP_REQUEST_TIMEOUT', '408 Request Timeout'],
 ]);
 
+/**
+ * The options of a server that calls {@link restoreRequest}. Node 26 consumes the body of an Upgrade, so that request
+ * could not start again. Releases that lack this option leave the body on the connection.
+ */
+export const UPGRADE_OPTIONS = { shouldUpgradeCallback: (request: IncomingMessage) => !hasBody(request) } as const;
+
 const SERVER_OPTIONS = {
   requestTimeout: 0,
   headersTimeout: HEADERS_TIMEOUT_MS,
   connectionsCheckingInterval: HEADERS_CHECK_MS,
   keepAliveTimeout: 0,
   maxHeaderSize: REQUEST_HEAD_BYTES_MAX,
-  // Node 26 consumes the body of an Upgrade, so that request could not start again. Releases that lack this option
-  // leave the body on the connection.
-  shouldUpgradeCallback: (request: IncomingMessage) => !hasBody(request),
+  ...UPGRADE_OPTIONS,
 } as const;
 
 /**
@@ -80,7 +84,9 @@ export function createHttp1(handler: Http1Handler, idleMax: number): Server {
     idle.remove(duplex);
     const socket = socketOf(duplex);
     if (duplex instanceof ThrottledSocket) head = Buffer.concat([head, duplex.release()]);
-    if (!handler.upgrade(request, socket, head)) retryWithoutUpgrade(server, request, socket, head);
+    if (handler.upgrade(request, socket, head)) return;
+    restoreRequest(request, socket.pause(), head);
+    server.emit('connection', new ThrottledSocket(socket));
   });
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => rejectHead(error.code ?? '', socket as Socket));
   return server;
@@ -118,14 +124,13 @@ export function peerOf(socket: Socket): Peer {
   return { address, port, commonName: peerCommonName(socket), proxy };
 }
 
-function retryWithoutUpgrade(server: Server, request: IncomingMessage, socket: Socket, head: Buffer): void {
+/** Puts a request back on its detached connection without its Upgrade, so that a server can read it again. */
+export function restoreRequest(request: IncomingMessage, socket: Duplex, head: Buffer): void {
   const lines = [`${request.method} ${request.url} HTTP/${request.httpVersion}`];
   for (const [name, value] of headersOf(request)) {
     if (name !== 'upgrade' && name !== 'connection' && name !== 'http2-settings') lines.push(`${name}: ${value}`);
   }
-  socket.pause();
   socket.unshift(Buffer.concat([Buffer.from(`${lines.join('\r\n')}\r\n\r\n`, 'latin1'), head]));
-  server.emit('connection', new ThrottledSocket(socket));
 }
 
 /** An exchange over node:http. `headers` overrides the request's headers. */

@@ -9,8 +9,10 @@
  * of them must still be called when the work for the call has stopped. Until then the call counts as one of its
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
+
 import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
+import type { UndeliveredRevisions } from '../../wire/watch.js';
 
 /** Reasons why a call ends other than by its service's response. */
 export type CancelReason =
@@ -47,6 +49,10 @@ export interface CallProxy {
   readonly name: string;
   /** Whether nothing passes at present. */
   readonly isCut: boolean;
+  /** Whether responses are held or delayed. */
+  readonly hasFault: boolean;
+  /** The time on the monotonic clock up to which the members' responses have passed the proxy. */
+  readonly passedMs: number;
   /** Number of times that the proxy has reset its connections. */
   readonly resets: number;
   /** The proxy's URL for each member, by member id. */
@@ -99,6 +105,8 @@ export interface Call {
   readonly unsentBytes: number;
   /** Returns whether a rule keeps the client's next message from the service. Absent if none can. */
   readonly isStalled?: (() => boolean) | undefined;
+  /** Returns what faults keep from the client of a watch stream. Undefined unless the stream is an application's. */
+  readonly listUndelivered?: (() => UndeliveredRevisions | undefined) | undefined;
 
   /** Notes whether a member has the request of a unary call. Absent if the client has a connection. */
   setAtMember?(isAtMember: boolean): void;

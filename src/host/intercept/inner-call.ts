@@ -1,10 +1,11 @@
 /** The call that a service gets in place of the client's, so that its responses can be intercepted. */
 import type { Clock } from '../../runtime/clock.js';
 import type { ErrorStatus } from '../../wire/errors.js';
+import type { UndeliveredRevisions } from '../../wire/watch.js';
 import { type Call, type Metadata, type Peer, replyInParts } from '../grpc/call.js';
 import { DISCONNECTED } from './failures.js';
 
-export type Responder = Pick<Call, 'reply' | 'replyInParts' | 'sendMessage' | 'end' | 'isStalled'>;
+export type Responder = Pick<Call, 'reply' | 'replyInParts' | 'sendMessage' | 'end' | 'isStalled' | 'listUndelivered'>;
 
 export class InnerCall implements Call {
   readonly #outer: Call;
@@ -37,6 +38,10 @@ export class InnerCall implements Call {
 
   isStalled(): boolean {
     return this.#responder.isStalled?.() === true;
+  }
+
+  listUndelivered(): UndeliveredRevisions | undefined {
+    return this.#responder.listUndelivered?.();
   }
 
   setAtMember(isAtMember: boolean): void {

@@ -7,7 +7,14 @@
  */
 import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { type ErrorStatus, EtcdErrorCode, etcdError, GrpcCode } from '../../wire/errors.js';
-import { type Call, type CallListener, type CancelReason, NOOP_LISTENER, type Service } from '../grpc/call.js';
+import {
+  type Call,
+  type CallListener,
+  type CallProxy,
+  type CancelReason,
+  NOOP_LISTENER,
+  type Service,
+} from '../grpc/call.js';
 import { DISCONNECTED } from './failures.js';
 import { failCall, InnerCall, type Responder } from './inner-call.js';
 import { ALL_LANES, OrderedQueue, type StartWait } from './ordered-queue.js';
@@ -23,6 +30,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
   protected readonly requests = new OrderedQueue();
   protected readonly responses = new OrderedQueue(() => this.#resumeService());
   protected inner: CallListener = NOOP_LISTENER;
+  protected readonly proxy: CallProxy | undefined;
   readonly #call: Call;
   #hasEnded = false;
   /** The client's connection is above its high-water mark. */
@@ -32,6 +40,7 @@ export abstract class InterceptedStream implements CallListener, Responder, Open
 
   constructor(call: Call, registry: Registry, origin: Origin) {
     this.#call = call;
+    this.proxy = call.peer.proxy;
     this.registry = registry;
     this.origin = origin;
   }

@@ -9,7 +9,7 @@ import { compareBytes, concatBytes, EMPTY_BYTES, isOpenEnded } from '../../base/
 import { ProtoError, ProtoReader } from '../../base/proto.js';
 import { type ErrorStatus, GrpcCode } from '../../wire/errors.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
-import { INVALID_WATCH_ID } from '../../wire/watch.js';
+import { INVALID_WATCH_ID, type UndeliveredRevisions } from '../../wire/watch.js';
 import { ERRORS, injectedStatus } from './failures.js';
 import { ALL_LANES } from './ordered-queue.js';
 import type { Passage, WatcherState } from './registry.js';
@@ -26,6 +26,15 @@ interface Watcher {
   isCompacted: boolean;
   /** Present if there was an observer when the watcher was created. */
   observed?: WatcherState;
+  /** The responses with events that a rule or the proxy may still keep from the client, oldest first. */
+  undelivered?: Set<UndeliveredResponse>;
+}
+
+interface UndeliveredResponse {
+  /** The revision of the first event. */
+  readonly revision: number;
+  /** The time at which the response went on to the proxy or the client; infinite while it waits for a rule. */
+  sentMs: number;
 }
 
 /** The fields of a WatchResponse that precede its events. */
@@ -67,6 +76,15 @@ export class InterceptedWatches extends InterceptedStream {
     return [...this.#watchers.values()].filter(({ isCompacted }) => !isCompacted).map(({ range }) => range);
   }
 
+  listUndelivered(): UndeliveredRevisions {
+    const revisions = new Map<bigint, number>();
+    for (const [id, watcher] of this.#watchers) {
+      const oldest = this.#findUndelivered(watcher);
+      if (oldest !== undefined) revisions.set(id, oldest.revision);
+    }
+    return revisions;
+  }
+
   cancelWatchers(revision: number): void {
     const response = encode(RESPONSE, { header: { ...decode(RESPONSE, this.#lastCreated).header, revision } });
     for (const [id, watcher] of this.#watchers) {
@@ -100,7 +118,8 @@ export class InterceptedWatches extends InterceptedStream {
   }
 
   protected override onResponse(message: Uint8Array, given: boolean, head: Uint8Array | undefined): void {
-    const isBypassed = !this.registry.inspectsEvents && this.responses.isEmpty && this.#compactedCount === 0;
+    const isInspected = this.registry.inspectsEvents || this.proxy?.hasFault === true;
+    const isBypassed = !isInspected && this.responses.isEmpty && this.#compactedCount === 0;
     // A shared body has only events or a progress notification.
     if (isBypassed && head !== undefined) return this.send(message, given, head);
     const whole = head === undefined ? message : concatBytes(head, message);
@@ -203,7 +222,11 @@ export class InterceptedWatches extends InterceptedStream {
     const keys = events?.map(({ key }) => key);
     const passage = keys && this.#begin('event', keys, ERRORS.transport | ERRORS.history);
     const rule = passage && this.registry.claim(passage);
+    const mayWait = rule !== undefined || this.responses.blocks(id) || this.proxy?.hasFault === true;
+    const [first] = hasEvents && mayWait ? (events ?? readEvents(messages[0] as Uint8Array)) : [];
+    const undelivered = watcher && first && this.#addUndelivered(watcher, first.revision);
     const deliver = (): void => {
+      if (undelivered !== undefined) undelivered.sentMs = this.registry.clock.nowMs();
       if (watcher?.isCompacted === true) return;
       const error = rule?.options.error;
       if (passage === undefined || error === undefined) {
@@ -220,6 +243,23 @@ export class InterceptedWatches extends InterceptedStream {
     const bytes = messages.reduce((sum, { length }) => sum + length, 0);
     const lane = id === INVALID_WATCH_ID ? ALL_LANES : id;
     this.responses.push(lane, bytes, deliver, passage && rule && this.waitFor(rule, passage));
+  }
+
+  #addUndelivered(watcher: Watcher, revision: number): UndeliveredResponse {
+    const response = { revision, sentMs: Number.POSITIVE_INFINITY };
+    this.#findUndelivered(watcher);
+    watcher.undelivered ??= new Set();
+    watcher.undelivered.add(response);
+    return response;
+  }
+
+  /** Forgets the responses that have reached the client, and returns the oldest of the others. */
+  #findUndelivered({ undelivered }: Watcher): UndeliveredResponse | undefined {
+    for (const response of undelivered ?? []) {
+      if (response.sentMs > (this.proxy?.passedMs ?? this.registry.clock.nowMs())) return response;
+      undelivered?.delete(response);
+    }
+    return undefined;
   }
 
   /**

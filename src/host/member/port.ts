@@ -38,7 +38,8 @@ import { decodeSlowApply, type SlowApply } from '../../transport/slow-apply.js';
 import type { EtcdErrorCode } from '../../wire/errors.js';
 import { EtcdErrorCode as ErrorCode, isEtcdErrorCode } from '../../wire/errors.js';
 import type { Method } from '../../wire/methods.js';
-import type { Peer } from '../grpc/call.js';
+import type { UndeliveredRevisions } from '../../wire/watch.js';
+import type { Call, Peer } from '../grpc/call.js';
 import { PendingTable } from './pending.js';
 import { ServingStatus } from './serving-status.js';
 
@@ -68,6 +69,8 @@ export interface StreamWaiter {
   readonly isThirdPartyKeepAlive?: boolean;
   /** Returns whether a rule keeps the client's next message from the member. */
   readonly isStalled?: (() => boolean) | undefined;
+  /** Calls {@link Call.listUndelivered}. */
+  readonly listUndelivered?: Call['listUndelivered'];
   /** The stream has ended. Code 0 means status OK. */
   ended(code: EtcdErrorCode | 0, detail: string): void;
 }
@@ -182,6 +185,16 @@ export class MemberPort {
   /** Returns the ids of the keep-alive streams of clients other than kvorum's. */
   thirdPartyStreams(): number[] {
     return this.#listStreams(waiter => waiter.isThirdPartyKeepAlive === true);
+  }
+
+  /** Returns the watch streams of applications by id, each with the responses that have not reached its client. */
+  watchStreams(): Map<number, UndeliveredRevisions> {
+    const streams = new Map<number, UndeliveredRevisions>();
+    this.#pending.visit((waiter, streamId) => {
+      const undelivered = 'received' in waiter ? waiter.listUndelivered?.() : undefined;
+      if (undelivered !== undefined) streams.set(streamId, undelivered);
+    });
+    return streams;
   }
 
   #listStreams(isListed: (waiter: StreamWaiter) => boolean): number[] {

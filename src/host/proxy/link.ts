@@ -55,6 +55,8 @@ export class ProxyLink implements CallProxy {
   resets = 0;
   #isCut = false;
   #delayMs = 0;
+  /** `passedMs` at the last change of the faults. */
+  #passedBeforeMs = Number.NEGATIVE_INFINITY;
 
   constructor(name: string, clock: Clock) {
     this.name = name;
@@ -69,6 +71,14 @@ export class ProxyLink implements CallProxy {
     return this.#delayMs;
   }
 
+  get hasFault(): boolean {
+    return this.#isCut || this.#delayMs > 0;
+  }
+
+  get passedMs(): number {
+    return this.#isCut ? this.#passedBeforeMs : Math.max(this.#passedBeforeMs, this.clock.nowMs() - this.#delayMs);
+  }
+
   /** Whether the connections together have as many bytes on the way to their clients as a delay may hold. */
   get isSaturated(): boolean {
     let bytes = 0;
@@ -77,6 +87,7 @@ export class ProxyLink implements CallProxy {
   }
 
   cut(): void {
+    this.#passedBeforeMs = this.passedMs;
     this.#isCut = true;
   }
 
@@ -88,6 +99,7 @@ export class ProxyLink implements CallProxy {
         `the delay must be from 0 to ${DELAY_MS_MAX} milliseconds, as in delay(200), not ${given}`,
       );
     }
+    this.#passedBeforeMs = this.passedMs;
     this.#delayMs = delayMs;
     this.#flush();
   }

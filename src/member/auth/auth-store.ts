@@ -13,10 +13,10 @@
  * anything is written.
  */
 import { compareBytes, EMPTY_BYTES, equalBytes, utf8Encode } from '../../base/bytes.js';
+import { ALL_KEYS, isGrantable, KeyRanges, type KeySpan } from '../../base/key-ranges.js';
 import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import type { RequestIdentity } from '../../wire/internal.js';
-import { isGrantable, isSameRange, KeyRanges } from './key-ranges.js';
 import {
   compareNames,
   decodeName,
@@ -149,6 +149,12 @@ export class AuthStore {
     const permissions = this.#userPermissions(userName);
     if (permissions === undefined) return EtcdErrorCode.PermissionDenied;
     return permissions.isRoot || permissions.read.covers(key, rangeEnd) ? undefined : EtcdErrorCode.PermissionDenied;
+  }
+
+  /** Returns the keys that a user may read, in ascending order. */
+  listReadable(userName: string): KeySpan[] {
+    const permissions = this.#userPermissions(userName);
+    return permissions?.isRoot === true ? [ALL_KEYS] : (permissions?.read.spans ?? []);
   }
 
   hasRole(userName: string, roleName: string): boolean {
@@ -334,14 +340,16 @@ export class AuthStore {
     const user = this.#users.get(userName);
     if (user === undefined) return undefined;
     const granted = user.roles.flatMap(role => this.#roles.get(role)?.keyPermission ?? []);
+    const mergeExcept = (excluded: number): KeyRanges =>
+      new KeyRanges(
+        granted
+          .filter(({ permType }) => permType !== excluded && isValidPermissionType(permType))
+          .map(({ key, range_end: rangeEnd }) => ({ key, rangeEnd })),
+      );
     const permissions = {
       isRoot: user.roles.includes(ROOT),
-      read: new KeyRanges(
-        granted.filter(({ permType }) => permType !== PermissionType.Write && isValidPermissionType(permType)),
-      ),
-      write: new KeyRanges(
-        granted.filter(({ permType }) => permType !== PermissionType.Read && isValidPermissionType(permType)),
-      ),
+      read: mergeExcept(PermissionType.Write),
+      write: mergeExcept(PermissionType.Read),
     };
     this.#permissionCache.set(userName, permissions);
     return permissions;
@@ -407,4 +415,12 @@ function withPermission(permissions: readonly Permission[], granted: Permission)
     return permissions.map(permission => (isSameRange(permission, granted) ? granted : permission));
   }
   return [...permissions, granted].sort((left, right) => compareBytes(left.key, right.key));
+}
+
+/** Whether two permissions have exactly the same range, so that one replaces the other. */
+function isSameRange(
+  left: { readonly key: Uint8Array; readonly range_end: Uint8Array },
+  right: { readonly key: Uint8Array; readonly range_end: Uint8Array },
+): boolean {
+  return equalBytes(left.key, right.key) && equalBytes(left.range_end, right.range_end);
 }

@@ -1,10 +1,22 @@
 /** Exposes a member's internals to the lab, in pages of bounded size, as plain values. */
-import type { KeyRevision, KeySpan, LogEntry, ReadableSpans } from '../../transport/control.js';
+import { EMPTY_BYTES } from '../../base/bytes.js';
+import { ALL_KEYS, KeyRanges, type KeySpan } from '../../base/key-ranges.js';
+import type {
+  KeyRevision,
+  LogEntry,
+  ReadPermissions,
+  WatcherList,
+  WatcherQuery,
+  WatcherView,
+} from '../../transport/control.js';
 import { decodePrincipal } from '../../transport/principal.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
+import type { Applier } from '../apply/applier.js';
 import type { Principals } from '../calls/principals.js';
 import type { KeyIndex } from '../mvcc/key-index.js';
 import type { LogStorage } from '../raft/types.js';
+import { rangeEndBytes } from '../watch/watch-hub.js';
+import { type Watcher, WatcherState } from '../watch/watcher.js';
 
 /** Maximum number of data bytes shown per entry: enough to recognize it. */
 const DATA_BYTES_MAX = 4_096;
@@ -37,17 +49,40 @@ export function lastRevisions(index: KeyIndex, key: Uint8Array, before: number, 
   return found;
 }
 
-/** Checks read permissions as for an open watch, so that a signed token survives a change of another user. */
-export function checkReadable(
+/** Returns the watchers that `query` asks for. `revision` is the member's own. */
+export function listWatchers(watchers: Iterable<Watcher>, revision: number, query: WatcherQuery): WatcherList {
+  const readable = new KeyRanges(query.readable);
+  const views: WatcherView[] = [];
+  for (const { stream, id, group, start, next, state } of watchers) {
+    const undelivered = query.streams.get(stream.id);
+    const rangeEnd = rangeEndBytes(group.to);
+    if (undelivered === undefined || !readable.covers(group.key, rangeEnd)) continue;
+    const delivered = (undelivered.get(id) ?? (state === WatcherState.Synced ? revision + 1 : next)) - 1;
+    const behind = Math.max(0, Math.max(revision, query.revision) - Math.max(delivered, start - 1));
+    views.push({ streamId: stream.id, key: group.key, rangeEnd, startRevision: start, revision: delivered, behind });
+  }
+  return { count: views.length, views: views.sort((left, right) => right.behind - left.behind).slice(0, query.limit) };
+}
+
+/** Returns the ids of the leases whose keys all lie within `spans`. */
+export function listLeases({ lessor, mvcc }: Pick<Applier, 'lessor' | 'mvcc'>, spans: readonly KeySpan[]): bigint[] {
+  const readable = new KeyRanges(spans);
+  const isReadable = (slot: number): boolean => readable.covers(mvcc.index.table.key(slot), EMPTY_BYTES);
+  return readable.coversAll ? lessor.list() : lessor.list().filter(id => lessor.slotsOf(id).every(isReadable));
+}
+
+/** Returns the keys that an encoded principal may read, or the error that rejects it. */
+export function readPermissions(
   principals: Principals,
   principal: Uint8Array | undefined,
-  spans: readonly KeySpan[],
-): ReadableSpans {
-  let readable = spans.map(() => true);
-  const error = principals.authorize(principal && decodePrincipal(principal), (auth, _, { username }) => {
-    if (username === '') return EtcdErrorCode.UserEmpty;
-    readable = spans.map(({ key, rangeEnd }) => auth.checkUserRead(username, key, rangeEnd) === undefined);
+): ReadPermissions | EtcdErrorCode {
+  let permissions: ReadPermissions = { user: undefined, readable: [ALL_KEYS], isOutdated: false };
+  const error = principals.authorize(principal && decodePrincipal(principal), (auth, _, identity) => {
+    const { username: user } = identity;
+    if (user === '') return EtcdErrorCode.UserEmpty;
+    const isOutdated = auth.checkAuthRevision(identity) !== undefined;
+    permissions = { user, readable: auth.listReadable(user), isOutdated };
     return undefined;
   });
-  return error ?? readable;
+  return error ?? permissions;
 }

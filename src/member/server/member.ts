@@ -12,15 +12,16 @@
  * or on a quorum (responses). applied <= committed, and the state on disk is never ahead of the log on disk. Any error
  * of the log or the store stops the member.
  */
+import type { KeySpan } from '../../base/key-ranges.js';
 import type {
   KeyRevision,
-  KeySpan,
   LogEntry,
   MemberBoot,
   MemberReport,
   PeerConnection,
-  ReadableSpans,
-  WatcherView,
+  ReadPermissions,
+  WatcherList,
+  WatcherQuery,
 } from '../../transport/control.js';
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
@@ -37,7 +38,7 @@ import { WEIGHT_PER_TURN } from '../turn-limits.js';
 import { BackgroundTasks } from './background.js';
 import { CommittedEntries } from './committed.js';
 import { FileCheck } from './file-check.js';
-import { checkReadable, lastEntries, lastRevisions } from './inspection.js';
+import { lastEntries, lastRevisions, listLeases, listWatchers, readPermissions } from './inspection.js';
 import { Leadership } from './leadership.js';
 import type { LoopMember } from './loop.js';
 import type { MemberMetrics } from './metrics.js';
@@ -279,13 +280,17 @@ export class Member implements LoopMember, PeerHandler {
     return lastRevisions(this.#open.state.applier.mvcc.index, key, before, limit);
   }
 
-  watchers(limit: number): WatcherView[] {
-    return this.#services.watches.slowest(limit);
+  watchers(query: WatcherQuery): WatcherList {
+    return listWatchers(this.#services.watches.watchers(), this.#open.state.applier.currentRevision, query);
   }
 
-  readable(principal: Uint8Array | undefined, spans: readonly KeySpan[]): ReadableSpans | undefined {
+  leases(readable: readonly KeySpan[]): bigint[] {
+    return listLeases(this.#open.state.applier, readable);
+  }
+
+  permissions(principal: Uint8Array | undefined): ReadPermissions | EtcdErrorCode | undefined {
     const { barrier, principals } = this.#services;
-    return barrier.mayAuthorize ? checkReadable(principals, principal, spans) : undefined;
+    return barrier.mayAuthorize ? readPermissions(principals, principal) : undefined;
   }
 
   /** The replicated state, for the simulator's checks. */

@@ -5,24 +5,27 @@
  *     new ──start──> running <──pause, resume──> paused
  *                       `──stop, crash, an error in a turn──> ended
  */
+
 import { assert } from '../../base/assert.js';
+import type { KeySpan } from '../../base/key-ranges.js';
 import { IDENTITY_CHECK_INTERVAL_MS } from '../../runtime/file-identity.js';
 import type {
   KeyRevision,
-  KeySpan,
   LogEntry,
   MemberBoot,
   MemberControl,
   MemberReport,
   PeerConnection,
-  ReadableSpans,
-  WatcherView,
+  ReadPermissions,
+  WatcherList,
+  WatcherQuery,
 } from '../../transport/control.js';
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import type { Failure } from '../../transport/failure.js';
 import { RejectedWrites } from '../../transport/rejected-writes.js';
 import { StoreGate } from '../../transport/store-gate.js';
+import type { EtcdErrorCode } from '../../wire/errors.js';
 import { classifyMemberError, classifyOpenError } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
 import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
@@ -127,12 +130,16 @@ export class MemberRun implements MemberControl {
     return this.#member?.revisions(key, before, limit) ?? [];
   }
 
-  watchers(limit: number): WatcherView[] {
-    return this.#member?.watchers(limit) ?? [];
+  watchers(query: WatcherQuery): WatcherList {
+    return this.#member?.watchers(query) ?? { count: 0, views: [] };
   }
 
-  readable(principal: Uint8Array | undefined, spans: readonly KeySpan[]): ReadableSpans | undefined {
-    return this.#member?.readable(principal, spans);
+  leases(readable: readonly KeySpan[]): bigint[] {
+    return this.#member?.leases(readable) ?? [];
+  }
+
+  permissions(principal: Uint8Array | undefined): ReadPermissions | EtcdErrorCode | undefined {
+    return this.#member?.permissions(principal);
   }
 
   /** Closes the member's files without committing, after a crash or a failure. */

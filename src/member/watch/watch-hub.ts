@@ -13,7 +13,6 @@
  */
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes.js';
 import type { Prng } from '../../base/prng.js';
-import type { WatcherView } from '../../transport/control.js';
 import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { decode, type Message } from '../../wire/schema.js';
 import { INVALID_WATCH_ID, WatchCancelReason } from '../../wire/watch.js';
@@ -88,27 +87,11 @@ export class WatchHub {
     return { streams: this.#streams.size, watchers, unsynced, eventsSent: this.#writer.eventsSent };
   }
 
-  /** Returns up to `limit` watchers, ordered by descending lag. */
-  slowest(limit: number): WatcherView[] {
-    const { currentRevision } = this.#mvcc;
-    const all = [...this.#streams.values()].flatMap(stream => [...stream.watchers.values()]);
-    const views = all
-      .filter(({ state }) => state !== WatcherState.Canceled)
-      .map(({ stream, group, start, next, state }) => {
-        const revision = state === WatcherState.Synced ? currentRevision : next - 1;
-        return { stream, group, start, revision, behind: Math.max(0, currentRevision - revision) };
-      });
-    return views
-      .sort((left, right) => right.behind - left.behind)
-      .slice(0, limit)
-      .map(({ stream, group, start, revision, behind }) => ({
-        streamId: stream.id,
-        key: group.key,
-        rangeEnd: rangeEndBytes(group.to),
-        startRevision: start,
-        revision,
-        behind,
-      }));
+  /** Yields the watchers that are not canceled. */
+  *watchers(): Generator<Watcher> {
+    for (const stream of this.#streams.values()) {
+      for (const watcher of stream.watchers.values()) if (watcher.state !== WatcherState.Canceled) yield watcher;
+    }
   }
 
   /** Registers a stream that a client has opened. */
@@ -321,7 +304,7 @@ export class WatchHub {
 }
 
 /** Returns the range_end that encodes `to`. */
-function rangeEndBytes(to: RangeEnd): Uint8Array {
+export function rangeEndBytes(to: RangeEnd): Uint8Array {
   if (to === undefined) return EMPTY_BYTES;
   return to ?? FIRST_KEY;
 }

@@ -10,7 +10,7 @@ test('a member thread retains no result of a control call, and rejects the calls
   holdProcess();
   t.after(releaseProcess);
   const thread = new MemberThreads({}).take(0);
-  const query = async (): Promise<WeakRef<object>> => new WeakRef(await thread.query(control => control.watchers(1)));
+  const query = async (): Promise<WeakRef<object>> => new WeakRef(await thread.query(control => control.entries(1, 2)));
   const results = [await query(), await query(), await query()];
   await measureLiveMemory();
   assert.equal(results.filter(result => result.deref() !== undefined).length, 0);
@@ -34,7 +34,7 @@ test('a member thread returns a response before it reports an exit that arrived 
   const thread = new MemberThreads({}).take(0);
   const events: string[] = [];
   await Promise.all([
-    thread.query(control => control.watchers(1)).then(() => events.push('response')),
+    thread.query(control => control.entries(1, 2)).then(() => events.push('response')),
     thread.abandon().then(() => events.push('exit')),
   ]);
   assert.deepEqual(events, ['response', 'exit']);

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { KeyRanges } from '../../../src/base/key-ranges.js';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
-import { KeyRanges } from '../../../src/member/auth/key-ranges.js';
 import { type Permission, PermissionType } from '../../../src/member/auth/records.js';
 import { parseLoginIndex } from '../../../src/member/auth/simple-tokens.js';
 import { type EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
@@ -281,7 +281,7 @@ test('KeyRanges.covers agrees with a key-by-key check for every pair of grants',
   let checks = 0;
   for (const one of grants) {
     for (const other of grants) {
-      const granted = [one, other].map(({ key, end }) => ({ key: bytes(key), range_end: bytes(end) }));
+      const granted = [one, other].map(({ key, end }) => ({ key: bytes(key), rangeEnd: bytes(end) }));
       const ranges = new KeyRanges(granted);
       const valid = [one, other].filter(({ key, end }) => end === '' || end === '\0' || key < end);
       const isGranted = (key: string): boolean => valid.some(({ key: from, end }) => within(key, from, end));

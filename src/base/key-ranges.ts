@@ -7,7 +7,24 @@
  * A range is allowed if one interval contains all of it. As in etcd, adjacent permissions count as one, and permission
  * for one key does not include the keys after it. A check is one binary search and allocates nothing.
  */
-import { compareBytes, equalBytes, isOpenEnded, successorKey } from '../../base/bytes.js';
+import { compareBytes, EMPTY_BYTES, equalBytes, isOpenEnded, successorKey } from './bytes.js';
+
+/** Keys as in a request: `rangeEnd` is empty for a single key, and one zero byte for no end. */
+export interface KeySpan {
+  readonly key: Uint8Array;
+  readonly rangeEnd: Uint8Array;
+}
+
+/** The keys from `from` up to, but not including, `to`. Without `to` the range has no end. */
+export interface BoundedRange {
+  readonly from: Uint8Array;
+  readonly to?: Uint8Array;
+}
+
+/** The lowest key, and the `rangeEnd` of a range without an end. */
+const ZERO = new Uint8Array(1);
+
+export const ALL_KEYS: KeySpan = { key: ZERO, rangeEnd: ZERO };
 
 /** The end of an interval; null if it is unbounded. */
 type End = Uint8Array | null;
@@ -28,10 +45,34 @@ export class KeyRanges {
   readonly #ends: readonly End[];
 
   /** Merges permissions, ignoring those with an empty range. */
-  constructor(granted: readonly { readonly key: Uint8Array; readonly range_end: Uint8Array }[]) {
-    const merged = merge(granted.filter(({ key, range_end: end }) => isGrantable(key, end)).map(toInterval));
+  constructor(granted: readonly KeySpan[]) {
+    const merged = merge(granted.filter(({ key, rangeEnd }) => isGrantable(key, rangeEnd)).map(toInterval));
     this.#starts = merged.map(({ start }) => start);
     this.#ends = merged.map(({ end }) => end);
+  }
+
+  get coversAll(): boolean {
+    return this.covers(ALL_KEYS.key, ALL_KEYS.rangeEnd);
+  }
+
+  /** The intervals, in ascending order. */
+  get spans(): KeySpan[] {
+    return this.#starts.map((key, at) => {
+      const end = this.#ends[at] ?? ZERO;
+      return { key, rangeEnd: equalBytes(end, successorKey(key)) ? EMPTY_BYTES : end };
+    });
+  }
+
+  /** Yields the included parts of a {@link BoundedRange}, in ascending order. */
+  *within(from: Uint8Array, to?: Uint8Array): Generator<BoundedRange> {
+    for (let at = Math.max(0, this.#lastAtOrBelow(from)); at < this.#starts.length; at += 1) {
+      const start = this.#starts[at] as Uint8Array;
+      if (to !== undefined && compareBytes(start, to) >= 0) return;
+      const first = compareBytes(start, from) > 0 ? start : from;
+      const end = minEnd(this.#ends[at] as End, to ?? null);
+      if (end === null) yield { from: first };
+      else if (compareBytes(first, end) < 0) yield { from: first, to: end };
+    }
   }
 
   /** Whether all of [key, rangeEnd) is included. A range_end that is empty or not above the key means the key alone. */
@@ -58,13 +99,7 @@ export class KeyRanges {
   }
 }
 
-function toInterval({
-  key,
-  range_end: rangeEnd,
-}: {
-  readonly key: Uint8Array;
-  readonly range_end: Uint8Array;
-}): Interval {
+function toInterval({ key, rangeEnd }: KeySpan): Interval {
   if (isOpenEnded(rangeEnd)) return { start: key, end: null };
   if (rangeEnd.length > 0) return { start: key, end: rangeEnd };
   return { start: key, end: successorKey(key) };
@@ -86,10 +121,6 @@ function maxEnd(left: End, right: End): End {
   return compareBytes(left, right) < 0 ? right : left;
 }
 
-/** Whether two permissions have exactly the same range, so that one replaces the other. */
-export function isSameRange(
-  left: { readonly key: Uint8Array; readonly range_end: Uint8Array },
-  right: { readonly key: Uint8Array; readonly range_end: Uint8Array },
-): boolean {
-  return equalBytes(left.key, right.key) && equalBytes(left.range_end, right.range_end);
+function minEnd(left: End, right: End): End {
+  return maxEnd(left, right) === left ? right : left;
 }
