@@ -44,6 +44,6 @@ export async function listWatchers(
 function describeWatcher({ name, handle }: MemberSupervisor, view: WatcherView): Watcher {
   const { streamId, startRevision, revision, behind } = view;
   const peer = handle.port.peerOf(streamId);
-  const client = peer === undefined ? 'this process' : formatPeerAddress(peer);
+  const client = peer === undefined || peer.local !== undefined ? 'this process' : formatPeerAddress(peer);
   return { client, proxy: peer?.proxy?.name, member: name, ...encodeRange(view), startRevision, revision, behind };
 }

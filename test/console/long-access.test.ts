@@ -1,4 +1,4 @@
-/** Access control in a browser: cross-origin pages, a missing token, and logins when auth is enabled. */
+/** Access control in a browser: cross-origin pages, and a missing token. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -8,7 +8,7 @@ import { Cluster } from '../../src/host/cluster/cluster.js';
 import { openLab } from '../../src/lab/server.js';
 import { openBrowser, openPage } from '../support/browser.js';
 
-const cluster = await Cluster.start({ members: 1, bcryptCost: 4 });
+const cluster = await Cluster.start({ members: 1 });
 const client = cluster.client();
 const lab = await openLab(cluster);
 after(async () => {
@@ -80,6 +80,11 @@ const attempts = `
       events.onmessage = events.onopen = () => resolve('heard');
       events.onerror = reject;
     }),
+    socket: () => new Promise((resolve, reject) => {
+      const socket = new WebSocket('LAB/lab/events'.replace('http', 'ws'), ['Bearer', 'TOKEN']);
+      socket.onopen = () => resolve('heard');
+      socket.onerror = reject;
+    }),
     frame: () => new Promise(resolve => {
       const frame = document.createElement('iframe');
       frame.src = 'LAB/';
@@ -117,7 +122,7 @@ test('a page on another port of localhost can neither read from the lab nor run 
   const { origin, hash } = new URL(lab.url);
   const script = attempts.replaceAll('LAB', origin).replaceAll('TOKEN', hash.slice(1));
   const learned = await page.evaluate<Record<string, string>>(`(async () => {${script}})()`);
-  assert.ok(Object.keys(learned).length >= 10, 'every attempt ran');
+  assert.ok(Object.keys(learned).length >= 11, 'every attempt ran');
   assert.deepEqual([...new Set(Object.values(learned))], [''], JSON.stringify(learned));
   assert.equal(cluster.members[0]?.running, true);
   assert.equal((await cluster.client().getAll({ prefix: '' })).count, 0);
@@ -143,48 +148,4 @@ test('the console reports a missing token, and accepts a pasted one without a re
     await connected.waitFor();
   }
   assert.equal(await page.evaluate('window.isSamePage'), true);
-});
-
-test('with auth enabled, keys and the log require a login and show only what the user may read', async t => {
-  const browser = await openBrowser(t);
-  if (browser === undefined) return;
-  await client.put('public/a', '1');
-  await client.put('secret/b', '2');
-  await client.role.add('reader');
-  await client.role.grantPermission('reader', { prefix: 'public/' }, 'read');
-  for (const name of ['root', 'ann']) await client.user.add(name, 'word');
-  await client.user.grantRole('root', 'root');
-  await client.user.grantRole('ann', 'reader');
-  await client.auth.enable();
-  const { page } = await openPage(browser, lab.url);
-  await page.getByRole('link', { name: 'Keys' }).click();
-  await page.getByRole('heading', { name: 'Log in to see keys' }).waitFor();
-  const logIn = async (name: string, password: string): Promise<void> => {
-    await page.getByRole('textbox', { name: 'User' }).fill(name);
-    await page.getByLabel('Password').fill(password);
-    await page.getByRole('button', { name: 'Log in' }).click();
-  };
-  await logIn('root', 'wrong');
-  await page.getByText('authentication failed').waitFor();
-  await logIn('root', 'word');
-  await page.getByRole('link', { name: 'secret/ 1 key' }).waitFor();
-  await page.getByRole('link', { name: 'Log', exact: true }).click();
-  await page.getByText('secret/b = 2').waitFor();
-  await page.reload();
-  await page.getByRole('heading', { name: 'Log in to see the log' }).waitFor();
-  await logIn('root', 'word');
-  await page.getByRole('searchbox', { name: 'Filter' }).fill('PUT secret');
-  await page.getByText(/ 1 of \d+ entries match\.$/).waitFor();
-  assert.equal(await page.getByRole('table').getByText('secret/b = 2').count(), 1);
-  assert.equal(await page.getByRole('table').getByText('public/a = 1').count(), 0);
-  await page.getByRole('link', { name: 'Keys', exact: true }).click();
-  await page.getByRole('button', { name: 'Log out root' }).click();
-  await page.getByRole('heading', { name: 'Log in to see keys' }).waitFor();
-  await page.getByRole('link', { name: 'Watches and leases' }).click();
-  await page.getByText('Log in to see live changes').waitFor();
-  await page.getByRole('link', { name: 'Log in' }).first().click();
-  await logIn('ann', 'word');
-  await page.getByText('permission denied').waitFor();
-  await page.getByRole('searchbox', { name: 'Prefix' }).fill('public/');
-  await page.getByRole('link', { name: 'a', exact: true }).waitFor();
 });

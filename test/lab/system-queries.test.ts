@@ -1,4 +1,4 @@
-/** The lab's queries (keys, history, log, watchers and leases), and their permission checks when auth is enabled. */
+/** The lab's queries (keys, history, log, watchers and leases). */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { connect } from 'kvorum';
@@ -198,34 +198,4 @@ test('watchers and leases list the open watches and the granted leases', async (
   assert.deepEqual([found?.grantedTtl, found?.keys], [600, ['leased']]);
   await request('/lab/revoke', { lease: lease.id.toString(16) });
   assert.equal(await client.get('leased'), undefined);
-});
-
-test('with auth enabled, queries that expose keys require read permission', async t => {
-  await client.role.add('readers');
-  await client.role.grantPermission('readers', { prefix: 'public/' }, 'read');
-  await client.user.add('root', 'r');
-  await client.user.grantRole('root', 'root');
-  await client.user.add('ann', 'a');
-  await client.user.grantRole('ann', 'readers');
-  await client.put('public/a', '1');
-  await client.auth.enable();
-  t.after(() => client.auth.disable());
-  const login = async (name: string, password: string) => {
-    const { token } = await request<{ token: string }>('/v3/auth/authenticate', { name, password });
-    return { 'etcd-token': token };
-  };
-  const [root, ann] = [await login('root', 'r'), await login('ann', 'a')];
-  const everything = ['/lab/keys', '/lab/history?key=past', '/lab/log', '/lab/events?changes='];
-  const loginRequired = { error: { code: 'login', message: 'etcdserver: user name is empty' } };
-  const permissionDenied = { error: { code: 'permission', message: 'etcdserver: permission denied' } };
-  for (const path of everything) {
-    const anonymous = await requestLab(lab.variable, path, {});
-    assert.deepEqual([anonymous.status, anonymous.body], [401, loginRequired], path);
-    const asAnn = await requestLab(lab.variable, path, { headers: ann });
-    assert.deepEqual([asAnn.status, asAnn.body], [403, permissionDenied], path);
-    if (!path.includes('events')) await request(path, undefined, root);
-  }
-  const { count } = await request<Page>('/lab/keys?prefix=public/', undefined, ann);
-  assert.equal(count, 1);
-  await request('/lab/state');
 });

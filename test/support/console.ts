@@ -19,6 +19,8 @@ interface OpenConsole extends OpenPage {
   waitForHeadline(level: Health['level'], text?: RegExp): Promise<Headline>;
   /** Switches to the view at a route such as `keys?key=a`. The Cluster view is the empty route. */
   show(route: string): Promise<void>;
+  /** Submits the login form of the current view. */
+  logIn(user: string, password: string): Promise<void>;
 }
 
 const READ_HEADLINE = `(() => {
@@ -42,6 +44,11 @@ export async function openConsole(t: TestContext, url: string): Promise<OpenCons
     waitForHeadline: (wanted, text = /./) =>
       waitFor(({ level, title, details }) => level === wanted && text.test(`${title} ${details}`)),
     show: async route => void (await page.evaluate(`location.hash = ${JSON.stringify(`#/${route}`)}`)),
+    logIn: async (user, password) => {
+      await page.getByRole('textbox', { name: 'User' }).fill(user);
+      await page.getByLabel('Password').fill(password);
+      await page.getByRole('button', { name: 'Log in' }).click();
+    },
   };
 }
 

@@ -1,23 +1,43 @@
-/** The login form. With etcd auth enabled, the console shows only the data that the user may read. */
+/** The login. With etcd auth enabled, the console shows only the data that the user may read. */
 import { useSignal } from '@preact/signals';
-import { logIn } from '../lab/api.js';
-import { linkTo } from './route.js';
+import type { ComponentChildren } from 'preact';
+import { formatRanges } from '../format/ranges.js';
+import { logIn, mayReadAllKeys, session } from '../lab/session.js';
 
-/** A link to the login form, for sections that are too small for the form. */
-export function LogInFirst({ what }: LogInProps) {
+/** What a view shows of the keys. */
+export interface Contents {
+  /** The data that require a login, such as `keys`. */
+  readonly what: string;
+  /** Whether the view cannot leave out the keys that the user may not read. */
+  readonly needsAllKeys?: boolean;
+}
+
+/** Shows a view that contains keys if the session permits it, and otherwise the login form or the reason. */
+export function WithPermission({ what, needsAllKeys = false, children }: Contents & { children: ComponentChildren }) {
+  const { needsLogIn, user, readable } = session.value;
+  if (needsLogIn) return <LogIn what={what} />;
+  if (mayReadAllKeys(session.value)) return children;
+  const limits =
+    readable.length === 0 ? `${user} may not read any key.` : `${user} may read only ${formatRanges(readable)}.`;
+  if (needsAllKeys || readable.length === 0) {
+    return (
+      <>
+        <h1>No permission to see {what}</h1>
+        <p class="details">
+          {limits} Log in as a user who may read {needsAllKeys ? 'all' : 'some'} keys.
+        </p>
+      </>
+    );
+  }
   return (
-    <p class="empty">
-      Authentication is enabled. <a href={linkTo('keys')}>Log in</a> to see {what}.
-    </p>
+    <>
+      <p class="details permissions">{limits} This view leaves out the other keys.</p>
+      {children}
+    </>
   );
 }
 
-interface LogInProps {
-  /** The data that requires the login, such as `keys`. */
-  readonly what: string;
-}
-
-export function LogIn({ what }: LogInProps) {
+function LogIn({ what }: Contents) {
   const errorMessage = useSignal<string | null>(null);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();

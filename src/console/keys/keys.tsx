@@ -7,10 +7,8 @@ import { useEffect } from 'preact/hooks';
 import { readField } from '../../base/json-bytes.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
-import { LogIn } from '../components/log-in.js';
 import { linkTo, replaceRoute, route } from '../components/route.js';
 import { formatField, formatKey, formatName, isFolder, parseKeyQuery, toKeyQuery } from '../format/names.js';
-import { needsLogIn, user } from '../lab/api.js';
 import { useRefresh } from '../lab/refresh.js';
 import { CreateKeyForm } from './create-form.js';
 import { DeleteFolder } from './delete-folder.js';
@@ -37,7 +35,7 @@ export function Keys(state: ClusterState) {
   useEffect(() => {
     const timer = setTimeout(() => void loadPages(listQuery, 1), search === '' ? 0 : SEARCH_DEBOUNCE_MS);
     return () => clearTimeout(timer);
-  }, [prefix, search, user.value]);
+  }, [prefix, search]);
   useRefresh(() => loadPages(listQuery).then(() => loadError.value));
   const form = Object.keys(FORMS).find(name => name in query);
   useEffect(() => {
@@ -46,7 +44,6 @@ export function Keys(state: ClusterState) {
     document.querySelector('.items [aria-current]')?.scrollIntoView({ block: 'nearest' });
     scrollTo(0, 0);
   }, [form, openKey && formatKey(openKey)]);
-  if (needsLogIn(loadError.value)) return <LogIn what="keys" />;
 
   const refresh = (): void => void loadPages(listQuery);
   const filter = (next: Query): void => replaceRoute('keys', { ...(openKey && toKeyQuery(openKey)), ...next });

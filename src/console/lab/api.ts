@@ -4,7 +4,7 @@
  *     printed URL #token ──> session storage (removed from the URL) ──> Authorization header of every request
  */
 import { signal } from '@preact/signals';
-import { readEvents } from '../../lab/event-stream.js';
+import { parseEvents } from '../../lab/event-stream.js';
 import type { StreamEvent } from '../../lab/responses.js';
 
 const TOKEN_STORAGE_KEY = 'kvorum.token';
@@ -20,15 +20,21 @@ export class ApiError extends Error {
   }
 }
 
-export const needsLogIn = (error: unknown): boolean => error instanceof ApiError && error.code === 'login';
+type Refusal = Pick<ApiError, 'status' | 'code' | 'message'>;
 
 /** The lab's token. */
 export const token = signal(sessionStorage.getItem(TOKEN_STORAGE_KEY) ?? '');
-const headers: Record<string, string> = {};
-// A header cannot hold every character that may be pasted.
-token.subscribe(value => {
-  headers.authorization = `Bearer ${value.replace(/[^!-~]/g, '?')}`;
-});
+/** The token of the etcd user, which is kept in memory only. */
+export const etcdToken = signal<string | undefined>(undefined);
+/** The last error with which the lab has asked for a login. */
+export const logInError = signal<ApiError | null>(null);
+
+function readHeaders(): Record<string, string> {
+  const login = etcdToken.peek();
+  // A header cannot hold every character that may be pasted.
+  const authorization = `Bearer ${token.peek().replace(/[^!-~]/g, '?')}`;
+  return login === undefined ? { authorization } : { authorization, 'etcd-token': login };
+}
 
 /** Sets the token. `text` is the token itself, the URL for a browser, or the value of KVORUM_LAB. */
 export function setToken(text: string): void {
@@ -56,6 +62,7 @@ export async function request<Result>(path: string, body?: object): Promise<Resu
 
 /** Like {@link request}, for a response that is not JSON. */
 export async function send(path: string, body?: string | ArrayBuffer): Promise<Response> {
+  const headers = readHeaders();
   const options = body === undefined ? { headers } : { method: 'POST', headers, body };
   const response = await fetch(path, options).catch(() => {
     throw new ApiError(0, undefined, 'cannot connect to the server');
@@ -66,37 +73,55 @@ export async function send(path: string, body?: string | ArrayBuffer): Promise<R
 
 /** Sends an action without a body. The request completes even if the page is being closed. */
 export function sendBeforeClose(path: string): void {
-  fetch(path, { method: 'POST', headers, keepalive: true }).catch(() => undefined);
+  fetch(path, { method: 'POST', headers: readHeaders(), keepalive: true }).catch(() => undefined);
 }
 
 async function parseError(response: Response): Promise<ApiError> {
   const body = await response.json().catch(() => ({}));
   const { message = body.message, code } = typeof body.error === 'object' ? body.error : {};
-  return new ApiError(response.status, code, message ?? `the server responded with status ${response.status}`);
+  const { status } = response;
+  return toApiError({ status, code, message: message ?? `the server responded with status ${status}` });
 }
 
-/** The etcd user whose permissions apply to keys and values. Null if no user is logged in. */
-export const user = signal<string | null>(null);
-
-/** Logs in to etcd. The token is kept in memory only, until the page is closed or reloaded. */
-export async function logIn(name: string, password: string): Promise<void> {
-  const login = await request<{ token: string }>('/v3/auth/authenticate', { name, password });
-  headers['etcd-token'] = login.token;
-  user.value = name;
+function toApiError({ status, code, message }: Refusal): ApiError {
+  const error = new ApiError(status, code, message);
+  if (code === 'login') logInError.value = error;
+  return error;
 }
 
-export function logOut(): void {
-  delete headers['etcd-token'];
-  user.value = null;
-}
-
-/** Streams server-sent events until `signal` aborts or the server closes. EventSource cannot send the token header. */
+/**
+ * Streams server-sent events until `signal` aborts or the server closes. They arrive through a WebSocket, because the
+ * windows of a browser share six HTTP connections. Rejects with ApiError, or with the error that `onEvent` throws.
+ */
 export async function listen<Events>(
   path: string,
   onEvent: (...event: StreamEvent<Events>) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const response = await fetch(path, { headers, signal });
-  if (!response.ok || response.body === null) throw await parseError(response);
-  for await (const events of readEvents<Events>(response.body)) for (const event of events) onEvent(...event);
+  // A failed handshake tells no cause, and makes the browser delay the next one.
+  await send('/lab/state');
+  signal.throwIfAborted();
+  const protocols = ['Bearer', token.peek(), etcdToken.peek() ?? []].flat();
+  const socket = new WebSocket(`ws://${location.host}${path}`, protocols);
+  await new Promise((resolve, reject) => {
+    const fail = (error: unknown): void => {
+      socket.onmessage = null;
+      // Closing during the handshake would count as a failure.
+      if (socket.readyState === WebSocket.CONNECTING) socket.onopen = () => socket.close();
+      else socket.close();
+      reject(error);
+    };
+    signal.addEventListener('abort', () => fail(signal.reason));
+    socket.onclose = resolve;
+    socket.onmessage = ({ data }: MessageEvent<string>) => {
+      try {
+        for (const event of parseEvents<Events>(data.split('\n\n'))) {
+          if (event[0] !== 'refused') onEvent(...event);
+          else throw toApiError(event[1] as Refusal);
+        }
+      } catch (error) {
+        fail(error);
+      }
+    };
+  });
 }

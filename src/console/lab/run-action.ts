@@ -1,7 +1,7 @@
 /** Runs the lab's actions, and keeps their progress and the last error for display. */
 import { signal } from '@preact/signals';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import { needsLogIn, request } from './api.js';
+import { ApiError, request } from './api.js';
 import { selected } from './store.js';
 
 /** In-flight actions, as command lines. There can be several, because `start` waits until there is a leader. */
@@ -22,7 +22,10 @@ export async function runAction(action: ActionName, body: AnyBody = {}): Promise
     await request(`/lab/${action}`, body);
     return true;
   } catch (error) {
-    const remedy = needsLogIn(error) ? 'authentication is enabled; log in on the Keys page' : undefined;
+    const remedy =
+      error instanceof ApiError && error.code === 'login'
+        ? 'authentication is enabled; log in on the Keys page'
+        : undefined;
     errorMessage.value = `${line}: ${remedy ?? (error as Error).message}`;
     return false;
   } finally {

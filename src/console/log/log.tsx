@@ -6,11 +6,9 @@ import { useSignal } from '@preact/signals';
 import { formatList, plural } from '../../base/prose.js';
 import type { ClusterState, LogEntryInfo, LogPage } from '../../lab/responses.js';
 import { splitLog } from '../cluster/segments.js';
-import { LogIn } from '../components/log-in.js';
 import { WideTable } from '../components/table.js';
 import { formatCount } from '../format/numbers.js';
 import { describeReplication } from '../format/summary.js';
-import { needsLogIn } from '../lab/api.js';
 import { usePoll } from '../lab/poll.js';
 import { settledIndex } from '../lab/store.js';
 
@@ -32,7 +30,6 @@ export function Log(state: ClusterState) {
   const { data, error } = usePoll<LogPage>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
   const entries = data?.entries ?? [];
   const names = state.members.map(({ name }) => name);
-  if (needsLogIn(error)) return <LogIn what="the log" />;
   /** Entries that have the same index as the row above. */
   const duplicates = new Set(entries.filter(({ index }, at) => entries[at - 1]?.index === index));
   const primary = entries.filter(entry => !duplicates.has(entry));

@@ -2,7 +2,7 @@
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { TraceEvents } from '../../lab/responses.js';
-import { ApiError, listen, user } from '../lab/api.js';
+import { ApiError, listen } from '../lab/api.js';
 
 export const ROWS_MAX = 200;
 /** The server drops the records above this rate, which no reader could follow. */
@@ -35,7 +35,7 @@ export function useTrace(filters: string, isPaused: boolean): Signal<Followed> {
   const followed = useSignal(EMPTY);
   useEffect(() => {
     followed.value = EMPTY;
-  }, [filters, user.value, followed]);
+  }, [filters, followed]);
   useEffect(() => {
     if (isPaused) return undefined;
     const disposed = new AbortController();
@@ -50,7 +50,7 @@ export function useTrace(filters: string, isPaused: boolean): Signal<Followed> {
       disposed.abort();
       followed.value = { ...followed.value, isLive: false };
     };
-  }, [filters, isPaused, user.value, followed]);
+  }, [filters, isPaused, followed]);
   return followed;
 }
 

@@ -7,11 +7,9 @@ import { fromRequestJson } from '../../base/trace-json.js';
 import { formatKeys } from '../../base/trace-record.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
-import { LogIn } from '../components/log-in.js';
 import { replaceRoute, route } from '../components/route.js';
 import { WideTable } from '../components/table.js';
 import { formatCount, formatMs } from '../format/numbers.js';
-import { needsLogIn } from '../lab/api.js';
 import { type Followed, RECORDS_PER_SECOND_MAX, ROWS_MAX, type Row, useTrace } from './follow.js';
 import { Values } from './values.js';
 
@@ -35,7 +33,6 @@ export function Requests(state: ClusterState) {
     replaceRoute('requests', select(changes));
   };
   const followed = useTrace(String(new URLSearchParams(select({}))), isPaused.value).value;
-  if (needsLogIn(followed.error)) return <LogIn what="requests" />;
   const checkbox = (label: string, name: 'watchEvents' | 'keepAlives' | 'values') => (
     <label>
       <input

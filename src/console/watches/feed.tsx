@@ -5,11 +5,10 @@ import { readField } from '../../base/json-bytes.js';
 import { isBinaryObject } from '../../kubernetes/values/detect.js';
 import type { ChangeEvent, LabEvents } from '../../lab/responses.js';
 import { showObject } from '../components/decoder.js';
-import { LogInFirst } from '../components/log-in.js';
 import { linkTo } from '../components/route.js';
 import { formatField, formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
-import { ApiError, listen, needsLogIn, user } from '../lab/api.js';
+import { ApiError, listen } from '../lab/api.js';
 
 const ROWS_MAX = 15;
 /** Debounce delay for the prefix input. */
@@ -25,6 +24,7 @@ const CHANGES_PER_SECOND_MAX = 300;
  */
 async function follow(
   prefix: string,
+  onStart: () => void,
   onChange: (change: ChangeEvent) => void,
   disposed: AbortSignal,
 ): Promise<ApiError | 'too-fast' | null> {
@@ -32,6 +32,7 @@ async function follow(
   let changesInSecond = 0;
   const onEvent = <Name extends keyof LabEvents>(event: Name, data: LabEvents[Name]): void => {
     if (document.hidden) ended.abort();
+    if (event === 'program') onStart();
     // This event arrives once per second.
     if (event === 'writes' && !ended.signal.aborted) changesInSecond = 0;
     if (event !== 'change' || ended.signal.aborted) return;
@@ -61,13 +62,16 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
     errorMessage.value = null;
     isSampled.value = false;
     const disposed = new AbortController();
+    const onStart = (): void => {
+      errorMessage.value = null;
+    };
     const onChange = (change: ChangeEvent): void => {
       // Keep only the latest `end` event.
       changes.value = [change, ...changes.value.filter(({ type }) => type !== 'end')].slice(0, ROWS_MAX);
     };
     const timer = setTimeout(async () => {
       for (;;) {
-        const end = document.hidden ? null : await follow(watchedPrefix, onChange, disposed.signal);
+        const end = document.hidden ? null : await follow(watchedPrefix, onStart, onChange, disposed.signal);
         if (disposed.signal.aborted) return;
         errorMessage.value = end === 'too-fast' ? null : end;
         if (end === 'too-fast') isSampled.value = true;
@@ -78,7 +82,7 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
       clearTimeout(timer);
       disposed.abort();
     };
-  }, [watchedPrefix, changes, errorMessage, isSampled, user.value]);
+  }, [watchedPrefix, changes, errorMessage, isSampled]);
   return (
     <section aria-label="Changes">
       <div class="title">
@@ -96,9 +100,7 @@ export function Feed({ hasQuorum }: { hasQuorum: boolean }) {
       {isSampled.value && (
         <p class="details">Above {CHANGES_PER_SECOND_MAX} changes per second, this list shows a sample.</p>
       )}
-      {needsLogIn(errorMessage.value) ? (
-        <LogInFirst what="live changes" />
-      ) : errorMessage.value !== null ? (
+      {errorMessage.value !== null ? (
         <p role="alert">{errorMessage.value.message}</p>
       ) : changes.value.length === 0 ? (
         hasQuorum && <p class="empty">No changes {watchedPrefix !== '' && `under “${watchedPrefix}” `}yet.</p>
@@ -136,7 +138,7 @@ function ChangeRow(change: ChangeEvent) {
   return (
     <tr>
       <td class="number">{formatCount(revision)}</td>
-      <td>
+      <td class="names">
         <code>{formatKey(change)}</code>
       </td>
       <td class="text">{type === 'delete' ? 'deleted' : shown}</td>

@@ -2,31 +2,29 @@
 
 import { useSignal } from '@preact/signals';
 import { plural } from '../../base/prose.js';
-import type { Lease, LeasePage } from '../../lab/responses.js';
+import type { KeyName, Lease, LeasePage } from '../../lab/responses.js';
 import { RowButton } from '../components/action.js';
-import { LogInFirst } from '../components/log-in.js';
+import { linkTo } from '../components/route.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
-import { formatCount, formatDuration } from '../format/numbers.js';
-import { needsLogIn } from '../lab/api.js';
+import { formatKey, toKeyQuery } from '../format/names.js';
+import { formatDuration } from '../format/numbers.js';
 import { usePoll } from '../lab/poll.js';
 
 const POLL_INTERVAL_MS = 1000;
+/** Number of keys that a lease shows until the user asks for more. */
+const FIRST_KEYS = 5;
 
 export function Leases({ hasQuorum }: { hasQuorum: boolean }) {
   const limit = useSignal(PAGE_ITEMS);
-  const path = `/lab/leases?keyLimit=1&limit=${limit.value}`;
+  const path = `/lab/leases?keyLimit=${FIRST_KEYS}&limit=${limit.value}`;
   const { data, error } = usePoll<LeasePage>(hasQuorum ? path : null, POLL_INTERVAL_MS).value;
-  if (!hasQuorum || needsLogIn(error)) {
+  if (!hasQuorum) {
     return (
       <section aria-label="Leases">
         <h2>Leases</h2>
-        {hasQuorum ? (
-          <LogInFirst what="leases" />
-        ) : (
-          <p class="empty">
-            Without a quorum, leases cannot be listed. None is granted, renewed or revoked, and none expires.
-          </p>
-        )}
+        <p class="empty">
+          Without a quorum, leases cannot be listed. None is granted, renewed or revoked, and none expires.
+        </p>
       </section>
     );
   }
@@ -66,13 +64,28 @@ export function Leases({ hasQuorum }: { hasQuorum: boolean }) {
   );
 }
 
-function LeaseRow({ lease: { id, ttl, grantedTtl, keys, keyCount = keys.length } }: { lease: Lease }) {
-  const [first] = keys;
+function LeaseRow({ lease }: { lease: Lease }) {
+  const { id, ttl, grantedTtl } = lease;
+  const keyLimit = useSignal(FIRST_KEYS);
+  const path = `/lab/leases?from=${id}&limit=1&keyLimit=${keyLimit.value}`;
+  const { data } = usePoll<LeasePage>(keyLimit.value === FIRST_KEYS ? null : path, POLL_INTERVAL_MS).value;
+  const { keys, keys64 = [], keyCount } = data?.leases.find(other => other.id === id) ?? lease;
+  const names: KeyName[] = [...keys.map(key => ({ key })), ...keys64.map(key64 => ({ key64 }))];
   return (
     <tr>
-      <td>
-        {first === undefined ? 'none' : <code>{first}</code>}
-        {keyCount > 1 && ` and ${formatCount(keyCount - 1)} more`}
+      <td class="names">
+        {names.length === 0 && 'none'}
+        {names.map(name => (
+          <a key={formatKey(name)} href={linkTo('keys', toKeyQuery(name))}>
+            <code>{formatKey(name)}</code>
+          </a>
+        ))}
+        <MoreRows
+          shown={names.length}
+          count={keyCount ?? names.length}
+          limit={keyLimit.value}
+          onLimit={value => (keyLimit.value = value)}
+        />
       </td>
       <td>
         <code>{id}</code>

@@ -2,10 +2,10 @@
 
 import { useSignal } from '@preact/signals';
 import { formatList, plural } from '../../base/prose.js';
-import type { ClusterState, Watcher, WatcherPage } from '../../lab/responses.js';
+import type { ClusterState, WatcherPage } from '../../lab/responses.js';
 import { MoreRows, PAGE_ITEMS, WideTable } from '../components/table.js';
-import { formatField, formatKey } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
+import { formatRange } from '../format/ranges.js';
 import { usePoll } from '../lab/poll.js';
 
 const POLL_INTERVAL_MS = 1000;
@@ -14,14 +14,15 @@ const LAG_SCALE_MIN = 50;
 
 export function Watchers({ revision, members }: ClusterState) {
   const limit = useSignal(PAGE_ITEMS);
-  const { data } = usePoll<WatcherPage>(`/lab/watchers?limit=${limit.value}`, POLL_INTERVAL_MS).value;
-  if (data === null) return null;
+  const { data, error } = usePoll<WatcherPage>(`/lab/watchers?limit=${limit.value}`, POLL_INTERVAL_MS).value;
+  if (data === null) return error === null ? null : <p role="alert">Watches: {error.message}</p>;
   const { watchers, count = watchers.length } = data;
   const lagScale = Math.max(LAG_SCALE_MIN, ...watchers.map(({ behind }) => behind));
   const silent = members.filter(({ state, isBlocked }) => state === 'paused' || isBlocked).map(({ name }) => name);
   return (
     <section aria-label="Watches">
       <h2>{count > 0 ? plural(count, 'watch', 'watches') : silent.length > 0 ? 'Watches' : 'No watches'}</h2>
+      {error !== null && <p role="alert">This list is out of date: {error.message}</p>}
       {silent.length > 0 && (
         <p class="details">The watches on {formatList(silent)} are unknown for lack of a response.</p>
       )}
@@ -46,16 +47,12 @@ export function Watchers({ revision, members }: ClusterState) {
             <tbody>
               {watchers.map((watcher, at) => (
                 <tr key={`${watcher.client} ${formatRange(watcher)} ${at}`}>
-                  <td>
+                  <td class="names">
                     <code>{formatRange(watcher)}</code>
                   </td>
                   <td>{watcher.proxy ?? watcher.client}</td>
                   <td>{watcher.member}</td>
-                  <td class="number">
-                    {watcher.startRevision === 0 || watcher.startRevision > revision
-                      ? 'now'
-                      : formatCount(watcher.startRevision)}
-                  </td>
+                  <td class="number">{formatStart(watcher.startRevision, revision)}</td>
                   <td class="meter">
                     {watcher.behind === 0 ? (
                       'none'
@@ -80,11 +77,7 @@ export function Watchers({ revision, members }: ClusterState) {
   );
 }
 
-function formatRange(watcher: Watcher): string {
-  const { key, key64, prefix, prefix64, from, from64, to, to64 } = watcher;
-  if (key !== undefined || key64 !== undefined) return formatKey(watcher);
-  if (prefix === '') return 'all keys';
-  if (prefix !== undefined || prefix64 !== undefined) return `${formatField(prefix, prefix64)}…`;
-  const end = to === undefined && to64 === undefined ? 'on' : `to ${formatField(to, to64)}`;
-  return `from ${formatField(from, from64)} ${end}`;
+function formatStart(startRevision: number, revision: number): string {
+  if (startRevision === 0) return 'at creation';
+  return `${formatCount(startRevision)}${startRevision > revision ? ', not reached yet' : ''}`;
 }

@@ -166,10 +166,10 @@ export class MemberPort {
     return { toMember: this.#sender?.publishedBytes ?? 0, fromMember: this.#receiver?.consumedBytes ?? 0 };
   }
 
-  /** Returns the client of a stream; undefined if it is this process, or if the stream has ended. */
+  /** Returns the client of a stream; undefined if it is the host itself, or if the stream has ended. */
   peerOf(streamId: number): Peer | undefined {
     const waiter = this.#pending.get(streamId);
-    return waiter !== undefined && 'received' in waiter && waiter.peer?.local === undefined ? waiter.peer : undefined;
+    return waiter !== undefined && 'received' in waiter ? waiter.peer : undefined;
   }
 
   /** Returns the ids of the streams whose clients are cut off by their proxy. */

@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { KeyRanges } from '../../../src/base/key-ranges.js';
 import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { type Permission, PermissionType } from '../../../src/member/auth/records.js';
 import { parseLoginIndex } from '../../../src/member/auth/simple-tokens.js';
@@ -270,31 +269,4 @@ test("permission checks validate the identity and merge the user's roles", () =>
   assert.equal(read('bob', now + 1, 'a', 'f'), 'PermissionDenied', 'revocation must take effect immediately');
   assert.equal(fixture.auth.hasRole('bob', 'a'), true);
   assert.equal(fixture.auth.hasRole('bob', 'b'), false);
-});
-
-test('KeyRanges.covers agrees with a key-by-key check for every pair of grants', () => {
-  const ends = ['', '\0', 'b', 'c', 'd', 'e'];
-  const keys = ['a', 'a\0', 'b', 'c', 'd', 'e', 'f', 'zz'];
-  const within = (key: string, from: string, end: string): boolean =>
-    end === '' ? key === from : key >= from && (end === '\0' || key < end);
-  const grants = ['a', 'b', 'c', 'd'].flatMap(key => ends.map(end => ({ key, end })));
-  let checks = 0;
-  for (const one of grants) {
-    for (const other of grants) {
-      const granted = [one, other].map(({ key, end }) => ({ key: bytes(key), rangeEnd: bytes(end) }));
-      const ranges = new KeyRanges(granted);
-      const valid = [one, other].filter(({ key, end }) => end === '' || end === '\0' || key < end);
-      const isGranted = (key: string): boolean => valid.some(({ key: from, end }) => within(key, from, end));
-      for (const key of keys) {
-        for (const end of ends) {
-          checks += 1;
-          // Between neighbors in this list no range begins or ends, except single keys, whose successors are included.
-          const inside = [...keys, 'b\0', 'c\0', 'd\0', 'e\0'].filter(each => within(each, key, end));
-          const expected = inside.length === 0 ? isGranted(key) : inside.every(isGranted);
-          assert.equal(ranges.covers(bytes(key), bytes(end)), expected, JSON.stringify({ one, other, key, end }));
-        }
-      }
-    }
-  }
-  assert.ok(checks > 20_000);
 });

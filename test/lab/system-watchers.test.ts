@@ -1,0 +1,89 @@
+/** The lag that `GET /lab/watchers` reports is the one that the watch's client has. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { connect, type EtcdClient } from 'kvorum';
+import type { WatcherPage } from '../../src/lab/responses.js';
+import { followerOf, leaderOf } from '../support/cluster.js';
+import { eventually } from '../support/wait.js';
+import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
+import { requestLab } from './lab-request.js';
+
+const WRITES = 20;
+
+async function start(t: TestContext, members: number) {
+  const { cluster, lab } = await startTestLab(t, { members, ...STABLE_ELECTIONS });
+  const writer = cluster.client({ member: leaderOf(cluster) });
+  const readPage = async (query = '') => (await requestLab(lab.variable, `/lab/watchers?${query}`)).body as WatcherPage;
+  const readLags = async () => Object.fromEntries((await readPage()).watchers.map(({ key, behind }) => [key, behind]));
+  return {
+    cluster,
+    lab,
+    readPage,
+    write: async (key: string): Promise<void> => {
+      for (let at = 0; at < WRITES; at += 1) await writer.put(key, `${at}`);
+    },
+    waitForLags: (lags: Record<string, number>) =>
+      eventually(readLags, found => Object.entries(lags).every(([key, lag]) => found[key] === lag)),
+  };
+}
+
+function connectTo(t: TestContext, endpoints: readonly string[]): EtcdClient {
+  const client = connect({ endpoints });
+  t.after(() => client.close());
+  return client;
+}
+
+test("a watcher on an isolated member lags behind the cluster's revision, from its start revision on", async t => {
+  const { cluster, write, waitForLags } = await start(t, 3);
+  const follower = followerOf(cluster);
+  const client = connectTo(t, [follower.endpoint]);
+  const { revision } = await client.put('a', '');
+  await client.watch('a').created;
+  await client.watch('later', { startRevision: revision + WRITES - 4 }).created;
+  await client.watch('future', { startRevision: revision + 1_000 }).created;
+  await cluster.partition([follower]);
+  await write('a');
+  await waitForLags({ a: WRITES, later: 5, future: 0 });
+  await cluster.heal();
+  await waitForLags({ a: 0, later: 0, future: 0 });
+});
+
+test('a watcher lags while its proxy is cut or delays its events, over a socket and in the process', async t => {
+  const { cluster, write, waitForLags } = await start(t, 1);
+  const proxy = await cluster.proxy('app');
+  for (const [key, client] of [
+    ['socket', connectTo(t, proxy.endpoints)],
+    ['local', proxy.client()],
+  ] as const) {
+    await client.watch(key).created;
+    await client.watch('quiet').created;
+    for (const injectFault of [() => proxy.cut(), () => proxy.delay(60_000)]) {
+      injectFault();
+      await write(key);
+      await waitForLags({ [key]: WRITES, quiet: 0 });
+      proxy.heal();
+      await waitForLags({ [key]: 0 });
+    }
+  }
+});
+
+test('a watcher lags while a rule holds its events, and is listed first', async t => {
+  const { cluster, write, readPage, waitForLags } = await start(t, 1);
+  const client = connectTo(t, cluster.endpoints);
+  for (const key of ['other', 'held']) await client.watch(key).created;
+  const rule = cluster.inject({ method: 'Watch', key: 'held', hold: true });
+  await write('held');
+  await waitForLags({ held: WRITES, other: 0 });
+  const { watchers, count, next } = await readPage('limit=1');
+  assert.deepEqual([watchers.map(({ key, revision }) => [key, revision]), count, next], [[['held', 1]], 2, 1]);
+  rule.remove();
+  await waitForLags({ held: 0 });
+});
+
+test("watchers leaves out the lab's own watch", async t => {
+  const { lab, readPage } = await start(t, 1);
+  const { origin, password } = new URL(lab.variable);
+  const { body } = await fetch(`${origin}/lab/events?changes=`, { headers: { authorization: `Bearer ${password}` } });
+  assert.deepEqual(await readPage(), { watchers: [] });
+  await body?.cancel();
+});
