@@ -58,7 +58,7 @@ test('the views with keys require a login, which ends with a reload or a logout'
   assert.equal(await contains('private'), false);
 });
 
-test('a user with partial permissions sees its keys, watches, leases and changes, and not those of the last user', async t => {
+test('a user with partial permissions sees its own keys, watches, leases and changes, and no others', async t => {
   const opened = await openWithUsers(t);
   if (opened === undefined) return;
   const { page, client, show, logIn, contains } = opened;
