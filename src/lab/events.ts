@@ -1,12 +1,12 @@
 /**
- * Cluster events for `GET /lab/events`. Shared memory is polled only while there are subscribers.
+ * Cluster events for `GET /lab/events`. The state is polled only while there are subscribers.
  *
  *     state    the complete state: on subscription, and after a change at most four times per second, or
  *              at once before a `lab` event
  *     raft     a vote or a role change, immediately
  *     lab      an action from any client: `begun`, then `done` or `failed`
  *     writes   write statistics, once per second; their absence shows that the process is frozen
- *     metrics  the other statistics, after each `writes`
+ *     metrics  the other statistics, after each `writes`; both come from metrics-history.ts
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Timer } from '../runtime/clock.js';
@@ -17,24 +17,17 @@ import type { ClusterState, LabEventListener, LabEvents, MemberState, RaftEvent 
 const POLL_INTERVAL_MS = 50;
 /** Minimum interval between state events, except after a vote or a role change, and before a `lab` event. */
 const STATE_INTERVAL_MS = 250;
-const SAMPLE_INTERVAL_MS = 1_000;
-
-/** Returns the statistics since its previous call. */
-type Sampler = () => Pick<LabEvents, 'writes' | 'metrics'>;
 
 export class Events {
   readonly #state: () => ClusterState;
-  readonly #sample: Sampler;
   readonly #listeners = new Set<LabEventListener>();
   #timer: Timer | undefined;
   #lastState: ClusterState | undefined;
   #lastStateMs = 0;
-  #lastSampleMs = 0;
   #members = new Map<string, MemberState>();
 
-  constructor(state: () => ClusterState, sample: Sampler) {
+  constructor(state: () => ClusterState) {
     this.#state = state;
-    this.#sample = sample;
   }
 
   /** Sends the current state and all later events to `send`. Returns a function that unsubscribes. */
@@ -62,9 +55,6 @@ export class Events {
 
   #startPolling(state: ClusterState): void {
     this.#lastState = state;
-    // Take a baseline sample, from which the first rates are computed.
-    this.#sample();
-    this.#lastSampleMs = realClock.nowMs();
     this.#members = new Map(state.members.map(member => [member.name, member]));
     this.#timer ??= realClock.setInterval(() => this.#poll(), POLL_INTERVAL_MS).unref();
   }
@@ -73,12 +63,6 @@ export class Events {
     const state = this.#state();
     const isUrgent = this.#emitRaftEvents(state) || isRequired;
     const nowMs = realClock.nowMs();
-    if (nowMs - this.#lastSampleMs >= SAMPLE_INTERVAL_MS) {
-      this.#lastSampleMs = nowMs;
-      const { writes, metrics } = this.#sample();
-      this.emit('writes', writes);
-      this.emit('metrics', metrics);
-    }
     if (!isUrgent && nowMs - this.#lastStateMs < STATE_INTERVAL_MS) return;
     if (isDeepStrictEqual(state, this.#lastState)) return;
     this.#lastState = state;

@@ -33,7 +33,7 @@ import { waitForLeader } from './leader.js';
 import { LoadGenerator } from './load.js';
 import { readLog } from './log.js';
 import { decodeMatcher } from './matcher.js';
-import { MetricsSampler } from './metrics.js';
+import { MetricsHistory } from './metrics-history.js';
 import { clampLimit } from './page-budget.js';
 import { findProxy, readProxies } from './proxies.js';
 import {
@@ -49,7 +49,6 @@ import type { ClusterState, ImportReport, LabEventListener } from './responses.j
 import { Rules } from './rules.js';
 import { findMember, findServingMember, isAuthEnabled, type LabContext, listMembers, readState } from './state.js';
 import { listLeases, listWatchers } from './watchers.js';
-import { WriteSampler } from './writes.js';
 
 /** Only this module needs TypeBox. */
 const loadOpenApi = lazyImport(() => import('./openapi.js'));
@@ -89,7 +88,8 @@ export class Lab {
   readonly #options: LabOptions;
   #context: LabContext;
   readonly #windows = new HistogramWindows();
-  readonly #events: Events;
+  readonly #events = new Events(() => this.state());
+  readonly #metrics: MetricsHistory;
   readonly #queryHandlers: QueryHandlers = {
     state: async () => this.state(),
     leader: (params, { signal }) => waitForLeader(this.#context, params, signal),
@@ -112,6 +112,7 @@ export class Lab {
     triggered: (params, { signal }) => this.#context.rules.waitForTrigger(params, signal),
     held: async (params, requester) =>
       this.#context.rules.waitForHeld(params, await this.#accessFor(requester), requester.signal),
+    metrics: async () => this.#metrics.read(),
     openapi: async () => (await loadOpenApi()).buildOpenApi(),
   };
   #lastActionId = 0;
@@ -120,11 +121,7 @@ export class Lab {
     this.cluster = cluster;
     this.#options = options;
     this.#context = createContext(cluster, options);
-    const [writes, metrics] = [new WriteSampler(), new MetricsSampler()];
-    this.#events = new Events(
-      () => this.state(),
-      () => ({ writes: writes.read(cluster), metrics: metrics.read(cluster) }),
-    );
+    this.#metrics = new MetricsHistory(cluster, (event, data) => this.#events.emit(event, data));
   }
 
   state(): ClusterState {
@@ -158,6 +155,7 @@ export class Lab {
     const step = { id: this.#lastActionId, verb: name, body: shown };
     const details = { at: realClock.wallMs(), cli: formatCommand(name, shown), ts: formatTypeScript(name, shown) };
     this.#events.emit('lab', { ...step, phase: 'begun', ...details });
+    this.#metrics.markAction(name, body);
     const fromMs = realClock.nowMs();
     try {
       const result = await this.#callAction(name, body, etcdToken);
@@ -179,6 +177,7 @@ export class Lab {
     const watch = changes === null ? undefined : (await this.#clientFor(requester)).watch({ prefix: changes });
     // Wait for the watch first, so that a permission error fails the request before the event stream starts.
     await watch?.created;
+    this.#metrics.start();
     const stop = this.#events.subscribe(send);
     const { startedBy, isEphemeral } = this.cluster.internals;
     send('program', { startedBy, isEphemeral });
@@ -207,7 +206,7 @@ export class Lab {
     return await importKeyFile(await this.#clientFor(requester), query, contents, requester.signal);
   }
 
-  /** Stops the load, and forgets the checkpoints, the ended rules and the advanced time. Subscribers stay. */
+  /** Stops the load, and forgets the checkpoints, the ended rules and the advanced time. Subscribers and metrics stay. */
   async clear(): Promise<void> {
     const { load } = this.#context;
     this.#context = createContext(this.cluster, this.#options);
@@ -216,6 +215,7 @@ export class Lab {
 
   async close(): Promise<void> {
     this.#events.close();
+    this.#metrics.close();
     await Promise.race([this.#context.load.stop(), sleep(realClock, CLEAN_UP_TIMEOUT_MS, { ref: false })]);
   }
 
@@ -248,6 +248,13 @@ export class Lab {
     const client = await this.#clientFor(requester);
     await client.getAll({ prefix: '' }, { limit: 1, keysOnly: true, serializable: true });
   }
+}
+
+/** Returns a function that reads the state of a cluster from shared memory. Unlike a lab, it has no timer. */
+export function createStateReader(cluster: Cluster): () => ClusterState {
+  const context = createContext(cluster, {});
+  const windows = new HistogramWindows();
+  return () => readState(context, windows);
 }
 
 function createContext(cluster: Cluster, { initial, proxy, isPrivate = false }: LabOptions): LabContext {

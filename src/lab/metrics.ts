@@ -1,7 +1,4 @@
-/**
- * Samples the counters behind /metrics for the console. It has no timer: the event stream reads it once per second, and
- * only while it has a subscriber.
- */
+/** Samples the counters behind /metrics for the console. It has no timer: metrics-history.ts reads it. */
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { MemberSupervisor } from '../host/cluster/supervisor.js';
 import { CODES_COUNT, fineHandlingSeconds, READ_ONLY_TXN_SLOT } from '../host/grpc/counts.js';
@@ -41,7 +38,7 @@ export class MetricsSampler {
   #term = 0;
 
   /** Returns the metrics since the previous call. The first result is only a baseline. */
-  read(cluster: Pick<Cluster, 'members'>): MetricsSample {
+  read(cluster: Pick<Cluster, 'members'>): Omit<MetricsSample, 'marks'> {
     const members = listMembers(cluster);
     const intervals = new Map(
       members.map(member => [member, { now: readTotals(member), before: this.#previous.get(member) }]),
@@ -52,8 +49,11 @@ export class MetricsSampler {
     const term = Math.max(this.#term, ...readGauge(members, Scalar.raftTerm));
     const committed = Math.max(0, ...readGauge(members, Scalar.proposalsCommitted));
     const running = members.filter(member => member.running);
-    const [mostRecent] = running.toSorted((a, b) => readApplied(b) - readApplied(a));
-    const sample: MetricsSample = {
+    // A member has no gauges until its first tick.
+    const [mostRecent] = running
+      .filter(member => readSizeBytes(member, Scalar.dbSizeBytes) !== null)
+      .sort((a, b) => readApplied(b) - readApplied(a));
+    const sample = {
       at: realClock.wallMs(),
       methods: APPLICATION_METHODS.flatMap(info => sampleMethod(info, [...intervals.values()], seconds) ?? []),
       members: [...intervals].map(([member, interval]) => sampleMember(member, interval, committed)),
@@ -61,8 +61,9 @@ export class MetricsSampler {
       elections: term - this.#term,
       watchers: sum(readGauge(running, Scalar.watchers)),
       leases: mostRecent?.handle.metrics.get(Scalar.leases) ?? null,
+      keys: mostRecent?.handle.metrics.get(Scalar.keys) ?? null,
       cpuPercent: round((user + system - this.#cpuMicros) / 10_000 / seconds),
-      residentBytes: process.memoryUsage.rss(),
+      residentBytes: readResidentBytes(),
     };
     this.#previous = new Map([...intervals].map(([member, { now }]) => [member, now]));
     this.#previousMs = nowMs;
@@ -134,6 +135,15 @@ function sampleMember(member: MemberSupervisor, { now, before }: Interval, commi
     lag: applied === 0 ? null : Math.max(0, committed - applied),
     sizeBytes: readSizeBytes(member, Scalar.dbSizeBytes),
   };
+}
+
+/** Linux has the size in a file, and a failure to open it must not end the process that runs the cluster. */
+function readResidentBytes(): number | null {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return null;
+  }
 }
 
 const countFailedComparisons = ({ now, before }: Interval): number =>

@@ -66,6 +66,9 @@ export const IMPORT_FIELDS = {
 /** Maximum size of an imported file. It is parsed on the main thread, which serves no client meanwhile. */
 export const IMPORT_BYTES_MAX = 4 * 1024 * 1024;
 
+/** Number of samples, one per second, that the query `metrics` returns at most. */
+export const METRICS_SAMPLES_MAX = 600;
+
 export const QUERIES = {
   state: { description: 'show the cluster state, even if no member responds', fields: {} },
   leader: {
@@ -162,6 +165,7 @@ export const QUERIES = {
       timeoutMs,
     },
   },
+  metrics: { description: 'list the metrics of each second of the last ten minutes', fields: {} },
   openapi: { description: 'print the OpenAPI description of this API', fields: {} },
 } as const satisfies Readonly<Record<string, Query<Fields>>>;
 

@@ -2,14 +2,15 @@
  * Write throughput, latency and time per stage, sampled once per second from the members' metrics.
  *
  * Only the member that a client has called counts and times a write, so the histograms of all members are added. Every
- * member applies every write, so the rates of puts and deletes come from one member.
+ * member applies every write, so the rates of puts and deletes come from one member. That member must have been up to
+ * date at the previous sample: the counters of any other also grow by the older writes with which it catches up.
  */
 import type { Cluster } from '../host/cluster/cluster.js';
 import { realClock } from '../runtime/real-clock.js';
 import { Histogram, type HistogramValue, type MetricCells, Scalar } from '../transport/metric-cells.js';
 import { computeStats, subtractHistogram } from './histogram-windows.js';
 import type { WriteSample } from './responses.js';
-import { findLeader, listMembers } from './state.js';
+import { listMembers } from './state.js';
 
 const STAGES = {
   queue: Histogram.writeQueue,
@@ -26,6 +27,7 @@ type HistogramName = keyof typeof HISTOGRAMS;
 
 /** The cumulative metrics of one member. */
 interface Totals {
+  readonly applied: number;
   readonly puts: number;
   readonly deletes: number;
   readonly failed: number;
@@ -36,29 +38,29 @@ export class WriteSampler {
   /** By member and incarnation, because a restart resets the metrics. */
   #previous = new Map<string, Totals>();
   #previousMs = 0;
-  /** The member whose counters give the puts and deletes: the leader, or else the last leader. */
-  #source: string | undefined;
+  /** The highest index that a member had applied at any sample. */
+  #applied = 0;
   readonly #stages = { queue: 0, propose: 0, persist: 0, commit: 0, apply: 0, reply: 0, fsync: 0 };
 
   /** Returns the statistics since the previous call. */
   read(cluster: Cluster): WriteSample {
-    const leader = findLeader(cluster);
     const current = new Map<string, Totals>();
-    for (const member of listMembers(cluster)) {
-      const key = `${member.id} ${member.handle.starts}`;
-      current.set(key, readTotals(member.handle.metrics));
-      if (member === leader) this.#source = key;
-    }
+    for (const { id, handle } of listMembers(cluster))
+      current.set(`${id} ${handle.starts}`, readTotals(handle.metrics));
     const previous = this.#previous;
     const nowMs = realClock.nowMs();
     const seconds = Math.max(1, nowMs - this.#previousMs) / 1000;
     this.#previous = current;
     this.#previousMs = nowMs;
 
-    const [now, before] = [current.get(this.#source ?? ''), previous.get(this.#source ?? '')];
+    const sources = [...current].flatMap(([key, now]) => {
+      const before = previous.get(key);
+      return before?.applied === this.#applied ? [{ now, before }] : [];
+    });
+    for (const { applied } of current.values()) this.#applied = Math.max(this.#applied, applied);
     const rateOf = (name: 'puts' | 'deletes'): number | null => {
-      if (now === undefined || before === undefined) return leader === undefined ? 0 : null;
-      return Math.max(0, Math.round((now[name] - before[name]) / seconds));
+      const increases = sources.map(({ now, before }) => now[name] - before[name]);
+      return increases.length === 0 ? null : Math.round(Math.max(...increases) / seconds);
     };
     const windowsOf = (name: HistogramName): HistogramValue[] =>
       [...current].map(([key, { histograms }]) =>
@@ -86,6 +88,7 @@ export class WriteSampler {
 function readTotals(metrics: MetricCells): Totals {
   const histograms = Object.entries(HISTOGRAMS).map(([name, layout]) => [name, metrics.read(layout)]);
   return {
+    applied: metrics.get(Scalar.proposalsApplied),
     puts: metrics.get(Scalar.puts),
     deletes: metrics.get(Scalar.deletes),
     failed: metrics.get(Scalar.proposalsFailed),

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { connect } from 'kvorum';
-import { Lab } from '../../src/lab/lab.js';
 import { MetricsSampler } from '../../src/lab/metrics.js';
 import { eventually } from '../support/wait.js';
 import { startTestLab } from './lab-fixture.js';
@@ -48,19 +47,4 @@ test('a metrics sample has the requests, failures and pending calls since the pr
 
   await cluster.members[0]?.kill();
   assert.equal(sampler.read(cluster).leases, null);
-});
-
-test('the lab samples metrics only while its event stream has a subscriber', async t => {
-  const { cluster } = await startTestLab(t, { members: 1 });
-  const reads = t.mock.method(MetricsSampler.prototype, 'read');
-  const lab = new Lab(cluster);
-  t.after(() => lab.close());
-  lab.state();
-  assert.equal(reads.mock.callCount(), 0);
-  const events: string[] = [];
-  const requester = { etcdToken: undefined, signal: t.signal };
-  const stop = await lab.subscribe(event => events.push(event), null, requester);
-  await eventually(() => events.includes('metrics'));
-  stop();
-  assert.equal(reads.mock.callCount(), 1 + events.filter(event => event === 'metrics').length);
 });

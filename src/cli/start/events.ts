@@ -3,7 +3,7 @@ import type { Cluster } from '../../host/cluster/cluster.js';
 import { openStandardOutput } from '../../host/logger.js';
 import { describeProxyFault, describeRule } from '../../lab/client-faults.js';
 import { assessHealth, type HealthInput, type HealthMember } from '../../lab/health.js';
-import { Lab } from '../../lab/lab.js';
+import { createStateReader } from '../../lab/lab.js';
 import type { LabServer } from '../../lab/server.js';
 import { formatHealth, type Paint } from '../terminal/style.js';
 
@@ -98,16 +98,15 @@ export class ChangeReporter {
 
 /** Prints the changes of `cluster` until it is closed. `server` is its lab, if that is open. */
 export function printChanges(cluster: Cluster, paint: Paint, server: LabServer | undefined): void {
-  // A lab without a server only reads the members' shared memory.
-  const lab = new Lab(cluster);
-  const reporter = new ChangeReporter(lab.state(), paint);
+  const readState = createStateReader(cluster);
+  const reporter = new ChangeReporter(readState(), paint);
   const write = openStandardOutput();
   let fastPolls = 0;
   let timer = setTimeout(poll, POLL_INTERVAL_MS).unref();
 
   function poll(): void {
     if (cluster.closed) return;
-    const lines = reporter.report(lab.state());
+    const lines = reporter.report(readState());
     for (const line of lines) write(`${paint('dim', new Date().toTimeString().slice(0, 8))}  ${line}\n`);
     fastPolls = lines.length > 0 || !reporter.isSteady ? STABLE_POLLS : Math.max(0, fastPolls - 1);
     timer = setTimeout(poll, fastPolls > 0 ? POLL_INTERVAL_MS : IDLE_POLL_INTERVAL_MS).unref();

@@ -1,4 +1,5 @@
 /** The geometry of a time chart. Positions are percentages of its width and height, from the top left. */
+import { METRICS_SAMPLES_MAX } from '../../lab/queries.js';
 
 /** A time in milliseconds since 1970, and the value at that time. Null interrupts the line. */
 export type Point = readonly [at: number, value: number | null];
@@ -21,6 +22,22 @@ const GAP_MS = 3_000;
 const DECADE_TICKS_MAX = 4;
 
 export const toX = (at: number, { from, to }: TimeRange): number => (100 * (at - from)) / (to - from);
+
+interface Sample {
+  readonly at: number;
+}
+
+/** Appends samples, which replace those of the same or a later time, and keeps the last ten minutes. */
+export function appendSamples<Item extends Sample>(known: readonly Item[], added: readonly Item[]): Item[] {
+  const from = added[0]?.at ?? Number.POSITIVE_INFINITY;
+  return [...known.filter(({ at }) => at < from), ...added].slice(-METRICS_SAMPLES_MAX);
+}
+
+/** Inserts the lab's history. The page may know earlier samples from before a restart, and later ones from events. */
+export function insertSamples<Item extends Sample>(known: readonly Item[], history: readonly Item[]): Item[] {
+  const to = history.at(-1)?.at ?? Number.POSITIVE_INFINITY;
+  return appendSamples(known, [...history, ...known.filter(({ at }) => at > to)]);
+}
 
 /** Returns a scale with round ticks that covers `values`. A linear scale starts at 0, and its ticks are integers. */
 export function createScale(kind: ScaleKind, values: readonly number[]): Scale {

@@ -31,7 +31,7 @@ export function listCharts(
     state.members.map(({ name }) =>
       createSeries(name, metrics, ({ members }) => members.find(member => member.name === name)?.[field] ?? null),
     );
-  const single = (label: string, field: Exclude<keyof MetricsSample, 'methods' | 'members'>): Series[] => [
+  const single = (label: string, field: Exclude<keyof MetricsSample, 'methods' | 'members' | 'marks'>): Series[] => [
     createSeries(label, metrics, sample => sample[field]),
   ];
   const latency = { format: formatMs, scale: 'logarithmic' } as const;
@@ -77,6 +77,7 @@ export function listCharts(
     },
     { title: 'Watchers', note: 'on all members', series: single('watchers', 'watchers'), format: formatCount },
     { title: 'Leases', note: '', series: single('leases', 'leases'), format: formatCount },
+    { title: 'Keys', note: '', series: single('keys', 'keys'), format: formatCount },
     {
       title: 'Store size',
       note: state.quotaBytes === null ? 'no quota' : usage === undefined ? '' : `quota: ${formatQuotaUsage(usage)}`,

@@ -1,6 +1,7 @@
 /** A live chart. Its legend has the latest values, or those at the time to which the user points in any chart. */
 import { signal } from '@preact/signals';
 import { useRef } from 'preact/hooks';
+import type { Mark } from '../../lab/responses.js';
 import {
   createScale,
   findValue,
@@ -11,7 +12,7 @@ import {
   toX,
 } from '../format/chart.js';
 import { formatDuration } from '../format/numbers.js';
-import { type Mark, marks } from '../lab/store.js';
+import { marks } from '../lab/store.js';
 
 export interface Series {
   readonly label: string;

@@ -26,6 +26,8 @@ function sample(...calls: Partial<MethodSample>[]): MetricsSample {
     elections: 0,
     watchers: 0,
     leases: 0,
+    keys: 0,
+    marks: [],
     cpuPercent: 0,
     residentBytes: 0,
   };
