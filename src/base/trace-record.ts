@@ -73,7 +73,10 @@ export interface RequestInfo {
 
 /** A finished request, or a delivered watch event or keep-alive, as `cluster.trace()` records it. */
 export interface TraceRecord extends RequestInfo {
-  /** The gRPC status code that the client received: a `GrpcCode`, 0 for success. */
+  /**
+   * The gRPC status code that the client received: a `GrpcCode`, 0 for success. A keep-alive whose response has a TTL of
+   * 0 is recorded as etcd's clients report it: as NotFound, with the error `etcdserver: requested lease not found`.
+   */
   readonly code: number;
   /** The error text that the client received; undefined for success. */
   readonly error: string | undefined;

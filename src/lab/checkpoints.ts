@@ -3,11 +3,10 @@
 import type { Cluster } from '../host/cluster/cluster.js';
 import type { DependentCheckpoints } from '../host/cluster/internals.js';
 import { type AnyCheckpoint, CheckpointStack } from '../runtime/checkpoint-stack.js';
+import { realClock } from '../runtime/real-clock.js';
+import { CHECKPOINTS_MAX } from './actions.js';
 import { LabError } from './error.js';
 import type { CheckpointState } from './responses.js';
-
-/** Compactions free no space while a checkpoint exists, so the oldest one is released beyond this number. */
-const CHECKPOINTS_MAX = 10;
 
 interface NamedCheckpoint {
   readonly checkpoint: string;
@@ -17,6 +16,7 @@ interface NamedCheckpoint {
 interface Entry {
   readonly name: string;
   readonly checkpoint: AnyCheckpoint;
+  readonly createdAt: number;
 }
 
 export class Checkpoints {
@@ -44,14 +44,19 @@ export class Checkpoints {
 
   get state(): CheckpointState[] {
     const retainsHistory = this.#kubernetes === undefined;
-    return this.#stack.entries.map(({ name, checkpoint: { revision } }) => ({ name, revision, retainsHistory }));
+    return this.#stack.entries.map(({ name, checkpoint: { revision }, createdAt }) => ({
+      name,
+      revision,
+      createdAt,
+      retainsHistory,
+    }));
   }
 
   async take(): Promise<NamedCheckpoint> {
     const checkpoint = await (this.#kubernetes ?? this.#cluster).checkpoint();
     this.#taken += 1;
     const name = `c${this.#taken}`;
-    this.#stack.push({ name, checkpoint });
+    this.#stack.push({ name, checkpoint, createdAt: realClock.wallMs() });
     for (const oldest of this.#stack.entries.slice(0, -CHECKPOINTS_MAX)) await this.#stack.release(oldest);
     return { checkpoint: name, revision: checkpoint.revision };
   }

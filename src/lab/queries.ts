@@ -37,6 +37,7 @@ export const TRACE_FIELDS = {
   ...MATCHER_FIELDS,
   watchEvents: { kind: 'boolean', description: 'include watch events', isOptional: true, flag: 'watch-events' },
   keepAlives: { kind: 'boolean', description: 'include lease keep-alives', isOptional: true, flag: 'keep-alives' },
+  failuresOnly: { kind: 'boolean', description: 'include only failures', isOptional: true, flag: 'failures-only' },
   values: { kind: 'boolean', description: 'include the values that were put', isOptional: true, flag: 'values' },
   rate: { kind: 'count', description: 'drop the records above this number per second', isOptional: true, flag: 'rate' },
 } as const;
@@ -149,7 +150,11 @@ export const QUERIES = {
   proxies: { description: 'list proxies with their endpoints and faults', fields: {} },
   rules: {
     description: 'list rules, and the requests that they hold',
-    fields: { limit, from: { kind: 'count', description: NEXT_PAGE, isOptional: true, flag: 'from' } },
+    fields: {
+      limit,
+      from: { kind: 'count', description: NEXT_PAGE, isOptional: true, flag: 'from' },
+      usedUp: { kind: 'boolean', description: 'include the latest used-up rules', isOptional: true, flag: 'used-up' },
+    },
   },
   triggered: { description: 'wait until a rule has fired', fields: { rule: RULE_FIELD, timeoutMs } },
   held: {

@@ -20,19 +20,22 @@ import { decodeMatcher } from './matcher.js';
 import { clampLimit, PageBudget } from './page-budget.js';
 import { findProxy } from './proxies.js';
 import { type QueryParams, WAIT_MS } from './queries.js';
-import type { HeldRequestInfo, RuleInfo, RulePage, RuleState } from './responses.js';
+import type { ClusterState, HeldRequestInfo, RuleInfo, RulePage, RuleState } from './responses.js';
 
 /** Maximum number of rules at a time. Each request is compared with all of them, and `state` lists them. */
 const RULES_MAX = 1_000;
 /** Maximum number of held requests that a listed rule includes. */
 const HELD_LISTED_MAX = 20;
+/** Maximum number of used-up rules that are listed. */
+const USED_UP_LISTED_MAX = 10;
 const POLL_INTERVAL_MS = 5;
 
 export class Rules {
   readonly #cluster: Cluster;
   readonly #isPrivate: boolean;
-  /** The latest rules that were added through the lab. `triggered` also needs those that have ended. */
-  readonly #added: Rule[] = [];
+  /** The latest rules that the lab has added or reported. The cluster forgets a rule when it has ended. */
+  readonly #known = new Set<Rule>();
+  readonly #removed = new WeakSet<Rule>();
 
   /** With `isPrivate`, the caller owns the cluster, and may add a rule for any key. */
   constructor(cluster: Cluster, isPrivate: boolean) {
@@ -40,8 +43,11 @@ export class Rules {
     this.#isPrivate = isPrivate;
   }
 
-  get state(): RuleState[] {
-    return this.#cluster.rules.map(toRuleState);
+  readState(): Pick<ClusterState, 'rules' | 'usedUpRules'> {
+    const { rules } = this.#cluster;
+    for (const rule of rules) this.#remember(rule);
+    const usedUp = this.#listUsedUp().slice(-USED_UP_LISTED_MAX);
+    return { rules: rules.map(toRuleState), ...(usedUp.length > 0 && { usedUpRules: usedUp.map(toRuleState) }) };
   }
 
   /** Adds a rule. Its count reveals which keys are in use, so it needs permission to read its key or prefix. */
@@ -57,20 +63,20 @@ export class Rules {
     }
     // The library checks `error` and `when`.
     const rule = this.#cluster.inject(options as RuleOptions);
-    if (this.#added.push(rule) > RULES_MAX) this.#added.shift();
+    this.#remember(rule);
     return { rule: rule.id };
   }
 
   /** Removes a rule, and returns how often it has fired. */
   remove(id: number): { count: number } {
     const rule = this.#find(id);
-    rule.remove();
+    this.#remove(rule);
     return { count: rule.count };
   }
 
   clear(): { count: number } {
     const rules = [...this.#cluster.rules];
-    for (const rule of rules) rule.remove();
+    for (const rule of [...rules, ...this.#listUsedUp()]) this.#remove(rule);
     return { count: rules.length };
   }
 
@@ -87,10 +93,11 @@ export class Rules {
     return { request: request.id };
   }
 
-  async list({ from = 0, limit }: QueryParams<'rules'>, access: ReadAccess): Promise<RulePage> {
+  async list({ from = 0, limit, usedUp = false }: QueryParams<'rules'>, access: ReadAccess): Promise<RulePage> {
     const budget = new PageBudget();
     const rules: RuleInfo[] = [];
-    for (const rule of this.#cluster.rules.filter(({ id }) => id >= from)) {
+    const listed = [...this.#cluster.rules, ...(usedUp ? this.#listUsedUp().slice(-USED_UP_LISTED_MAX) : [])];
+    for (const rule of listed.filter(({ id }) => id >= from).sort((a, b) => a.id - b.id)) {
       const info = rules.length < clampLimit(limit) ? await describeRule(rule, access) : undefined;
       if (info === undefined || !budget.take(info)) return { rules, next: rule.id };
       rules.push(info);
@@ -115,8 +122,26 @@ export class Rules {
     return describeHeld(rule, request, (await filterReadable([request], access)).length > 0);
   }
 
+  #remember(rule: Rule): void {
+    const [oldest] = this.#known.add(rule);
+    if (oldest !== undefined && this.#known.size > RULES_MAX) this.#known.delete(oldest);
+  }
+
+  #remove(rule: Rule): void {
+    rule.remove();
+    this.#removed.add(rule);
+  }
+
+  /** Returns the rules that have fired as often as they may, and for which no request waits. */
+  #listUsedUp(): Rule[] {
+    const current = new Set(this.#cluster.rules);
+    return [...this.#known].filter(
+      rule => rule.count >= rule.options.times && !current.has(rule) && !this.#removed.has(rule),
+    );
+  }
+
   #find(id: number): Rule {
-    const rule = [...this.#cluster.rules, ...this.#added].find(each => each.id === id);
+    const rule = [...this.#cluster.rules, ...this.#known].find(each => each.id === id);
     if (rule !== undefined) return rule;
     throw new LabError(404, 'rule', `unknown rule ${id}; list the rules with kvorum lab rules`);
   }

@@ -29,12 +29,14 @@ for (const hasLab of [true, false]) {
 
     const text = await startTrace(t, ...target, '--prefix', 'jobs/');
     const json = await startTrace(t, ...target, '--json', '--proxy', 'worker-1', '--keep-alives');
+    const failures = await startTrace(t, ...target, '--failures-only');
     await client.put('other', '');
     const { id } = cluster.inject({ error: 'timeout', when: 'after' });
     await assert.rejects(worker.put('jobs/\x1b[2J\x9b', 'value'));
     const line =
       /^[\d:.]{12} worker-1 m1 Put jobs\/\\x1b\[2J\\u009b rev 3 [\d.]+ ms etcdserver: request timed out \[rule 1: /;
     assert.match(await text.out(), line);
+    assert.match(await failures.out(), line);
     const record = await json.out();
     assert.doesNotMatch(record, /\p{Cc}/u);
     const { keys, code, rule } = JSON.parse(record);

@@ -29,8 +29,9 @@ test('the Cluster view shows three members, and a new leader after the links of 
 
   for (const other of ['m1', 'm2', 'm3'].filter(name => name !== old)) {
     const [from, to] = [old, other].sort();
-    await page.getByRole('button', { name: new RegExp(`^Link between ${from} and ${to}, .*: cut it$`) }).click();
-    await page.getByRole('button', { name: `Link between ${from} and ${to}, cut: reconnect it` }).waitFor();
+    await page.getByRole('button', { name: new RegExp(`^Link between ${from} and ${to}, `) }).click();
+    await page.getByRole('button', { name: `Cut kvorum lab cut ${from} ${to}` }).click();
+    await page.getByRole('button', { name: `Link between ${from} and ${to}, cut` }).waitFor();
   }
   const heading = page.getByRole('heading', { level: 1, name: /leads term/ }).filter({ hasNotText: `${old} leads` });
   const [, next] = /^(m\d) leads/.exec((await heading.textContent()) ?? '') ?? [];
@@ -73,9 +74,10 @@ test('the console works by keyboard, fits a narrow window and follows the system
   const link = page.getByRole('button', { name: /^Link between m1 and m2/ });
   await link.focus();
   await page.keyboard.press('Enter');
-  await page.getByRole('button', { name: 'Link between m1 and m2, cut: reconnect it' }).waitFor();
-  await page.keyboard.press('Enter');
-  await page.getByRole('button', { name: /^Link between m1 and m2, .*: cut it$/ }).waitFor();
+  await page.getByRole('button', { name: /^Cut / }).press('Enter');
+  await page.getByRole('button', { name: 'Link between m1 and m2, cut' }).waitFor();
+  await page.getByRole('button', { name: /^Reconnect /, disabled: false }).press('Enter');
+  await page.getByRole('button', { name: /^Link between m1 and m2, (?!cut)/ }).waitFor();
   await page.getByRole('radio', { name: 'Shell' }).focus();
   await page.keyboard.press('ArrowRight');
   await page.getByText('cluster.heal();').first().waitFor();

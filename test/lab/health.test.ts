@@ -105,7 +105,7 @@ const CASES: readonly (readonly [condition: string, input: HealthInput, level: s
     {
       ...sampleState({ m1: { sizeBytes: 1_020_000 } }),
       alarms: ['NOSPACE'],
-      checkpoints: ['c1', 'c2'].map(name => ({ name, revision: 1, retainsHistory: true })),
+      checkpoints: ['c1', 'c2'].map(name => ({ name, revision: 1, createdAt: 0, retainsHistory: true })),
     },
     'unavailable',
     'Writes are rejected: the NOSPACE alarm is active; the store uses 102% of its quota; ' +

@@ -18,10 +18,13 @@ test('state has the sizes that Status reports, the quota and all checkpoints', a
   });
   const { quotaBytes, checkpoints } = await readState();
   assert.equal(quotaBytes, 50_000_000);
-  assert.deepEqual(checkpoints, [
-    { name: 'c1', revision: 1, retainsHistory: true },
-    { name: 'c2', revision: 2, retainsHistory: true },
-  ]);
+  assert.deepEqual(
+    checkpoints.map(({ createdAt, ...others }) => others),
+    [
+      { name: 'c1', revision: 1, retainsHistory: true },
+      { name: 'c2', revision: 2, retainsHistory: true },
+    ],
+  );
   await cluster.members[0]?.kill();
   assert.equal((await readState()).members[0]?.sizeBytes, null);
 });

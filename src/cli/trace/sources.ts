@@ -109,10 +109,11 @@ function encodeRequest(params: TraceParams): Uint8Array {
       proxy = '',
       watchEvents = false,
       keepAlives = false,
+      failuresOnly = false,
       values = false,
       rate = 0,
     } = decodeMatcher(params);
-    const kinds = { watch_events: watchEvents, keep_alives: keepAlives, values };
+    const kinds = { watch_events: watchEvents, keep_alives: keepAlives, failures_only: failuresOnly, values };
     return encode('kvorumpb.TraceRequest', { methods: [method].flat(), prefix, proxy, ...kinds, rate: BigInt(rate) });
   } catch (error) {
     throw error instanceof LabError ? invalidOption(error.message) : error;

@@ -10,10 +10,11 @@ import { RuleForm } from './rule-form.js';
 
 const POLL_INTERVAL_MS = 500;
 
-export function Rules({ rules, proxies }: ClusterState) {
+export function Rules({ rules: active, usedUpRules = [], proxies }: ClusterState) {
+  const rules = [...active, ...usedUpRules].sort((a, b) => a.id - b.id);
   const isAdding = useSignal(false);
   // The state has no keys, because they depend on the user's permissions.
-  const { data } = usePoll<RulePage>(rules.length === 0 ? null : '/lab/rules', POLL_INTERVAL_MS).value;
+  const { data } = usePoll<RulePage>(rules.length === 0 ? null : '/lab/rules?usedUp=true', POLL_INTERVAL_MS).value;
   return (
     <section class="clients" aria-label="Rules">
       <div class="title">
@@ -48,7 +49,7 @@ export function Rules({ rules, proxies }: ClusterState) {
 }
 
 function RuleRows({ rule }: { rule: RuleState & Partial<RuleInfo> }) {
-  const { id, heldCount } = rule;
+  const { id, heldCount, active } = rule;
   const held = heldCount === 0 ? [] : (rule.held ?? []);
   return (
     <tbody>
@@ -58,6 +59,7 @@ function RuleRows({ rule }: { rule: RuleState & Partial<RuleInfo> }) {
         </td>
         <td class="state">
           {describeFirings(rule)}
+          {!active && <small>used up</small>}
           {heldCount > 0 && <small>{formatCount(heldCount)} held</small>}
         </td>
         <td>

@@ -162,14 +162,12 @@ function LinkInspector({
         <dd>{isCut ? 'link is cut' : formatMs(roundTripMs)}</dd>
       </dl>
       <div class="actions">
-        {(isCut || delayMs > 0 || dropRate > 0) && (
+        <ActionButton action={isCut ? 'reconnect' : 'cut'} body={ends}>
+          {isCut ? 'Reconnect' : 'Cut'}
+        </ActionButton>
+        {!isCut && (delayMs > 0 || dropRate > 0) && (
           <ActionButton action="reconnect" body={ends}>
             Reconnect
-          </ActionButton>
-        )}
-        {!isCut && (
-          <ActionButton action="cut" body={ends}>
-            Cut
           </ActionButton>
         )}
         <ActionPicker

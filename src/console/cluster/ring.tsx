@@ -1,13 +1,9 @@
-/**
- * The members on a circle, with their links. Clicking a member shows its actions; clicking a link cuts or reconnects
- * it.
- */
+/** The members on a circle, with their links. Clicking a member or a link shows its actions. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
 import { formatMs } from '../format/numbers.js';
-import { runAction } from '../lab/run-action.js';
 import { selected, votes } from '../lab/store.js';
 import {
   type LinkPair,
@@ -124,23 +120,20 @@ function LinkButton({ pair, ends, position }: LinkButtonProps) {
     .filter(Boolean)
     .join(', ');
   const text = isCut ? 'cut' : faults || (isActive ? formatMs(roundTripMs) : 'idle');
-  const action = isCut ? 'reconnect' : 'cut';
+  const selection = selected.value;
   return (
     <button
       type="button"
       class="link"
       data-state={isCut ? 'cut' : faults ? 'faulty' : 'healthy'}
-      aria-label={`Link between ${from} and ${to}, ${text}: ${action} it`}
+      aria-label={`Link between ${from} and ${to}, ${text}`}
+      aria-pressed={Array.isArray(selection) && selection.includes(from) && selection.includes(to)}
       style={toPercent(position)}
       onClick={() => {
         selected.value = ends;
-        void runAction(action, { from, to });
       }}
     >
-      <span class="now">{text}</span>
-      <span class="hint" aria-hidden="true">
-        {action}
-      </span>
+      {text}
     </button>
   );
 }

@@ -2,9 +2,10 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { type ActionName, type AnyBody, formatCommand } from '../../lab/actions.js';
-import { findQuestion } from '../format/questions.js';
+import { type DeletedKeys, findQuestion, type Question } from '../format/questions.js';
 import { formatActionLine, LANGUAGES, type Language } from '../format/recording.js';
 import { pendingActions, runAction } from '../lab/run-action.js';
+import { state } from '../lab/store.js';
 import { askFirst } from './confirm.js';
 
 const LANGUAGE_STORAGE_KEY = 'kvorum.language';
@@ -19,10 +20,22 @@ export function setLanguage(selected: Language): void {
   localStorage.setItem(LANGUAGE_STORAGE_KEY, selected);
 }
 
+function findCurrentQuestion(action: ActionName, body: AnyBody, keys?: DeletedKeys): Question | undefined {
+  return state.value === null ? undefined : findQuestion(action, body, { state: state.value, nowMs: Date.now(), keys });
+}
+
 /** Runs an action. A destructive one runs only if the user confirms. */
-async function confirmAndRun(action: ActionName, body: AnyBody): Promise<void> {
-  const question = findQuestion(action, body);
-  if (question === undefined || (await askFirst(question))) await runAction(action, body);
+async function confirmAndRun(action: ActionName, body: AnyBody, keys?: DeletedKeys): Promise<void> {
+  let confirmed: Question | undefined;
+  for (;;) {
+    // While the dialog is open, another client may take or release a checkpoint, so that another one would be lost.
+    const question = findCurrentQuestion(action, body, keys);
+    if (question === undefined || (question.title === confirmed?.title && question.subject === confirmed.subject))
+      break;
+    if (!(await askFirst(question))) return;
+    confirmed = question;
+  }
+  await runAction(action, body);
 }
 
 interface ActionButtonProps {
@@ -38,7 +51,7 @@ export function ActionButton({ action, body = {}, disabled = false, children }: 
   return (
     <button
       type="button"
-      class={findQuestion(action, body) === undefined ? 'action' : 'action destructive'}
+      class={findCurrentQuestion(action, body) === undefined ? 'action' : 'action destructive'}
       title={lines}
       disabled={disabled || isBusy}
       aria-busy={isBusy}
@@ -57,18 +70,20 @@ interface RowButtonProps extends Omit<ActionButtonProps, 'children'> {
   readonly verb: string;
   /** What the action applies to, for screen readers. */
   readonly subject: string;
+  /** The keys that the action deletes, which its question names. */
+  readonly keys?: DeletedKeys;
 }
 
 /** An action button for a table row, which shows its lines of code only as a tooltip. */
-export function RowButton({ action, body = {}, disabled = false, verb, subject }: RowButtonProps) {
+export function RowButton({ action, body = {}, disabled = false, verb, subject, keys }: RowButtonProps) {
   return (
     <button
       type="button"
-      class={findQuestion(action, body) === undefined ? undefined : 'destructive'}
+      class={findCurrentQuestion(action, body) === undefined ? undefined : 'destructive'}
       title={LANGUAGES.map(name => formatActionLine(name, action, body)).join('\n')}
       aria-label={`${verb} ${subject}`}
       disabled={disabled || pendingActions.value.has(formatCommand(action, body))}
-      onClick={() => void confirmAndRun(action, body)}
+      onClick={() => void confirmAndRun(action, body, keys)}
     >
       {verb}
     </button>

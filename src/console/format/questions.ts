@@ -1,8 +1,10 @@
 /** The questions that the console asks before an action that loses data or ends a member's thread. */
 
 import { INCIDENTS, type IncidentName } from '../../base/incidents.js';
-import type { ActionName, AnyBody } from '../../lab/actions.js';
-import { formatDuration } from './numbers.js';
+import { formatList, plural } from '../../base/prose.js';
+import { type ActionName, type AnyBody, CHECKPOINTS_MAX } from '../../lab/actions.js';
+import type { CheckpointState, ClusterState } from '../../lab/responses.js';
+import { formatCount, formatDuration } from './numbers.js';
 
 export interface Question {
   /** The action, such as `Kill m2`. */
@@ -10,11 +12,36 @@ export interface Question {
   /** The label of the button that confirms. */
   readonly verb: string;
   readonly consequence: string;
+  /** Identifies what is lost, if the title does not. A confirmation is valid only while both are unchanged. */
+  readonly subject?: number | undefined;
 }
 
+/** The keys that an action deletes. */
+export interface DeletedKeys {
+  /** The first keys, formatted for display. */
+  readonly names: readonly string[];
+  /** Total number of keys. */
+  readonly count: number;
+}
+
+/** The facts from which a question names what is lost. */
+export interface QuestionContext {
+  readonly state: Pick<ClusterState, 'revision' | 'compactRevision' | 'checkpoints' | 'backupRevision'>;
+  /** In milliseconds since 1970. */
+  readonly nowMs: number;
+  /** For `revoke`: the keys of the lease. */
+  readonly keys?: DeletedKeys | undefined;
+}
+
+const NAMED_KEYS_MAX = 5;
+const KEY_LENGTH_MAX = 120;
+
 /** Returns the question for an action, or undefined if the action is not destructive. */
-export function findQuestion(action: ActionName, body: AnyBody): Question | undefined {
+export function findQuestion(action: ActionName, body: AnyBody, context: QuestionContext): Question | undefined {
   const { member, lease, seconds, full, failNextSync } = body;
+  const { checkpoints } = context.state;
+  const [oldest] = checkpoints;
+  const latest = checkpoints.at(-1);
   const ask = (verb: string, object: string, consequence: string): Question => ({
     title: `${verb} ${object}`,
     verb,
@@ -30,13 +57,23 @@ export function findQuestion(action: ActionName, body: AnyBody): Question | unde
     case 'remove':
       return ask('Remove', `${member}`, 'It leaves the cluster permanently.');
     case 'incident':
-      return ask('Cause', `the incident ${body.name}`, INCIDENTS[body.name as IncidentName].effect);
+      return {
+        ...ask('Cause', `the incident ${body.name}`, describeIncident(body.name as IncidentName, context)),
+        subject: body.name === 'restore-backup' ? context.state.backupRevision : undefined,
+      };
+    case 'checkpoint': {
+      if (oldest === undefined || checkpoints.length < CHECKPOINTS_MAX) return undefined;
+      const consequence = `The lab keeps ${CHECKPOINTS_MAX} checkpoints. ${describeRelease(oldest, context)}`;
+      return ask('Replace', `the oldest checkpoint, ${oldest.name}`, consequence);
+    }
     case 'restore':
-      return ask('Restore', 'the checkpoint', 'Every change since the checkpoint is lost.');
+      return latest && ask('Restore', `checkpoint ${latest.name}`, describeRestore(latest, context));
     case 'release':
-      return ask('Release', 'the checkpoint', 'It can no longer be restored.');
+      return (
+        latest && ask('Release', `checkpoint ${latest.name}`, `${describeRelease(latest, context)} No key changes.`)
+      );
     case 'revoke':
-      return ask('Revoke', `lease ${lease}`, 'The keys that are attached to it are deleted.');
+      return ask('Revoke', `lease ${lease}`, describeRevoke(context));
     case 'close-proxy':
       return ask('Close', `proxy ${body.name}`, 'Its clients lose their connections, and its endpoints are gone.');
     case 'advance': {
@@ -51,4 +88,60 @@ export function findQuestion(action: ActionName, body: AnyBody): Question | unde
     default:
       return undefined;
   }
+}
+
+function describeIncident(name: IncidentName, context: QuestionContext): string {
+  const { effect } = INCIDENTS[name];
+  if (name === 'restore-backup') return `${effect} ${describeBackup(context)}`;
+  if (name !== 'compact-watches') return effect;
+  const { compactRevision, revision } = context.state;
+  const range = `revisions ${formatCount(Math.max(1, compactRevision))} to ${formatCount(revision)}`;
+  return `${effect} The history of every key is lost: ${range} can no longer be read or watched. The current values stay.`;
+}
+
+function describeBackup(context: QuestionContext): string {
+  const { checkpoints, backupRevision, compactRevision } = context.state;
+  if (backupRevision === undefined) {
+    const origin =
+      compactRevision > 0 ? `its last compaction, at revision ${formatCount(compactRevision)}` : 'its start';
+    return (
+      `There is no checkpoint, so a temporary cluster returns to ${origin}, and every later write is lost. ` +
+      'A cluster with a data directory rejects the incident.'
+    );
+  }
+  const checkpoint = checkpoints.findLast(({ revision }) => revision === backupRevision);
+  if (checkpoint !== undefined) return describeRestore(checkpoint, context);
+  const backup = `a checkpoint that the program has taken at revision ${formatCount(backupRevision)}`;
+  return `The cluster returns to ${backup}. ${describeLaterChanges(backupRevision, context)}`;
+}
+
+function describeRestore(checkpoint: CheckpointState, context: QuestionContext): string {
+  const target = `checkpoint ${describeCheckpoint(checkpoint, context)}`;
+  return checkpoint.retainsHistory
+    ? `The cluster returns to ${target}. ${describeLaterChanges(checkpoint.revision, context)}`
+    : `The Kubernetes objects return to ${target}. Every later change of an object is lost.`;
+}
+
+function describeLaterChanges(revision: number, { state }: QuestionContext): string {
+  const revisions = plural(Math.max(0, state.revision - revision), 'revision');
+  return `Every later write is lost (${revisions} so far), as are later leases, users and members.`;
+}
+
+const describeRelease = (checkpoint: CheckpointState, context: QuestionContext): string =>
+  `Checkpoint ${describeCheckpoint(checkpoint, context)}, is lost, and can no longer be restored.`;
+
+/** Returns a phrase such as `c2, taken 3 min ago at revision 12`. */
+const describeCheckpoint = ({ name, revision, createdAt }: CheckpointState, { nowMs }: QuestionContext): string =>
+  `${name}, taken ${formatDuration((nowMs - createdAt) / 1000)} ago at revision ${formatCount(revision)}`;
+
+function describeRevoke({ keys }: QuestionContext): string {
+  if (keys === undefined) return 'The keys that are attached to it are deleted.';
+  if (keys.count === 0) return 'No key is attached to it. Its client can no longer renew it.';
+  const names = keys.names
+    .slice(0, NAMED_KEYS_MAX)
+    .map(name => (name.length > KEY_LENGTH_MAX ? `${name.slice(0, KEY_LENGTH_MAX)}…` : name));
+  const deleted = `This deletes ${plural(keys.count, 'key')}`;
+  if (names.length === 0) return `${deleted}.`;
+  const others = keys.count > names.length ? [`${formatCount(keys.count - names.length)} more`] : [];
+  return `${deleted}: ${formatList([...names, ...others])}.`;
 }

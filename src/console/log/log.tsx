@@ -29,7 +29,14 @@ export function Log(state: ClusterState) {
   const search = filter.value.trim().toLowerCase();
   const limit = search === '' ? PAGE_SIZE : SEARCH_SIZE;
   const path = `/lab/log?limit=${limit}${before.value === null ? '' : `&before=${before.value}`}`;
-  const { data, error } = usePoll<LogPage>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
+  const polled = usePoll<LogPage>(isPaused.value ? null : path, POLL_INTERVAL_MS).value;
+  const { data, error } = polled;
+  /** The value of `before` that belongs to the rows. */
+  const shownBefore = /before=(\d+)/.exec(polled.path ?? '')?.[1];
+  const showBefore = (index: number | null): void => {
+    before.value = index;
+    isPaused.value = false;
+  };
   const entries = data?.entries ?? [];
   const names = state.members.map(({ name }) => name);
   if (needsLogIn(error)) return <LogIn what="the log" />;
@@ -57,14 +64,14 @@ export function Log(state: ClusterState) {
             onInput={event => (filter.value = event.currentTarget.value)}
           />
           {divergence !== undefined && (
-            <button type="button" class="primary" onClick={() => (before.value = divergence + DIVERGENCE_ENTRIES)}>
+            <button type="button" class="primary" onClick={() => showBefore(divergence + DIVERGENCE_ENTRIES)}>
               Show the divergence
             </button>
           )}
           <button
             type="button"
             disabled={(entries.at(-1)?.index ?? 0) <= 1}
-            onClick={() => (before.value = entries.at(-1)?.index ?? null)}
+            onClick={() => showBefore(entries.at(-1)?.index ?? null)}
           >
             Older entries
           </button>
@@ -73,17 +80,18 @@ export function Log(state: ClusterState) {
               {isPaused.value ? 'Follow' : 'Pause'}
             </button>
           ) : (
-            <button type="button" onClick={() => (before.value = null)}>
+            <button type="button" onClick={() => showBefore(null)}>
               Latest entries
             </button>
           )}
         </div>
       </div>
       <p class="details">
-        {before.value !== null && `Entries before ${formatCount(before.value)}. `}
+        {shownBefore !== undefined && `Entries before ${formatCount(Number(shownBefore))}. `}
         {data === null ? (error?.message ?? '') : describeLogs(state)}
         {search !== '' && ` ${formatCount(found.length)} of ${plural(entries.length, 'entry', 'entries')} match.`}
       </p>
+      {data !== null && error !== null && <p role="alert">This list is out of date: {error.message}</p>}
       <WideTable label="Log entries">
         <table class="log">
           <thead>

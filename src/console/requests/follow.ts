@@ -1,5 +1,8 @@
-/** Follows the lab's request trace while a component is mounted and the page is visible. */
-import { type Signal, useSignal } from '@preact/signals';
+/**
+ * Follows the lab's request trace while the page is visible. The list and its filters outlive the Requests view. In
+ * other views only a trace of failures continues, because any other would soon replace the rows that the user has left.
+ */
+import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { TraceEvents } from '../../lab/responses.js';
 import { ApiError, listen, user } from '../lab/api.js';
@@ -13,9 +16,13 @@ const DEBOUNCE_MS = 250;
 /** Delay before a closed stream is reopened. */
 const RECONNECT_MS = 1000;
 
+/** The parameters of the trace that are set. */
+export type Filters = Readonly<Record<string, string>>;
+
 export interface Row {
   readonly id: number;
-  readonly record: TraceEvents['request'];
+  /** Null marks a time in which no request was recorded. */
+  readonly record: TraceEvents['request'] | null;
 }
 
 export interface Followed {
@@ -28,42 +35,79 @@ export interface Followed {
 
 const EMPTY: Followed = { rows: [], dropped: 0, isLive: false, error: null };
 
+export const followedList = signal(EMPTY);
+/** The filters of the rows. */
+export const listFilters = signal<Filters>({});
+export const isPaused = signal(false);
+/** Aborts the running trace. */
+const running = signal<AbortController | null>(null);
+
 let lastRowId = 0;
 
-/** `filters` is a query string. New filters or another user clear the rows; a pause keeps them. */
-export function useTrace(filters: string, isPaused: boolean): Signal<Followed> {
-  const followed = useSignal(EMPTY);
+const formatQuery = (filters: Filters): string => String(new URLSearchParams(filters));
+
+/** Stops the trace and removes its rows, which another user may not be permitted to see. An open view starts again. */
+export function clearRequests(): void {
+  stop();
+  followedList.value = EMPTY;
+}
+
+user.subscribe(clearRequests);
+
+/** Runs the trace for the Requests view. New filters clear the rows; a pause keeps them. */
+export function useTrace(filters: Filters): void {
+  const query = formatQuery(filters);
   useEffect(() => {
-    followed.value = EMPTY;
-  }, [filters, user.value, followed]);
-  useEffect(() => {
-    if (isPaused) return undefined;
-    const disposed = new AbortController();
-    const timer = setTimeout(async () => {
-      while (!disposed.signal.aborted) {
-        if (!document.hidden) await follow(filters, followed, disposed.signal);
-        await new Promise(resolve => setTimeout(resolve, RECONNECT_MS));
-      }
-    }, DEBOUNCE_MS);
-    return () => {
-      clearTimeout(timer);
-      disposed.abort();
-      followed.value = { ...followed.value, isLive: false };
-    };
-  }, [filters, isPaused, user.value, followed]);
-  return followed;
+    if (query !== formatQuery(listFilters.value)) applyFilters(filters);
+    if (isPaused.value) stop();
+    else running.value ??= start(query);
+  }, [query, isPaused.value, running.value]);
+  useEffect(
+    () => () => {
+      if (listFilters.value.failuresOnly !== 'true') stop();
+    },
+    [],
+  );
+}
+
+/** Keeps the failures if only `failuresOnly` has changed, because the user sets it after seeing one. */
+function applyFilters(filters: Filters): void {
+  const formatOthers = ({ failuresOnly, ...others }: Filters): string => formatQuery(others);
+  const rows = formatOthers(filters) === formatOthers(listFilters.value) ? followedList.value.rows : [];
+  const kept = rows.filter(({ record }) => record?.code !== 0);
+  stop();
+  followedList.value = { ...EMPTY, rows: kept.filter(({ record }, at) => (record ?? kept[at + 1]?.record) != null) };
+  listFilters.value = filters;
+  isPaused.value = false;
+}
+
+function start(query: string): AbortController {
+  const disposed = new AbortController();
+  setTimeout(async () => {
+    while (!disposed.signal.aborted) {
+      if (!document.hidden) await follow(query, disposed.signal);
+      await new Promise(resolve => setTimeout(resolve, RECONNECT_MS));
+    }
+  }, DEBOUNCE_MS);
+  return disposed;
+}
+
+function stop(): void {
+  running.peek()?.abort();
+  running.value = null;
+  followedList.value = { ...followedList.peek(), isLive: false };
 }
 
 /** Reads one stream until it ends, the page is hidden or `disposed` aborts. */
-async function follow(filters: string, followed: Signal<Followed>, disposed: AbortSignal): Promise<void> {
+async function follow(query: string, disposed: AbortSignal): Promise<void> {
   const hidden = new AbortController();
   let arrived: Row[] = [];
   let dropped = 0;
   const update = (changes: Partial<Followed> = {}): void => {
     if (disposed.aborted) return;
-    const before = followed.value;
+    const before = followedList.value;
     const rows = [...arrived.reverse(), ...before.rows].slice(0, ROWS_MAX);
-    followed.value = { ...before, rows, dropped: before.dropped + dropped, ...changes };
+    followedList.value = { ...before, rows, dropped: before.dropped + dropped, ...changes };
     [arrived, dropped] = [[], 0];
   };
   const timer = setInterval(() => {
@@ -71,10 +115,12 @@ async function follow(filters: string, followed: Signal<Followed>, disposed: Abo
     if (arrived.length + dropped > 0) update();
   }, RENDER_INTERVAL_MS);
   const error = await listen<TraceEvents>(
-    `/lab/trace?rate=${RECORDS_PER_SECOND_MAX}&${filters}`,
+    `/lab/trace?rate=${RECORDS_PER_SECOND_MAX}&${query}`,
     (...[event, data]) => {
-      if (event === 'started') update({ isLive: true, error: null });
-      else if (event === 'request') arrived.push({ id: ++lastRowId, record: data });
+      if (event === 'started') {
+        if (followedList.value.rows[0]?.record) arrived.push({ id: ++lastRowId, record: null });
+        update({ isLive: true, error: null });
+      } else if (event === 'request') arrived.push({ id: ++lastRowId, record: data });
       else if (event === 'dropped') dropped += data.count;
       else throw new ApiError(0, data.code, data.message);
     },

@@ -1,6 +1,6 @@
 /** The Requests view: the latest requests of all clients, with their outcome and the rule that fired. */
-import { useSignal } from '@preact/signals';
 import { Component } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import { escapeLine } from '../../base/escape.js';
 import { plural } from '../../base/prose.js';
 import { fromRequestJson } from '../../base/trace-json.js';
@@ -12,7 +12,17 @@ import { replaceRoute, route } from '../components/route.js';
 import { WideTable } from '../components/table.js';
 import { formatCount, formatMs } from '../format/numbers.js';
 import { needsLogIn } from '../lab/api.js';
-import { type Followed, RECORDS_PER_SECOND_MAX, ROWS_MAX, type Row, useTrace } from './follow.js';
+import {
+  type Filters,
+  type Followed,
+  followedList,
+  isPaused,
+  listFilters,
+  RECORDS_PER_SECOND_MAX,
+  ROWS_MAX,
+  type Row,
+  useTrace,
+} from './follow.js';
 import { Values } from './values.js';
 
 const TIME_FORMAT = new Intl.DateTimeFormat('en-US', {
@@ -23,20 +33,28 @@ const TIME_FORMAT = new Intl.DateTimeFormat('en-US', {
   hourCycle: 'h23',
 });
 
+const FILTER_NAMES = ['prefix', 'proxy', 'watchEvents', 'keepAlives', 'values', 'failuresOnly'] as const;
+
+/** Returns the filters that are set, in a fixed order. */
+const selectFilters = (query: Filters): Filters =>
+  Object.fromEntries(FILTER_NAMES.flatMap(name => (query[name] ? [[name, query[name]]] : [])));
+
 export function Requests(state: ClusterState) {
   const { proxies } = state;
-  const isPaused = useSignal(false);
-  const { prefix = '', proxy = '', watchEvents = '', keepAlives = '', values = '' } = route.value.query;
-  const filters = { prefix, proxy, watchEvents, keepAlives, values };
-  const select = (changes: Partial<typeof filters>) =>
-    Object.fromEntries(Object.entries({ ...filters, ...changes }).filter(([, value]) => value !== ''));
-  const setFilters = (changes: Partial<typeof filters>): void => {
-    isPaused.value = false;
-    replaceRoute('requests', select(changes));
-  };
-  const followed = useTrace(String(new URLSearchParams(select({}))), isPaused.value).value;
+  // The link to this view has no query, and returns to the list as the user has left it.
+  const hasOpened = useRef(false);
+  const inRoute = selectFilters(route.value.query);
+  const filters = hasOpened.current || Object.keys(inRoute).length > 0 ? inRoute : listFilters.value;
+  const setFilters = (changes: Filters): void => replaceRoute('requests', selectFilters({ ...filters, ...changes }));
+  useLayoutEffect(() => {
+    hasOpened.current = true;
+    setFilters({});
+  }, []);
+  useTrace(filters);
+  const { prefix = '', proxy = '' } = filters;
+  const followed = followedList.value;
   if (needsLogIn(followed.error)) return <LogIn what="requests" />;
-  const checkbox = (label: string, name: 'watchEvents' | 'keepAlives' | 'values') => (
+  const checkbox = (label: string, name: (typeof FILTER_NAMES)[number]) => (
     <label>
       <input
         type="checkbox"
@@ -69,6 +87,7 @@ export function Requests(state: ClusterState) {
               </option>
             ))}
           </select>
+          {checkbox('Failures only', 'failuresOnly')}
           {checkbox('Watch events', 'watchEvents')}
           {checkbox('Keep-alives', 'keepAlives')}
           {checkbox('Values', 'values')}
@@ -79,7 +98,7 @@ export function Requests(state: ClusterState) {
       </div>
       {followed.error === null ? (
         <p class="details">
-          {describeProgress(followed, isPaused.value)}
+          {describeProgress(followed, filters.failuresOnly === 'true')}
           {!assessHealth(state).hasQuorum && ' Without a quorum, most requests finish only when they time out.'}
         </p>
       ) : (
@@ -90,15 +109,17 @@ export function Requests(state: ClusterState) {
   );
 }
 
-function describeProgress({ rows, dropped, isLive }: Followed, isPaused: boolean): string {
+function describeProgress({ rows, dropped, isLive }: Followed, hasOnlyFailures: boolean): string {
   const gap =
     dropped > 0
       ? ` ${plural(dropped, 'record')} dropped: this view reads at most ${RECORDS_PER_SECOND_MAX} per second.`
       : '';
-  if (isPaused) return `Paused. Requests are not recorded meanwhile.${gap}`;
+  if (isPaused.value) return `Paused. Requests are not recorded meanwhile.${gap}`;
   if (!isLive) return `Connecting to the trace.${gap}`;
-  if (rows.length === 0) return `Waiting for requests. Each one appears when it has finished.${gap}`;
-  return `Newest first, up to ${ROWS_MAX}.${gap}`;
+  const note = hasOnlyFailures ? ' Failures are also recorded while you use the other views.' : '';
+  if (rows.length > 0) return `Newest first, up to ${ROWS_MAX}.${note}${gap}`;
+  if (hasOnlyFailures) return `Waiting for a request to fail.${note}${gap}`;
+  return `Waiting for requests. Each one appears when it has finished.${gap}`;
 }
 
 function RequestTable({ rows }: Pick<Followed, 'rows'>) {
@@ -138,6 +159,15 @@ class RequestRow extends Component<Row> {
   }
 
   render({ record }: Row) {
+    if (record === null) {
+      return (
+        <tr>
+          <td class="gap" colSpan={8}>
+            The trace was interrupted here, so requests may be missing.
+          </td>
+        </tr>
+      );
+    }
     const { startMs, kind, method, lease, member, error, succeeded, revision, rule, fault } = record;
     const { client = 'this process', proxy, user } = record;
     const keys = formatKeys(fromRequestJson(record)) || (lease === undefined ? '' : `lease ${lease}`);

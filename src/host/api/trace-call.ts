@@ -110,6 +110,7 @@ function decodeOptions(bytes: Uint8Array): FeedOptions {
     proxy: proxy || undefined,
     watchEvents: request.watch_events,
     keepAlives: request.keep_alives || undefined,
+    failuresOnly: request.failures_only,
     rate: Number(request.rate),
     values: request.values,
   };

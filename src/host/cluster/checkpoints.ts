@@ -128,6 +128,11 @@ export class Checkpoints {
     });
   }
 
+  /** The checkpoint that `findBackup` chooses by default, as of the members' last response. */
+  get latestBackup(): Checkpoint | undefined {
+    return this.#findLatestBackup()?.checkpoint;
+  }
+
   /** Skips a checkpoint whose changes a restore has undone. Such a checkpoint still exists if no key had changed. */
   #findLatestBackup(): SavedState | undefined {
     let saved = this.#current;

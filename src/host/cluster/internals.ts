@@ -76,6 +76,7 @@ interface InternalsContext {
   healAll(options: HealAllOptions): Promise<void>;
   createCheckpoint(options: CheckpointOptions): Promise<Checkpoint>;
   hasCheckpoint(checkpoint: object): boolean;
+  findLatestBackup(): Checkpoint | undefined;
 }
 
 export class ClusterInternals {
@@ -199,6 +200,11 @@ export class ClusterInternals {
   /** Whether the members still have `checkpoint`. The restore of another checkpoint may have released it. */
   hasCheckpoint(checkpoint: object): boolean {
     return this.#context.hasCheckpoint(checkpoint);
+  }
+
+  /** Returns the checkpoint to which the incident `restore-backup` returns by default, if there is one. */
+  findLatestBackup(): Checkpoint | undefined {
+    return this.#context.findLatestBackup();
   }
 
   /**

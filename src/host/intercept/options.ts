@@ -42,6 +42,7 @@ const TRACE_OPTIONS = optionRules<TraceOptions>({
   ...MATCHER_RULES,
   watchEvents: BOOLEAN,
   keepAlives: BOOLEAN,
+  failuresOnly: BOOLEAN,
   limit: NUMBER,
 });
 

@@ -5,7 +5,7 @@ import { escapeBytes } from '../../base/escape.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import type { Clock } from '../../runtime/clock.js';
 import type { keepAliveUntil } from '../../runtime/hold-process.js';
-import type { ErrorStatus } from '../../wire/errors.js';
+import { type ErrorStatus, EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import type { KeyCounts } from './key-counts.js';
 import { LeaseOwners } from './lease-owners.js';
 import type { RequestSummary, ResponseSummary } from './request.js';
@@ -73,6 +73,8 @@ export interface Observer {
   onFinished(passage: Passage, failure: ErrorStatus | undefined): void;
   onWatcher(watcher: WatcherState): void;
 }
+
+const LEASE_NOT_FOUND = etcdError(EtcdErrorCode.LeaseNotFound);
 
 export class Registry {
   /** Whether there is a rule, a trace or an observer. Otherwise requests bypass interception. */
@@ -164,9 +166,11 @@ export class Registry {
     return { kind, method, key, keys, lease, client, proxy, user, member, startMs };
   }
 
-  /** Records a request that has finished, with `failure` unless it succeeded. */
-  record(passage: Passage, failure?: ErrorStatus): void {
-    this.observer?.onFinished(passage, failure);
+  /** Records a request that has finished, with `status` if its client has received an error. */
+  record(passage: Passage, status?: ErrorStatus): void {
+    this.observer?.onFinished(passage, status);
+    // The response to the keep-alive of a lost lease has a TTL of 0, which etcd's clients report as this error.
+    const failure = status ?? (passage.response?.isLeaseGone === true ? LEASE_NOT_FOUND : undefined);
     let record: TraceRecord | undefined;
     for (const trace of this.traces) {
       if (!trace.accepts(passage.request, passage.origin.proxy, failure !== undefined)) continue;
@@ -196,7 +200,8 @@ export class Registry {
       startMs: this.clock.wallMs() - Math.floor(durationMs),
       code: failure?.grpcCode ?? 0,
       error: failure?.message,
-      revision: response?.revision,
+      // With an error, a revision means that the request was executed.
+      revision: response?.isLeaseGone === true ? undefined : response?.revision,
       succeeded: response?.succeeded,
       limit: selection?.limit,
       sortBy: selection?.sortBy,

@@ -9,6 +9,7 @@ const LIMIT_DEFAULT = 10_000;
 const KEY_BYTES_MAX = 16 * 1024 * 1024;
 /** The approximate memory of a key's objects. */
 const KEY_OVERHEAD_BYTES = 64;
+const NO_KINDS = { request: false, event: false, 'keep-alive': false } as const;
 
 /** What a trace needs of its cluster. */
 interface TraceSource {
@@ -31,10 +32,10 @@ export class RequestTrace implements Trace {
   #readers: (() => void)[] = [];
 
   constructor(options: TraceOptions, source: TraceSource) {
-    const { watchEvents = false, limit = LIMIT_DEFAULT, method } = options;
+    const { watchEvents = false, failuresOnly = false, limit = LIMIT_DEFAULT, method } = options;
     const { keepAlives = [method].flat().includes('LeaseKeepAlive') } = options;
     this.#matcher = new Matcher(options);
-    this.#kinds = { request: true, event: watchEvents, 'keep-alive': keepAlives };
+    this.#kinds = failuresOnly ? NO_KINDS : { request: true, event: watchEvents, 'keep-alive': keepAlives };
     this.#limit = limit;
     this.#source = source;
   }

@@ -149,6 +149,12 @@ export interface TraceOptions extends RequestMatcher {
    */
   readonly keepAlives?: boolean | undefined;
   /**
+   * Records only what has failed, including each keep-alive of a lease that no longer exists.
+   *
+   * @default false
+   */
+  readonly failuresOnly?: boolean | undefined;
+  /**
    * Maximum number of unread records. Beyond it, or beyond 16 MiB of keys, the oldest are dropped.
    *
    * @default 10000

@@ -61,6 +61,7 @@ export const kvorumpb = {
     keep_alives: [6, 'bool'],
     rate: [7, 'uint64'],
     values: [8, 'bool'],
+    failures_only: [9, 'bool'],
   },
   /** A TraceBatch (base/trace-json.ts). */
   'kvorumpb.TraceResponse': { json: [1, 'string'] },

@@ -1,7 +1,14 @@
 /** The scales and paths of the charts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createScale, findValue, formatPath, type Point } from '../../../src/console/format/chart.js';
+import {
+  appendSamples,
+  createScale,
+  findValue,
+  formatPath,
+  insertSamples,
+  type Point,
+} from '../../../src/console/format/chart.js';
 
 test('a scale has round ticks that cover its values', () => {
   assert.deepEqual(createScale('linear', []).ticks, [0, 1]);
@@ -37,4 +44,21 @@ test('a line is interrupted at a missing value and at a gap in time, where it ha
     [900, 2_100, 6_000].map(time => findValue(points, time)),
     [1, null, null],
   );
+});
+
+test("samples from events and from the lab's history appear once, in order, and at most 600 of them", () => {
+  const toSamples = (times: readonly number[]) => times.map(at => ({ at }));
+  const cases = [
+    [appendSamples, [1, 2], [3], [1, 2, 3]],
+    [appendSamples, [1, 2], [2], [1, 2]],
+    // The system's clock was set back.
+    [appendSamples, [1, 8, 9], [2], [1, 2]],
+    [insertSamples, [1, 3, 6], [3, 4, 5], [1, 3, 4, 5, 6]],
+    [insertSamples, [1, 2], [], [1, 2]],
+  ] as const;
+  for (const [add, known, added, expected] of cases) {
+    assert.deepEqual(add(toSamples(known), toSamples(added)), toSamples(expected));
+  }
+  const times = Array.from({ length: 601 }, (_, at) => at);
+  assert.deepEqual(appendSamples(toSamples(times.slice(0, 600)), [{ at: 600 }]), toSamples(times.slice(1)));
 });
