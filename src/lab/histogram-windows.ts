@@ -6,6 +6,8 @@ import type { HistogramValue } from '../transport/metric-cells.js';
 /** Minimum length of a window. A shorter one has too few samples. */
 const WINDOW_MS_MIN = 900;
 
+const NO_SAMPLES: HistogramValue = { bounds: [], counts: [], sum: 0 };
+
 export interface WindowStats {
   readonly count: number;
   readonly meanMs: number;
@@ -33,9 +35,11 @@ export class HistogramWindows {
   }
 }
 
-/** Returns the samples that were added since `previous`. */
+/** Returns the samples that were added since `previous`. Without any, the result has no counts. */
 export function subtractHistogram(value: HistogramValue, previous: HistogramValue | undefined): HistogramValue {
   if (previous === undefined) return value;
+  // An idle cluster is sampled every second, and should cost little.
+  if (value.counts.every((count, at) => count === previous.counts[at])) return NO_SAMPLES;
   const counts = value.counts.map((count, at) => count - (previous.counts[at] ?? 0));
   // A member restart resets its histograms, which shows as a decreased count.
   return counts.some(count => count < 0) ? value : { bounds: value.bounds, counts, sum: value.sum - previous.sum };
@@ -44,7 +48,7 @@ export function subtractHistogram(value: HistogramValue, previous: HistogramValu
 /** Returns the statistics of histograms with the same bounds, or undefined if they have no samples. */
 export function computeStats(histograms: readonly HistogramValue[]): WindowStats | undefined {
   const total = (values: readonly number[]): number => values.reduce((all, each) => all + each, 0);
-  const { bounds = [], counts: first = [] } = histograms[0] ?? {};
+  const { bounds = [], counts: first = [] } = histograms.find(({ counts }) => counts.length > 0) ?? {};
   const counts = first.map((_, at) => total(histograms.map(histogram => histogram.counts[at] ?? 0)));
   const count = total(counts);
   if (count === 0) return undefined;

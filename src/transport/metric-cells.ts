@@ -207,7 +207,8 @@ export class MetricCells extends Cells {
 
   read({ at, bounds }: HistogramLayout, from = 0): HistogramValue {
     const first = from + at;
-    const counts = Array.from({ length: bounds.length + 1 }, (_, bucket) => this.get(first + bucket));
+    const counts: number[] = [];
+    for (let bucket = 0; bucket <= bounds.length; bucket += 1) counts.push(this.get(first + bucket));
     return { bounds, counts, sum: this.get(first + bounds.length + 1) };
   }
 
