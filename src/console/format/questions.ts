@@ -91,8 +91,8 @@ export function findQuestion(action: ActionName, body: AnyBody, context: Questio
 }
 
 function describeIncident(name: IncidentName, context: QuestionContext): string {
+  if (name === 'restore-backup') return `All members restart, and no watch is told. ${describeBackup(context)}`;
   const { effect } = INCIDENTS[name];
-  if (name === 'restore-backup') return `${effect} ${describeBackup(context)}`;
   if (name !== 'compact-watches') return effect;
   const { compactRevision, revision } = context.state;
   const range = `revisions ${formatCount(Math.max(1, compactRevision))} to ${formatCount(revision)}`;
