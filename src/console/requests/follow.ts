@@ -5,7 +5,7 @@
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { TraceEvents } from '../../lab/responses.js';
-import { ApiError, listen, user } from '../lab/api.js';
+import { ApiError, listen } from '../lab/api.js';
 
 export const ROWS_MAX = 200;
 /** The server drops the records above this rate, which no reader could follow. */
@@ -51,8 +51,6 @@ export function clearRequests(): void {
   stop();
   followedList.value = EMPTY;
 }
-
-user.subscribe(clearRequests);
 
 /** Runs the trace for the Requests view. New filters clear the rows; a pause keeps them. */
 export function useTrace(filters: Filters): void {

@@ -11,8 +11,9 @@ import { LogIn } from '../components/log-in.js';
 import { replaceRoute, route } from '../components/route.js';
 import { WideTable } from '../components/table.js';
 import { formatCount, formatMs } from '../format/numbers.js';
-import { needsLogIn } from '../lab/api.js';
+import { needsLogIn, user } from '../lab/api.js';
 import {
+  clearRequests,
   type Filters,
   type Followed,
   followedList,
@@ -38,6 +39,8 @@ const FILTER_NAMES = ['prefix', 'proxy', 'watchEvents', 'keepAlives', 'values', 
 /** Returns the filters that are set, in a fixed order. */
 const selectFilters = (query: Filters): Filters =>
   Object.fromEntries(FILTER_NAMES.flatMap(name => (query[name] ? [[name, query[name]]] : [])));
+
+user.subscribe(clearRequests);
 
 export function Requests(state: ClusterState) {
   const { proxies } = state;
