@@ -58,6 +58,12 @@ test('a lease shows its keys, also binary and long ones, with its TTL and Revoke
     `[...document.querySelectorAll('.wide')].map(e => e.scrollWidth > e.clientWidth)`,
   );
   assert.deepEqual(overflows, [false, false]);
+  await leases.getByRole('button', { name: /^Revoke/ }).click();
+  await page
+    .getByRole('dialog')
+    .getByText(/^This deletes 8 keys: a\/x+…, c, d, e, f and 3 more\.$/)
+    .waitFor();
+  await page.getByRole('button', { name: 'Cancel' }).click();
   await leases.getByRole('link', { name: '"b\\xff"' }).click();
   await page.locator('pre', { hasText: 'value' }).waitFor();
 });

@@ -27,6 +27,7 @@ const NO_KEYS: readonly Row[] = [];
 const ROUTES: Readonly<Record<Route, readonly Row[]>> = {
   session: [['', 200, 200]],
   state: [['', 200, 200]],
+  metrics: [['', 200, 200]],
   keys: [
     ['previews=true', 401, 200],
     ['search=e&previews=true', 401, 200],

@@ -71,6 +71,7 @@ function LeaseRow({ lease }: { lease: Lease }) {
   const { data } = usePoll<LeasePage>(keyLimit.value === FIRST_KEYS ? null : path, POLL_INTERVAL_MS).value;
   const { keys, keys64 = [], keyCount } = data?.leases.find(other => other.id === id) ?? lease;
   const names: KeyName[] = [...keys.map(key => ({ key })), ...keys64.map(key64 => ({ key64 }))];
+  const count = keyCount ?? names.length;
   return (
     <tr>
       <td class="names">
@@ -82,7 +83,7 @@ function LeaseRow({ lease }: { lease: Lease }) {
         ))}
         <MoreRows
           shown={names.length}
-          count={keyCount ?? names.length}
+          count={count}
           limit={keyLimit.value}
           onLimit={value => (keyLimit.value = value)}
         />
@@ -97,7 +98,13 @@ function LeaseRow({ lease }: { lease: Lease }) {
         {formatDuration(ttl)} of {formatDuration(grantedTtl)}
       </td>
       <td>
-        <RowButton action="revoke" body={{ lease: id }} verb="Revoke" subject={`lease ${id}`} />
+        <RowButton
+          action="revoke"
+          body={{ lease: id }}
+          verb="Revoke"
+          subject={`lease ${id}`}
+          keys={{ names: names.map(formatKey), count }}
+        />
       </td>
     </tr>
   );
