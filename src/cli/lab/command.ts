@@ -35,7 +35,10 @@ const COMMANDS: Readonly<Record<string, Command>> = { ...ACTIONS, ...QUERIES };
 const USER_COMMANDS: ReadonlySet<string> = new Set([
   'keys',
   'history',
+  'session',
+  'watchers',
   'leases',
+  'revoke',
   'log',
   'load',
   'inject',
