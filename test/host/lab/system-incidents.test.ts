@@ -222,6 +222,13 @@ test('restore-backup discards nothing if the cluster is healed while the inciden
   assert.equal((await cluster.client().get('k'))?.value, 'kept');
 });
 
+test('a member that is added after lose-quorum is connected to the others', async t => {
+  const cluster = await startTestCluster(t, FAST_ELECTIONS);
+  await cluster.incident('lose-quorum', BRIEF);
+  const member = await cluster.addMember();
+  assert.equal((await cluster.client({ member }).put('k', 'v')).revision, 2);
+});
+
 test('healAll ends an outage and fails the queued incidents', async t => {
   const cluster = await startTestCluster(t, FAST_ELECTIONS);
   const outage = cluster.incident('lose-quorum', LONG);

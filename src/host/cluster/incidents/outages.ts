@@ -50,7 +50,8 @@ export async function loseQuorum(context: IncidentContext): Promise<Effects> {
   const hasNoLeader = () => healed.aborted || topology.leader() === undefined;
   await poll(realClock, hasNoLeader, { delayMs: RETRY_MS, timeoutMs: topology.timeoutMs });
   const length = healed.aborted ? 'until the heal' : `for ${formatDuration(durationMs)}`;
-  if (!healed.aborted) controls.partition([members]);
+  // One group of all members would exclude those that are added later.
+  if (!healed.aborted) controls.partition([]);
   await waitForQuorum(context);
   const summary = `partitioned all members ${length}; they had ${formatWatches(watches)}`;
   return { members: members.map(({ name }) => name), watches, summary };
