@@ -1,13 +1,14 @@
 /** The cluster-wide actions, and the recorded actions as a test that can be copied. */
 import { useSignal } from '@preact/signals';
 import { INCIDENT_NAMES, type IncidentName } from '../../base/incidents.js';
+import { plural } from '../../base/prose.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { ActionButton, ActionPicker, language, setLanguage } from '../components/action.js';
 import { askFirst } from '../components/confirm.js';
 import { CopyButton } from '../components/copy-button.js';
 import { HealAllButton, HealButton } from '../components/heal-button.js';
 import { RadioGroup } from '../components/radio-group.js';
-import { generateTest } from '../format/generated-test/test-file.js';
+import { findRefusal, generateTest, listOmissions } from '../format/generated-test/test-file.js';
 import { formatDuration } from '../format/numbers.js';
 import { describeOutcome, formatEventLine, isOutcome, LANGUAGES } from '../format/recording.js';
 import { recording } from '../lab/recorder.js';
@@ -92,27 +93,52 @@ function Recording(state: ClusterState) {
     const question = { title: 'Clear the recording', verb: 'Clear', consequence: 'The recorded actions are lost.' };
     if (await askFirst(question)) recording.value = [];
   };
+  const refusal = findRefusal(events, state);
   return (
     <>
       <ol class="script" aria-live="polite" aria-label="Recorded actions" tabindex={0}>
-        {events.map(event =>
+        {events.map((event, at) =>
           isOutcome(event) ? (
-            <li key={`${event.kind} ${event.at}`} class="note">
+            <li key={at} class="note">
               {describeOutcome(events, event)}
             </li>
           ) : (
-            <li key={`${event.kind} ${event.at}`}>
+            <li key={at}>
               <code>{formatEventLine(language.value, event)}</code>
             </li>
           ),
         )}
       </ol>
       <div class="row">
-        <CopyButton label="Copy the test" read={() => generateTest(language.value, events, state)} />
+        {refusal === undefined ? (
+          <CopyButton label="Copy the test" read={() => generateTest(language.value, events, state)} />
+        ) : (
+          <button type="button" disabled>
+            Copy the test
+          </button>
+        )}
         <button type="button" onClick={() => void clear()}>
           Clear
         </button>
       </div>
+      {refusal === undefined ? <Omissions {...state} /> : <p class="facts">Cannot give a test: {refusal}.</p>}
     </>
+  );
+}
+
+function Omissions(state: ClusterState) {
+  const omissions = listOmissions(language.value, recording.value, state);
+  if (omissions.length === 0) return null;
+  return (
+    <details class="facts">
+      <summary>The test leaves out {plural(omissions.length, 'step')}</summary>
+      <ol class="script" aria-label="Steps that the test leaves out" tabindex={0}>
+        {omissions.map(({ step, reason }, at) => (
+          <li key={at}>
+            <code>{formatEventLine(language.value, step)}</code> ({reason})
+          </li>
+        ))}
+      </ol>
+    </details>
   );
 }

@@ -17,3 +17,8 @@ export function readQuorum({ leader, members, links }: ClusterState): Quorum {
   const found = connected.find(({ name, term }) => name === leader && connected.every(other => other.term <= term));
   return { electable, leader: found?.name, term: found?.term };
 }
+
+/** Returns the names of the voting members. */
+export function listVoters({ members }: ClusterState): string[] {
+  return members.filter(({ isLearner }) => !isLearner).map(({ name }) => name);
+}

@@ -9,15 +9,23 @@ import { readQuorum } from './quorum.js';
 export type Language = 'Shell' | 'TypeScript' | 'Python';
 export const LANGUAGES: readonly Language[] = ['Shell', 'TypeScript', 'Python'];
 
+/** The circumstances of an action or a write. */
+interface Circumstances {
+  readonly at: number;
+  /** The state when the action began, or when the write was acknowledged. */
+  readonly before: ClusterState;
+  /** The IDs of the actions that were in progress at that time. */
+  readonly during?: readonly number[];
+}
+
 /** A lab action from any client. */
-export interface RecordedAction {
+export interface RecordedAction extends Circumstances {
   readonly kind: 'action';
   readonly id: number;
-  readonly at: number;
   readonly action: ActionName;
   readonly body: AnyBody;
-  /** The state when the action began. */
-  readonly before: ClusterState;
+  /** Whether the action has not completed yet. */
+  readonly isPending?: boolean;
   /** The member that it added. */
   readonly added?: string;
   /** The rule that it added. */
@@ -27,10 +35,8 @@ export interface RecordedAction {
 }
 
 /** A put from the console, or a delete if `value` is absent. */
-export interface Write {
+export interface Write extends Circumstances {
   readonly kind: 'write';
-  readonly at: number;
-  readonly before: ClusterState;
   readonly key: string;
   readonly value?: string;
   /** Whether the deletion applies to all keys that start with `key`. */
@@ -61,14 +67,62 @@ interface IncidentEffects {
   readonly summary: string;
 }
 
-type Outcome = NewLeader | LostQuorum | Expiry | IncidentEffects;
-export type RecordedEvent = RecordedAction | Write | Outcome;
+/** A time in which changes may have happened that the recording lacks. */
+interface Gap {
+  readonly kind: 'gap';
+  readonly at: number;
+  readonly reason: string;
+}
 
-export const isOutcome = (event: RecordedEvent): event is Outcome => event.kind !== 'action' && event.kind !== 'write';
+export type Cause = RecordedAction | Write;
+type Outcome = NewLeader | LostQuorum | Expiry | IncidentEffects | Gap;
+export type RecordedEvent = Cause | Outcome;
+
+export const isCause = (event: RecordedEvent): event is Cause => event.kind === 'action' || event.kind === 'write';
+export const isOutcome = (event: RecordedEvent): event is Outcome => !isCause(event);
+const isPending = (event: RecordedEvent): event is RecordedAction =>
+  event.kind === 'action' && event.isPending === true;
+
+function appendCause(recording: readonly RecordedEvent[], cause: Cause): readonly RecordedEvent[] {
+  return [...recording, { ...cause, during: recording.filter(isPending).map(({ id }) => id) }];
+}
+
+/** Removes the events that `isUnwanted` accepts, and the outcomes that then precede the first action. */
+function removeEvents(
+  recording: readonly RecordedEvent[],
+  isUnwanted: (event: RecordedEvent) => boolean,
+): readonly RecordedEvent[] {
+  const others = recording.filter(event => !isUnwanted(event));
+  return others.some(isCause) ? others.slice(others.findIndex(isCause)) : [];
+}
 
 /** Appends an outcome, unless it occurs before the first action. */
 function appendOutcome(recording: readonly RecordedEvent[], outcome: Outcome): readonly RecordedEvent[] {
   return recording.length === 0 ? recording : [...recording, outcome];
+}
+
+/** Returns the recording after a write that was acknowledged in the state `before`. */
+export function appendWrite(
+  recording: readonly RecordedEvent[],
+  write: Pick<Write, 'key' | 'value' | 'isPrefix'>,
+  before: ClusterState,
+  at: number,
+): readonly RecordedEvent[] {
+  return appendCause(recording, { kind: 'write', at, before, ...write });
+}
+
+/** Returns the recording with a note that it may lack changes. `reason` is a clause such as `the tab was hidden`. */
+export function appendGap(recording: readonly RecordedEvent[], reason: string, at: number): readonly RecordedEvent[] {
+  return appendOutcome(recording, { kind: 'gap', at, reason });
+}
+
+/** Returns the recording after a loss of events. They may include the results of pending actions, so those are removed. */
+export function recordLostEvents(
+  recording: readonly RecordedEvent[],
+  reason: string,
+  at: number,
+): readonly RecordedEvent[] {
+  return appendGap(removeEvents(recording, isPending), reason, at);
 }
 
 /** Returns the recording after the cluster has changed from `previous` to `next` at the time `at`. */
@@ -93,12 +147,14 @@ export function recordAction(
   at: number,
 ): readonly RecordedEvent[] {
   const { phase, id, verb: action, body, member, members: [affected] = [], rule, summary, expired } = event;
-  if (phase === 'begun') return [...recording, { kind: 'action', id, at, action, body, before: state }];
-  // IDs start again after a restart of the server.
-  const begun = recording.findLast(other => other.kind === 'action' && other.id === id);
-  if (phase === 'failed') return recording.filter(other => other !== begun);
+  if (phase === 'begun') {
+    return appendCause(recording, { kind: 'action', id, at, action, body, before: state, isPending: true });
+  }
+  const begun = recording.filter(isPending).find(other => other.id === id);
+  if (phase === 'failed') return removeEvents(recording, other => other === begun);
   const checkpoint = event.checkpoint ?? (body.checkpoint as string | undefined);
   const results = {
+    isPending: false,
     ...(action === 'add' && member !== undefined && { added: member }),
     ...(rule !== undefined && { rule }),
     ...(checkpoint !== undefined && { checkpoint }),
@@ -141,6 +197,7 @@ export function formatEventLine(
 /** Describes an outcome, such as `m2 leads term 3, 1.3 s later`. */
 export function describeOutcome(recording: readonly RecordedEvent[], event: Outcome): string {
   if (event.kind === 'incident') return event.summary;
+  if (event.kind === 'gap') return `changes may be missing here: ${event.reason}`;
   if (event.kind === 'no-quorum') return 'the quorum is lost';
   if (event.kind === 'expired') return `${plural(event.leases, 'lease')} expired`;
   const cause = findCause(recording, event);
@@ -148,11 +205,10 @@ export function describeOutcome(recording: readonly RecordedEvent[], event: Outc
   return `${event.leader} leads term ${event.term}${later}`;
 }
 
-/** Returns the last action before `event`. */
+/** Returns the last action before `event`, unless a gap lies between them. */
 function findCause(recording: readonly RecordedEvent[], event: RecordedEvent): RecordedAction | undefined {
-  return recording
-    .slice(0, recording.indexOf(event))
-    .findLast((other): other is RecordedAction => other.kind === 'action');
+  const last = recording.slice(0, recording.indexOf(event)).findLast(({ kind }) => kind === 'action' || kind === 'gap');
+  return last?.kind === 'action' ? last : undefined;
 }
 
 function toPython(value: unknown): string {

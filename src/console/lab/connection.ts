@@ -1,12 +1,12 @@
 /**
- * Keeps the lab's event stream connected while the page is visible, and tells whether the displayed state is current.
+ * Keeps the lab's event stream connected, and tells whether the displayed state is current.
  *
  * The lab sends an event every second. A frozen process keeps its connections open, so only the silence reveals it.
  */
 import { signal } from '@preact/signals';
 import type { LabEvents, StreamEvent } from '../../lab/responses.js';
 import { ApiError, listen, token } from './api.js';
-import { recordEvent } from './recorder.js';
+import { recordEvent, recordInterruption } from './recorder.js';
 import { handleEvent, program } from './store.js';
 
 /**
@@ -23,8 +23,16 @@ const SILENT_CHECKS_MAX = 8;
 /** A server that is away for this many checks is not merely restarting. */
 const RESTART_CHECKS_MAX = 20;
 const RETRY_MS = { first: 200, last: 2_000 } as const;
+/**
+ * How long a hidden page stays connected, so that it records the commands that the user types in a terminal. The lab
+ * polls its state while it has a subscriber, which a forgotten tab should not cause.
+ */
+const HIDDEN_MINUTES_MAX = 15;
 
 let stream: AbortController | undefined;
+/** Whether events have arrived since the stream was last opened. */
+let isReceiving = false;
+let hiddenTimer: ReturnType<typeof setTimeout> | undefined;
 let silentChecks = 0;
 
 /** Follows the event stream until `aborted`, and reopens it with exponential backoff. */
@@ -33,6 +41,7 @@ async function follow(aborted: AbortSignal): Promise<void> {
   const onEvent = (...event: StreamEvent<LabEvents>): void => {
     retryMs = RETRY_MS.first;
     silentChecks = 0;
+    isReceiving = true;
     recordEvent(...event);
     handleEvent(event[0], event[1]);
     connection.value = 'live';
@@ -40,6 +49,7 @@ async function follow(aborted: AbortSignal): Promise<void> {
   while (!aborted.aborted) {
     const error = await listen<LabEvents>('/lab/events', onEvent, aborted).catch((reason: unknown) => reason);
     if (aborted.aborted) return;
+    noteEnd('the connection to the server was lost');
     connection.value = classifyEnd(error);
     await new Promise(resolve => setTimeout(resolve, retryMs));
     if (connection.value !== 'reconnecting') retryMs = Math.min(2 * retryMs, RETRY_MS.last);
@@ -52,11 +62,30 @@ function classifyEnd(error: unknown): Connection {
   return mayRestart ? 'reconnecting' : 'stopped';
 }
 
-function reconnect(): void {
+/** Records one gap for the end of a stream, and none for the failed attempts to reopen it. */
+function noteEnd(reason: string): void {
+  if (isReceiving) recordInterruption(reason);
+  isReceiving = false;
+}
+
+function disconnect(reason: string): void {
   stream?.abort();
+  stream = undefined;
+  noteEnd(reason);
+}
+
+function reconnect(): void {
+  disconnect('the page reconnected');
   silentChecks = 0;
-  stream = document.hidden ? undefined : new AbortController();
-  if (stream !== undefined) void follow(stream.signal);
+  stream = new AbortController();
+  void follow(stream.signal);
+}
+
+function limitHiddenTime(): void {
+  clearTimeout(hiddenTimer);
+  if (!document.hidden) return;
+  const reason = `the tab was hidden for more than ${HIDDEN_MINUTES_MAX} minutes`;
+  hiddenTimer = setTimeout(() => disconnect(reason), HIDDEN_MINUTES_MAX * 60_000);
 }
 
 setInterval(() => {
@@ -65,5 +94,11 @@ setInterval(() => {
   if (connection.value !== 'reconnecting' && silentChecks >= SILENT_CHECKS_MAX) connection.value = 'silent';
   else if (silentChecks >= RESTART_CHECKS_MAX) connection.value = 'stopped';
 }, CHECK_INTERVAL_MS);
-document.addEventListener('visibilitychange', reconnect);
-token.subscribe(reconnect);
+document.addEventListener('visibilitychange', () => {
+  limitHiddenTime();
+  if (!document.hidden && !isReceiving) reconnect();
+});
+token.subscribe(() => {
+  limitHiddenTime();
+  reconnect();
+});

@@ -1,7 +1,15 @@
 /** Records the lab's events and the console's own writes, for "Copy the test". */
 import { signal } from '@preact/signals';
 import type { LabEvents, StreamEvent } from '../../lab/responses.js';
-import { type RecordedEvent, recordAction, recordState, type Write } from '../format/recording.js';
+import {
+  appendGap,
+  appendWrite,
+  type RecordedEvent,
+  recordAction,
+  recordLostEvents,
+  recordState,
+  type Write,
+} from '../format/recording.js';
 import { state } from './store.js';
 
 /** Recorded actions and their outcomes, oldest first. */
@@ -10,13 +18,24 @@ export const recording = signal<readonly RecordedEvent[]>([]);
 /** Appends a write of the console to the recording. */
 export function recordWrite(write: Pick<Write, 'key' | 'value' | 'isPrefix'>): void {
   if (state.value === null) return;
-  recording.value = [...recording.value, { kind: 'write', at: Date.now(), before: state.value, ...write }];
+  recording.value = appendWrite(recording.value, write, state.value, Date.now());
+}
+
+/** Notes that the recording may lack a change. `reason` is a clause such as `the outcome of a write is unknown`. */
+export function recordGap(reason: string): void {
+  recording.value = appendGap(recording.value, reason, Date.now());
+}
+
+/** Like {@link recordGap}, for an interruption of the event stream. */
+export function recordInterruption(reason: string): void {
+  recording.value = recordLostEvents(recording.value, reason, Date.now());
 }
 
 /** Appends an event to the recording. Call it before the event updates `state`. */
 export function recordEvent(...[event, data]: StreamEvent<LabEvents>): void {
   const before = state.value;
   if (before === null) return;
+  if (event === 'dropped') recordInterruption('the page could not keep up with the events');
   if (event === 'state') recording.value = recordState(recording.value, before, data, Date.now());
   if (event === 'lab') recording.value = recordAction(recording.value, data, before, data.at ?? Date.now());
 }

@@ -1,31 +1,65 @@
 /** Generates a runnable test from a recording: a shell script, a node:test file or a pytest file. */
+
+import { utf8Encode } from '../../../base/bytes.js';
 import { escapeLine } from '../../../base/escape.js';
 import type { ClusterState } from '../../../lab/responses.js';
-import {
-  formatEventLine,
-  isOutcome,
-  type Language,
-  type RecordedAction,
-  type RecordedEvent,
-  type Write,
-} from '../recording.js';
+import { listVoters } from '../quorum.js';
+import { formatEventLine, isCause, type Language, type RecordedEvent } from '../recording.js';
 import { adaptSteps } from './adapt.js';
-import { type ActionStep, type Assertion, listSteps, type Step } from './steps.js';
+import { type Plan, planTest } from './plan.js';
+import type { ActionStep, Assertion, OmittedStep, Step } from './step.js';
 
 /** How long a test waits for a leader that must not appear. An election takes at most 2 s, so two attempts fit. */
 const NO_QUORUM_MS = 5_000;
 
-/** Returns the test's source. `current` is the state that the last step has led to. */
+/** The key of the write that uses up the failure of an fsync. */
+const FSYNC_KEY = 'kvorum-test/fsync';
+
+/** Linux's limit for one argument of a command, without its terminator. */
+const ARGUMENT_BYTES_MAX = 128 * 1024 - 1;
+
+/** Returns why the recording cannot give a test, or undefined if it can. `current` is the cluster's state. */
+export function findRefusal(recording: readonly RecordedEvent[], current: ClusterState): string | undefined {
+  const causes = recording.filter(isCause);
+  const pending = causes.find(cause => cause.kind === 'action' && cause.isPending);
+  if (pending !== undefined) return `${formatEventLine('Shell', pending)} has not completed yet`;
+  const voters = [...causes.map(({ before }) => before), current].map(listVoters);
+  const isReplaced = voters.some((names, at) => voters[at + 1]?.every(name => !names.includes(name)));
+  return isReplaced ? 'all voters were replaced by changes that were not recorded; clear the recording' : undefined;
+}
+
+/** Returns the recorded steps that the test does not repeat. The recording must have no refusal. */
+export function listOmissions(
+  language: Language,
+  recording: readonly RecordedEvent[],
+  current: ClusterState,
+): OmittedStep[] {
+  return planInLanguage(language, recording, current).steps.filter(step => step.kind === 'omitted');
+}
+
+/** Returns the test's source. `current` is the state that the last step has led to. There must be no refusal. */
 export function generateTest(language: Language, recording: readonly RecordedEvent[], current: ClusterState): string {
-  const initial = recording.find((event): event is RecordedAction | Write => !isOutcome(event))?.before ?? current;
-  const voters = initial.members.filter(({ isLearner }) => !isLearner).map(({ name }) => name);
-  const steps = adaptSteps(listSteps(recording, initial, current), voters);
+  const { voters, steps } = planInLanguage(language, recording, current);
   const lines = steps.flatMap(step => formatStep(language, step, steps));
   return TEMPLATES[language].file(lines, voters.length, steps);
 }
 
+function planInLanguage(language: Language, recording: readonly RecordedEvent[], current: ClusterState): Plan {
+  const { voters, steps } = planTest(recording, current);
+  return { voters, steps: adaptSteps(language === 'Shell' ? steps.map(omitInvalidArguments) : steps, voters) };
+}
+
+function omitInvalidArguments(step: Step): Step {
+  if (step.kind !== 'write') return step;
+  const texts = [step.key, step.value ?? ''];
+  const omit = (reason: string): Step => ({ kind: 'omitted', step, reason });
+  if (texts.some(text => text.includes('\0'))) return omit('an argument cannot contain a zero byte');
+  const isTooLong = texts.some(text => utf8Encode(text).length > ARGUMENT_BYTES_MAX);
+  return isTooLong ? omit('an argument must be shorter than 128 KiB') : step;
+}
+
 function formatStep(language: Language, step: Step, steps: readonly Step[]): string[] {
-  const { comment, formatAssertion, declareAdded, useAdded } = TEMPLATES[language];
+  const { comment, formatAssertion, formatFsync, declareAdded, useAdded } = TEMPLATES[language];
   const formatComment = (text: string): string => `${comment} ${escapeLine(text)}`;
   switch (step.kind) {
     case 'comment':
@@ -34,11 +68,10 @@ function formatStep(language: Language, step: Step, steps: readonly Step[]): str
       return [formatComment(`${formatEventLine(language, step.step)} (${step.reason})`)];
     case 'assertion':
       return [useAdded(formatAssertion(step))];
+    case 'fsync':
+      return [useAdded(formatFsync(step.member))];
     case 'write':
-      if (language !== 'Shell') return [formatEventLine(language, step)];
-      return `${step.key}${step.value}`.includes('\0')
-        ? formatStep(language, { kind: 'omitted', step, reason: 'an argument cannot contain a zero byte' }, steps)
-        : [`at_leader ${formatEventLine(language, step)}`];
+      return [`${language === 'Shell' ? 'at_leader ' : ''}${formatEventLine(language, step)}`];
     case 'action': {
       const line = language === 'TypeScript' ? bindVariables(step, steps) : formatEventLine(language, step);
       if (step.added !== undefined) return [declareAdded(step.added, line)];
@@ -63,6 +96,8 @@ function bindVariables(step: ActionStep, steps: readonly Step[]): string {
 interface Template {
   readonly comment: string;
   formatAssertion(assertion: Assertion): string;
+  /** Returns the line that writes through `member`, and ignores a failure. */
+  formatFsync(member: string): string;
   /** Returns the line that runs the action `add`, and stores the new member in `variable`. */
   declareAdded(variable: string, line: string): string;
   /** Replaces the names added1, added2, … with the values of those variables. */
@@ -77,6 +112,7 @@ const membersFlag = (size: number): string => (size === 3 ? '' : ` --members ${s
 const TEMPLATES: Readonly<Record<Language, Template>> = {
   Shell: {
     comment: '#',
+    formatFsync: member => `cause_fsync ${member}`,
     declareAdded: (variable, line) => `${variable}=$(${line} --json | read_field member)`,
     useAdded: line => line.replace(/added\d+/g, '"$$$&"'),
     formatAssertion(assertion) {
@@ -111,11 +147,19 @@ at_leader() {
   ETCDCTL_ENDPOINTS=$endpoint "$@"
 }
 
+# Writes through a member. If its fsync fails, the member exits and the write fails.
+cause_fsync() {
+  endpoint=$(kvorum lab state --json | sed -n "/\\"name\\": \\"$1\\"/,/endpoint/p" | read_field endpoint)
+  ETCDCTL_ENDPOINTS=$endpoint kvorum put ${FSYNC_KEY} '' || true
+}
+
 ${lines.join('\n')}
 `,
   },
   TypeScript: {
     comment: '//',
+    formatFsync: member =>
+      `await cluster.client({ member: ${member} }).put('${FSYNC_KEY}', '').catch(() => {}); // Causes an fsync.`,
     declareAdded: (variable, line) => `const ${variable} = ${line}`,
     useAdded: line => line,
     formatAssertion(assertion) {
@@ -156,6 +200,7 @@ ${body.map(line => line && `  ${line}`).join('\n')}
   },
   Python: {
     comment: '#',
+    formatFsync: member => `cause_fsync("${member}")`,
     declareAdded: (variable, line) => `${variable} = ${line}["member"]`,
     useAdded: line => line.replace(/"(added\d+)"/g, '$1'),
     formatAssertion(assertion) {
@@ -165,6 +210,7 @@ ${body.map(line => line && `  ${line}`).join('\n')}
     },
     file: (lines, size) => `# kvorum exec --lab${membersFlag(size)} -- pytest FILE
 import base64
+import contextlib
 import os
 
 import requests
@@ -205,6 +251,14 @@ def delete(key):
 
 def delete_folder(prefix):
     post("/v3/kv/deleterange", {"key": text(prefix), "range_end": text(prefix[:-1] + "0")})
+
+
+def cause_fsync(name):
+    """Writes through a member. If its fsync fails, the member exits and the write fails."""
+    members = requests.get(LAB + "/lab/state").json()["members"]
+    endpoint = next(member["endpoint"] for member in members if member["name"] == name)
+    with contextlib.suppress(requests.ConnectionError):
+        requests.post(endpoint + "/v3/kv/put", json={"key": text("${FSYNC_KEY}")})
 
 
 def test_as_recorded_in_the_console():
