@@ -12,16 +12,17 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
   const { page, complaints, waitForHeadline, show } = opened;
   const panel = page.getByRole('region', { name: 'Guided scenario' });
   const click = (name: string | RegExp): Promise<void> => clickWhenEnabled(panel.getByRole('button', { name }));
-  /** Resolves with whether the isolated leader has uncommitted entries, according to the cluster and not the page. */
+  /** Resolves with whether the isolated leader has entries that the new one lacks, according to the cluster and not the page. */
   const isolateLeader = async (): Promise<boolean> => {
     await click('Start the guided scenario');
     await click(/^Isolate m/);
     await panel.getByRole('button', { name: 'Heal the partition' }).waitFor();
-    const { links, members } = await readState();
+    const { links, members, leader } = await readState();
     const cutFrom = links.filter(({ cut }) => cut).map(({ from }) => from);
     assert.equal(cutFrom.length, 4);
     const isolated = members.find(({ name }) => cutFrom.filter(from => from === name).length === 2) ?? assert.fail();
-    return isolated.lastIndex > isolated.commitIndex;
+    const [firstOfNewTerm] = members.find(({ name }) => name === leader)?.terms.at(-1) ?? assert.fail();
+    return isolated.lastIndex >= firstOfNewTerm;
   };
   const waitUntilClean = () =>
     eventually(readState, ({ links, load }) => load === null && links.every(({ cut }) => !cut));
@@ -41,7 +42,10 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
     .first()
     .waitFor();
   await click('Heal the partition');
-  await panel.getByText(/logs agree again: m\d has discarded/).waitFor();
+  const { name, discardedCount } = await eventually(async () =>
+    (await readState()).members.find(member => member.discardedCount > 0),
+  );
+  await panel.getByText(`The logs agree again: ${name} has discarded ${discardedCount} uncommitted`).waitFor();
   await waitUntilClean();
   await click('Close');
   await show('');

@@ -6,7 +6,9 @@
 
 import { plural } from '../../base/prose.js';
 import { assessHealth, findFollowers } from '../../lab/health.js';
-import type { ClusterState } from '../../lab/responses.js';
+import type { ClusterState, MemberState } from '../../lab/responses.js';
+import { splitLog } from '../cluster/segments.js';
+import { listVoters } from './quorum.js';
 
 export interface Scenario {
   readonly step: 'writing' | 'ready' | 'isolating' | 'electing' | 'diverged' | 'healing' | 'done' | 'interrupted';
@@ -14,8 +16,8 @@ export interface Scenario {
   readonly member: string;
   /** The commit index that ends the steps `writing` and `healing`. */
   readonly index: number;
-  /** The number of uncommitted entries that the isolated member has accepted. */
-  readonly uncommitted: number;
+  /** The number of the isolated member's entries that are not in the new leader's log. */
+  readonly divergent: number;
 }
 
 const VOTERS_MIN = 3;
@@ -26,7 +28,7 @@ const readCommitIndex = ({ members }: ClusterState): number => Math.max(...membe
 
 /** Returns why the leader cannot be isolated now, or undefined if it can. */
 export function findObstacle(state: ClusterState): string | undefined {
-  const voters = state.members.filter(({ isLearner }) => !isLearner).length;
+  const voters = listVoters(state).length;
   if (voters < VOTERS_MIN) {
     return (
       `This cluster has ${plural(voters, 'voting member')}. The scenario needs ${VOTERS_MIN}, so that a majority ` +
@@ -37,7 +39,7 @@ export function findObstacle(state: ClusterState): string | undefined {
 }
 
 export function beginScenario(state: ClusterState): Scenario {
-  return { step: 'writing', member: '', index: readCommitIndex(state) + FIRST_ENTRIES, uncommitted: 0 };
+  return { step: 'writing', member: '', index: readCommitIndex(state) + FIRST_ENTRIES, divergent: 0 };
 }
 
 /** Returns the scenario after the cluster has reached `state`, by whichever client's actions. */
@@ -60,15 +62,21 @@ export function advanceScenario(scenario: Scenario, state: ClusterState): Scenar
     if (step === 'electing') return { ...scenario, step: 'interrupted' };
     return { ...scenario, step: 'healing', index: readCommitIndex(state) };
   }
-  const uncommitted = member.lastIndex - member.commitIndex;
+  const divergent = leaderState === undefined ? scenario.divergent : countDivergent(member, leaderState);
   // The isolated member accepts entries until it steps down.
   const hasDiverged = step === 'diverged' || (leaderState !== undefined && member.role !== 'leader');
-  return { ...scenario, step: hasDiverged ? 'diverged' : 'electing', uncommitted };
+  return { ...scenario, step: hasDiverged ? 'diverged' : 'electing', divergent };
+}
+
+/** An uncommitted entry is not divergent if it has reached the new leader before the partition. */
+function countDivergent(member: MemberState, leaderState: MemberState): number {
+  const segments = splitLog(member, leaderState, member.commitIndex + 1);
+  return segments.reduce((sum, { from, to, kind }) => sum + (kind === 'divergent' ? to - from : 0), 0);
 }
 
 /** Explains the current step. */
-export function describeScenario({ step, member, uncommitted }: Scenario): string {
-  const entries = plural(uncommitted, 'uncommitted entry', 'uncommitted entries');
+export function describeScenario({ step, member, divergent }: Scenario): string {
+  const entries = plural(divergent, 'uncommitted entry', 'uncommitted entries');
   switch (step) {
     case 'writing':
     case 'ready':
@@ -77,13 +85,13 @@ export function describeScenario({ step, member, uncommitted }: Scenario): strin
     case 'electing':
       return `${member} still accepts writes, but cannot commit them. The others vote after the election timeout.`;
     case 'diverged':
-      return uncommitted === 0
-        ? `${member} has stepped down without uncommitted entries. Its log falls behind while the others continue.`
-        : `The logs have diverged: ${member} has ${entries}, and the new leader commits others in their place.`;
+      return divergent === 0
+        ? `${member} has stepped down, and the new leader has all its entries. Its log falls behind while the others continue.`
+        : `The logs have diverged: ${member} has ${entries} that the new leader lacks, and others are committed instead.`;
     case 'healing':
       return `${member} learns of the new term and receives the leader’s entries.`;
     case 'done':
-      return uncommitted === 0
+      return divergent === 0
         ? `${member} has caught up, and the logs agree again.`
         : `The logs agree again: ${member} has discarded ${entries}. No acknowledged write was lost.`;
     case 'interrupted':

@@ -1,12 +1,29 @@
 /** The state machine of the guided scenario. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { advanceScenario, beginScenario, findObstacle, type Scenario } from '../../../src/console/format/scenario.js';
+import {
+  advanceScenario,
+  beginScenario,
+  describeScenario,
+  findObstacle,
+  type Scenario,
+} from '../../../src/console/format/scenario.js';
+import type { MemberState } from '../../../src/lab/responses.js';
 import { sampleState } from './sample-state.js';
 
 const CUTS = ['m1 m2', 'm1 m3'];
-const isolating: Scenario = { step: 'isolating', member: 'm1', index: 0, uncommitted: 0 };
-const elected = { term: 3, leader: 'm2', lastIndex: 20, commitIndex: 20 };
+const isolating: Scenario = { step: 'isolating', member: 'm1', index: 0, divergent: 0 };
+/** The new leader's log has the entries up to 10 from the previous term. */
+const elected: Partial<MemberState> = {
+  term: 3,
+  leader: 'm2',
+  lastIndex: 20,
+  commitIndex: 20,
+  terms: [
+    [1, 2],
+    [11, 3],
+  ],
+};
 const majority = { m2: { ...elected, role: 'leader' }, m3: elected } as const;
 
 test('each step of the scenario ends only when the cluster state shows its outcome', () => {
@@ -26,7 +43,13 @@ test('each step of the scenario ends only when the cluster state shows its outco
   assert.equal(stepAfter({ ...majority, m1: isolated }), 'healing');
   assert.equal(stepAfter({ ...majority, m1: { ...isolated, leader: 'm2' } }), 'healing');
   assert.equal(stepAfter({ ...majority, m1: { ...elected, role: 'follower' } }), 'done');
-  assert.equal(scenario.uncommitted, 4);
+  assert.equal(scenario.divergent, 4);
+});
+
+test('the scenario does not count an uncommitted entry that the new leader has as discarded', () => {
+  const m1 = { role: 'follower', leader: null, commitIndex: 9, lastIndex: 14 } as const;
+  const scenario = advanceScenario(isolating, sampleState({ ...majority, m1 }, CUTS));
+  assert.match(describeScenario({ ...scenario, step: 'done' }), /m1 has discarded 4 /);
 });
 
 test('the scenario ends if another client kills the isolated member or heals it before the election', () => {
