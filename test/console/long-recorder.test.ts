@@ -99,7 +99,6 @@ test('the page gives no test while an action waits, and lists the steps that the
 
   await page.getByText('The test leaves out 1 step').click();
   await page.getByText('kvorum lab disk m2 --fail-next-sync (no write through m2 is certain').waitFor();
-  await page.screenshot({ path: '/tmp/rec-fuzz/shot.png', fullPage: true });
   const script = await copyTest(page);
   assert.match(script, /^kvorum lab heal --all\n(#.*\n)*assert_quorum\nkvorum lab checkpoint$/m);
   assert.deepEqual(complaints, []);

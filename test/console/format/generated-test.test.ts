@@ -74,6 +74,7 @@ test('a generated test uses up an fsync fault, and accepts that the previous lea
   assert.deepEqual(listLines([sampleAction('disk', { member: 'm1', failNextSync: true })], elected), [
     'disk m1 --fail-next-sync',
     'cause_fsync m1',
+    'stop m1',
     'start m1',
     'assert_quorum',
   ]);

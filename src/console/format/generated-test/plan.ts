@@ -168,8 +168,8 @@ class Planner {
     this.#run(step);
     if (action === 'disk' && body.failNextSync === true) {
       this.steps.push({ kind: 'fsync', member });
-      // The member exits. It would also restart by itself, but `start` waits for that.
-      this.#model.apply(actionStep('kill', { member }));
+      // A follower may acknowledge the write before its fsync. After `stop`, the fault is used up in any case.
+      this.#run(actionStep('stop', { member }));
       this.#run(actionStep('start', { member }));
     }
     this.steps.push(...comments);

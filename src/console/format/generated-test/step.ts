@@ -20,7 +20,7 @@ export type Step =
   | Write
   | Assertion
   | OmittedStep
-  /** A write that makes the member call fsync. The write may fail. */
+  /** A write that the member must sync. It may fail. */
   | { readonly kind: 'fsync'; readonly member: string }
   | { readonly kind: 'comment'; readonly text: string };
 

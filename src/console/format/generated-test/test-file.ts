@@ -147,7 +147,7 @@ at_leader() {
   ETCDCTL_ENDPOINTS=$endpoint "$@"
 }
 
-# Writes through a member. If its fsync fails, the member exits and the write fails.
+# Writes through a member, which exits if its fsync fails.
 cause_fsync() {
   endpoint=$(kvorum lab state --json | sed -n "/\\"name\\": \\"$1\\"/,/endpoint/p" | read_field endpoint)
   ETCDCTL_ENDPOINTS=$endpoint kvorum put ${FSYNC_KEY} '' || true
@@ -254,7 +254,7 @@ def delete_folder(prefix):
 
 
 def cause_fsync(name):
-    """Writes through a member. If its fsync fails, the member exits and the write fails."""
+    """Writes through a member, which exits if its fsync fails."""
     members = requests.get(LAB + "/lab/state").json()["members"]
     endpoint = next(member["endpoint"] for member in members if member["name"] == name)
     with contextlib.suppress(requests.ConnectionError):
