@@ -1,5 +1,6 @@
 /** The cluster-wide actions, and the recorded actions as a test that can be copied. */
 import { useSignal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
 import { INCIDENT_NAMES, type IncidentName } from '../../base/incidents.js';
 import { plural } from '../../base/prose.js';
 import type { ClusterState } from '../../lab/responses.js';
@@ -93,7 +94,7 @@ function Recording(state: ClusterState) {
     const question = { title: 'Clear the recording', verb: 'Clear', consequence: 'The recorded actions are lost.' };
     if (await askFirst(question)) recording.value = [];
   };
-  const refusal = findRefusal(events, state);
+  const refusal = findRefusal(events);
   return (
     <>
       <ol class="script" aria-live="polite" aria-label="Recorded actions" tabindex={0}>
@@ -127,7 +128,10 @@ function Recording(state: ClusterState) {
 }
 
 function Omissions(state: ClusterState) {
-  const omissions = listOmissions(language.value, recording.value, state);
+  const events = recording.value;
+  const shown = language.value;
+  // The latest state only adds steps at the end, and changes four times per second.
+  const omissions = useMemo(() => listOmissions(shown, events, state), [shown, events]);
   if (omissions.length === 0) return null;
   return (
     <details class="facts">
@@ -135,7 +139,7 @@ function Omissions(state: ClusterState) {
       <ol class="script" aria-label="Steps that the test leaves out" tabindex={0}>
         {omissions.map(({ step, reason }, at) => (
           <li key={at}>
-            <code>{formatEventLine(language.value, step)}</code> ({reason})
+            <code>{formatEventLine(shown, step)}</code> ({reason})
           </li>
         ))}
       </ol>

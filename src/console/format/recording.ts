@@ -80,7 +80,7 @@ export type RecordedEvent = Cause | Outcome;
 
 export const isCause = (event: RecordedEvent): event is Cause => event.kind === 'action' || event.kind === 'write';
 export const isOutcome = (event: RecordedEvent): event is Outcome => !isCause(event);
-const isPending = (event: RecordedEvent): event is RecordedAction =>
+export const isPending = (event: RecordedEvent): event is RecordedAction =>
   event.kind === 'action' && event.isPending === true;
 
 function appendCause(recording: readonly RecordedEvent[], cause: Cause): readonly RecordedEvent[] {

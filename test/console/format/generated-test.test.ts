@@ -88,8 +88,8 @@ test('a generated test first reproduces the learners and faults that are older t
     '# added1 was recorded as m2',
     'added1=$(add --learner --json | read_field member)',
     'move-leader m1',
-    'disk "$added1" --sync-delay 5ms',
     'pause "$added1"',
+    'disk "$added1" --sync-delay 5ms',
     'cut "$added1" m2 --one-way',
     'cut m2 "$added1" --one-way',
     'assert_quorum',
@@ -177,11 +177,11 @@ test('a generated test leaves out the steps that do not succeed in every run, an
 test('a recording gives no test until its actions have completed, failed or lost their results in a gap', () => {
   const event = { id: 1, verb: 'add', body: {} } as const;
   const begun = recordAction([], { ...event, phase: 'begun' }, healthy, 0);
-  assert.equal(findRefusal(begun, healthy), 'kvorum lab add has not completed yet');
-  assert.equal(findRefusal(recordAction(begun, { ...event, phase: 'done' }, healthy, 0), healthy), undefined);
+  assert.equal(findRefusal(begun), 'kvorum lab add has not completed yet');
+  assert.equal(findRefusal(recordAction(begun, { ...event, phase: 'done' }, healthy, 0)), undefined);
   assert.deepEqual(recordAction(begun, { ...event, phase: 'failed' }, healthy, 0), []);
   assert.deepEqual(recordLostEvents(begun, 'the server has restarted', 0), []);
-  assert.notEqual(findRefusal(appendGap(begun, 'a write has timed out', 0), healthy), undefined);
+  assert.notEqual(findRefusal(appendGap(begun, 'a write has timed out', 0)), undefined);
 });
 
 test('a failed action whose start was missed does not remove an earlier one with the same ID', () => {
@@ -189,7 +189,26 @@ test('a failed action whose start was missed does not remove an earlier one with
   assert.deepEqual(recordAction([killLeader], failed, healthy, 0), [killLeader]);
 });
 
-test('a recording gives no test if no voter has remained', () => {
-  const replaced = { ...healthy, members: healthy.members.map(member => ({ ...member, name: `new-${member.name}` })) };
-  assert.match(findRefusal([killLeader], replaced) ?? '', /^all voters were replaced/);
+test('a generated test starts a member only while its disk has space', () => {
+  const disk = { delayMs: 0, failNextSync: false, full: true };
+  const recording = [sampleAction('start', { member: 'm3' }, sampleState({ m3: { ...down, disk } }))];
+  assert.deepEqual(listLines(recording, sampleState({ m3: { disk } })).slice(3), [
+    '# start m3 (a member with a full disk may not start)',
+    CATCH_UP,
+    'disk m3',
+    'start m3',
+    'disk m3 --full',
+    'assert_quorum',
+  ]);
+});
+
+test('a generated test adds unrecorded members before it removes the others', () => {
+  const single = (at: number) => ({ ...healthy, members: healthy.members.slice(at, at + 1), links: [] });
+  const lines = listLines([sampleAction('stop-load', {}, single(0))], single(1));
+  assert.deepEqual(lines.slice(-4), [
+    'added1=$(add --json | read_field member)',
+    'assert_quorum',
+    'remove m1',
+    'assert_quorum',
+  ]);
 });

@@ -17,11 +17,15 @@ const TRANSITIONS = {
 export function listMembershipChanges(model: ClusterModel, { members }: ClusterState): ActionStep[] {
   const lacks = (list: readonly (ModelMember | MemberState)[], { name, isLearner }: ModelMember | MemberState) =>
     !list.some(other => other.name === name && other.isLearner === isLearner);
+  const removed = model.members.filter(member => lacks(members, member));
+  const added = members.filter(member => lacks(model.members, member));
+  const remove = ({ name }: ModelMember): ActionStep => actionStep('remove', { member: name });
+  // A voter must remain at all times, so a removal comes first only if it frees a name.
+  const replaced = removed.filter(({ name }) => added.some(other => other.name === name));
   return [
-    ...model.members.filter(member => lacks(members, member)).map(({ name }) => actionStep('remove', { member: name })),
-    ...members
-      .filter(member => lacks(model.members, member))
-      .map(({ name, isLearner }) => ({ ...actionStep('add', isLearner ? { learner: true } : {}), added: name })),
+    ...replaced.map(remove),
+    ...added.map(({ name, isLearner }) => ({ ...actionStep('add', isLearner ? { learner: true } : {}), added: name })),
+    ...removed.filter(member => !replaced.includes(member)).map(remove),
   ];
 }
 
@@ -39,10 +43,13 @@ export function diskStep(member: string, faults: Partial<MemberState['disk']>): 
 }
 
 function listMemberChanges(from: ModelMember, { name, state, disk: { delayMs, full } }: MemberState): ActionStep[] {
-  const isDiskEqual = from.disk.delayMs === delayMs && from.disk.full === full;
+  // A member with a full disk may not start.
+  const needsSpace = from.disk.full && from.state === 'down' && state !== 'down';
+  const isDiskEqual = !needsSpace && from.disk.delayMs === delayMs && from.disk.full === full;
   return [
-    ...(isDiskEqual ? [] : [diskStep(name, { delayMs, full })]),
+    ...(needsSpace ? [diskStep(name, {})] : []),
     ...TRANSITIONS[from.state][state].map(action => actionStep(action, { member: name })),
+    ...(isDiskEqual ? [] : [diskStep(name, { delayMs, full })]),
   ];
 }
 

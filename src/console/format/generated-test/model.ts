@@ -7,7 +7,7 @@
 import type { ActionBody } from '../../../lab/actions.js';
 import { findElectable, type HealthLink } from '../../../lab/health.js';
 import type { MemberState } from '../../../lab/responses.js';
-import type { ActionStep } from './step.js';
+import { type ActionStep, isRestart } from './step.js';
 
 export interface ModelMember {
   readonly name: string;
@@ -24,6 +24,14 @@ interface Tolerance {
   /** Applies to links and to disks. */
   readonly delayMs: number;
   readonly dropRate: number;
+}
+
+interface MajorityOptions {
+  /** The voters that count. By default, all. */
+  readonly voters?: readonly ModelMember[];
+  /** The size of the cluster. By default, the number of `voters`. */
+  readonly size?: number;
+  readonly tolerance?: Tolerance;
 }
 
 /** Elections and replication repeat lost messages. */
@@ -109,10 +117,10 @@ export class ClusterModel {
     );
   }
 
-  /** Returns whether `member` reaches more than half of `size` voters among `voters`. */
+  /** Returns whether `member` reaches more than half of the cluster's voters. */
   reachesMajority(
     member: ModelMember,
-    { voters = this.voters, size = voters.length, tolerance = QUORUM_TOLERANCE }: Majority = {},
+    { voters = this.voters, size = voters.length, tolerance = QUORUM_TOLERANCE }: MajorityOptions = {},
   ): boolean {
     return voters.filter(voter => this.reaches(member, voter, tolerance)).length > size / 2;
   }
@@ -135,7 +143,8 @@ export class ClusterModel {
     return model;
   }
 
-  #applyToMembers({ action, body, added }: ActionStep): void {
+  #applyToMembers(step: ActionStep): void {
+    const { action, body, added } = step;
     const member = this.findMember(body.member) as ModelMember;
     if (action === 'add') this.#add(added as string, body.learner === true);
     if (action === 'remove') this.members = this.members.filter(other => other !== member);
@@ -148,7 +157,7 @@ export class ClusterModel {
     if (action === 'heal' && body.all === true) {
       for (const each of this.members) Object.assign(each, { state: 'running', disk: NO_DISK_FAULTS });
     }
-    if (action === 'incident' && (body.name === 'restart' || body.name === 'restore-backup')) {
+    if (isRestart(step)) {
       for (const each of this.members) if (each.state === 'paused') each.state = 'running';
       this.leader = undefined;
     }
@@ -209,10 +218,4 @@ export class ClusterModel {
       this.#links.get(from)?.set(to, { ...this.readLink(from, to), cut });
     }
   }
-}
-
-interface Majority {
-  readonly voters?: readonly ModelMember[];
-  readonly size?: number;
-  readonly tolerance?: Tolerance;
 }

@@ -3,7 +3,7 @@ import { ACTIONS, type ActionName } from '../../../lab/actions.js';
 import { mapMembers } from '../../../lab/fields.js';
 import type { Write } from '../recording.js';
 import { type ClusterModel, type ModelMember, TRANSFER_TOLERANCE } from './model.js';
-import type { ActionStep } from './step.js';
+import { type ActionStep, isRestart } from './step.js';
 
 const UNSTABLE = 'with these faults, it can fail';
 
@@ -24,6 +24,7 @@ export function findObstacle(model: ClusterModel, step: ActionStep | Write): str
   if (model.findMember(step.added) !== undefined) return `${step.added} is a member at this point`;
   const member = model.findMember(body.member) as ModelMember;
   if (action === 'pause' && member.state === 'down') return `${member.name} is down at this point`;
+  if (listStarted(model, step).some(({ disk }) => disk.full)) return 'a member with a full disk may not start';
   if (action === 'disk' && body.failNextSync === true) return findFsyncObstacle(model, member, step);
   if (!NEEDS_QUORUM.includes(action)) return undefined;
   if (!model.hasStableQuorum) return UNSTABLE;
@@ -45,6 +46,13 @@ function listNamedMembers({ action, body }: ActionStep): string[] {
     return name;
   });
   return names;
+}
+
+function listStarted(model: ClusterModel, step: ActionStep): readonly ModelMember[] {
+  if (isRestart(step)) return model.members.filter(({ state }) => state !== 'down');
+  return model.members.filter(
+    ({ name, state }) => step.action === 'start' && name === step.body.member && state === 'down',
+  );
 }
 
 function findWriteObstacle(model: ClusterModel): string | undefined {
@@ -77,8 +85,8 @@ function isReliable(model: ClusterModel, step: ActionStep, member: ModelMember):
   if (action === 'remove') return canRemove(model, [member]);
   if (action !== 'incident') return true;
   const others = { voters: voters.filter(voter => voter !== member), size: voters.length };
-  if (body.name === 'isolate-member' && !others.voters.some(voter => model.reachesMajority(voter, others)))
-    return false;
+  const hasSpareQuorum = others.voters.some(voter => model.reachesMajority(voter, others));
+  if (body.name === 'isolate-member' && !hasSpareQuorum) return false;
   if (body.name === 'lose-quorum' && voters.length === 1) return false;
   // An incident ends with a wait for a leader.
   return model.after(step).hasStableQuorum;

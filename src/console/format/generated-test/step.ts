@@ -25,3 +25,8 @@ export type Step =
   | { readonly kind: 'comment'; readonly text: string };
 
 export const actionStep = (action: ActionName, body: AnyBody = {}): ActionStep => ({ kind: 'action', action, body });
+
+/** Returns whether a step kills and starts all members that are not down. */
+export function isRestart({ action, body }: ActionStep): boolean {
+  return action === 'incident' && (body.name === 'restart' || body.name === 'restore-backup');
+}

@@ -3,8 +3,7 @@
 import { utf8Encode } from '../../../base/bytes.js';
 import { escapeLine } from '../../../base/escape.js';
 import type { ClusterState } from '../../../lab/responses.js';
-import { listVoters } from '../quorum.js';
-import { formatEventLine, isCause, type Language, type RecordedEvent } from '../recording.js';
+import { formatEventLine, isPending, type Language, type RecordedEvent } from '../recording.js';
 import { adaptSteps } from './adapt.js';
 import { type Plan, planTest } from './plan.js';
 import type { ActionStep, Assertion, OmittedStep, Step } from './step.js';
@@ -18,14 +17,10 @@ const FSYNC_KEY = 'kvorum-test/fsync';
 /** Linux's limit for one argument of a command, without its terminator. */
 const ARGUMENT_BYTES_MAX = 128 * 1024 - 1;
 
-/** Returns why the recording cannot give a test, or undefined if it can. `current` is the cluster's state. */
-export function findRefusal(recording: readonly RecordedEvent[], current: ClusterState): string | undefined {
-  const causes = recording.filter(isCause);
-  const pending = causes.find(cause => cause.kind === 'action' && cause.isPending);
-  if (pending !== undefined) return `${formatEventLine('Shell', pending)} has not completed yet`;
-  const voters = [...causes.map(({ before }) => before), current].map(listVoters);
-  const isReplaced = voters.some((names, at) => voters[at + 1]?.every(name => !names.includes(name)));
-  return isReplaced ? 'all voters were replaced by changes that were not recorded; clear the recording' : undefined;
+/** Returns why the recording cannot give a test, or undefined if it can. */
+export function findRefusal(recording: readonly RecordedEvent[]): string | undefined {
+  const pending = recording.find(isPending);
+  return pending && `${formatEventLine('Shell', pending)} has not completed yet`;
 }
 
 /** Returns the recorded steps that the test does not repeat. The recording must have no refusal. */
