@@ -67,7 +67,7 @@ async function checkSeed(t: TestContext, seed: number, events: EventCounts): Pro
   const recorded = recorder.read();
   await recorder.cluster.close();
 
-  assert.equal(findRefusal(recorded[0]), undefined);
+  assert.equal(findRefusal(...recorded), undefined);
   const omissions = listOmissions('TypeScript', ...recorded);
   events.count('test');
   events.count('repeated step', recorded[0].filter(isCause).length - omissions.length);

@@ -94,7 +94,7 @@ function Recording(state: ClusterState) {
     const question = { title: 'Clear the recording', verb: 'Clear', consequence: 'The recorded actions are lost.' };
     if (await askFirst(question)) recording.value = [];
   };
-  const refusal = findRefusal(events);
+  const refusal = findRefusal(events, state);
   return (
     <>
       <ol class="script" aria-live="polite" aria-label="Recorded actions" tabindex={0}>

@@ -177,11 +177,11 @@ test('a generated test leaves out the steps that do not succeed in every run, an
 test('a recording gives no test until its actions have completed, failed or lost their results in a gap', () => {
   const event = { id: 1, verb: 'add', body: {} } as const;
   const begun = recordAction([], { ...event, phase: 'begun' }, healthy, 0);
-  assert.equal(findRefusal(begun), 'kvorum lab add has not completed yet');
-  assert.equal(findRefusal(recordAction(begun, { ...event, phase: 'done' }, healthy, 0)), undefined);
+  assert.equal(findRefusal(begun, healthy), 'kvorum lab add has not completed yet');
+  assert.equal(findRefusal(recordAction(begun, { ...event, phase: 'done' }, healthy, 0), healthy), undefined);
   assert.deepEqual(recordAction(begun, { ...event, phase: 'failed' }, healthy, 0), []);
   assert.deepEqual(recordLostEvents(begun, 'the server has restarted', 0), []);
-  assert.notEqual(findRefusal(appendGap(begun, 'a write has timed out', 0)), undefined);
+  assert.notEqual(findRefusal(appendGap(begun, 'a write has timed out', 0), healthy), undefined);
 });
 
 test('a failed action whose start was missed does not remove an earlier one with the same ID', () => {
@@ -211,4 +211,20 @@ test('a generated test adds unrecorded members before it removes the others', ()
     'remove m1',
     'assert_quorum',
   ]);
+});
+
+test('a generated test has at most one learner at a time', () => {
+  const learner = { isLearner: true, role: 'learner' } as const;
+  const withLearner = (name: string): ClusterState => {
+    const { members } = sampleState({ [name]: learner });
+    return { ...healthy, members: members.filter(member => member.name === 'm1' || member.isLearner), links: [] };
+  };
+  const recording = [sampleAction('add', { learner: true }, withLearner('m2'), { added: 'm3' })];
+  assert.deepEqual(listLines(recording, withLearner('m3')).slice(2, 5), [
+    '# add --learner (a learner exists at this point)',
+    CATCH_UP,
+    'remove "$added1"',
+  ]);
+  assert.equal(findRefusal(recording, withLearner('m3')), undefined);
+  assert.match(findRefusal(recording, sampleState({ m2: learner, m3: learner })) ?? '', /several learners/);
 });

@@ -20,8 +20,8 @@ export function listMembershipChanges(model: ClusterModel, { members }: ClusterS
   const removed = model.members.filter(member => lacks(members, member));
   const added = members.filter(member => lacks(model.members, member));
   const remove = ({ name }: ModelMember): ActionStep => actionStep('remove', { member: name });
-  // A voter must remain at all times, so a removal comes first only if it frees a name.
-  const replaced = removed.filter(({ name }) => added.some(other => other.name === name));
+  // A voter must remain at all times, so a removal comes first only if it frees a name or the learner's place.
+  const replaced = removed.filter(({ name, isLearner }) => isLearner || added.some(other => other.name === name));
   return [
     ...replaced.map(remove),
     ...added.map(({ name, isLearner }) => ({ ...actionStep('add', isLearner ? { learner: true } : {}), added: name })),

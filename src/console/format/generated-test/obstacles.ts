@@ -22,6 +22,7 @@ export function findObstacle(model: ClusterModel, step: ActionStep | Write): str
   const missing = listNamedMembers(step).find(name => model.findMember(name) === undefined);
   if (missing !== undefined) return `${missing} is not a member at this point`;
   if (model.findMember(step.added) !== undefined) return `${step.added} is a member at this point`;
+  if (body.learner === true && model.voters.length < model.members.length) return 'a learner exists at this point';
   const member = model.findMember(body.member) as ModelMember;
   if (action === 'pause' && member.state === 'down') return `${member.name} is down at this point`;
   if (listStarted(model, step).some(({ disk }) => disk.full)) return 'a member with a full disk may not start';

@@ -3,7 +3,7 @@
 import { utf8Encode } from '../../../base/bytes.js';
 import { escapeLine } from '../../../base/escape.js';
 import type { ClusterState } from '../../../lab/responses.js';
-import { formatEventLine, isPending, type Language, type RecordedEvent } from '../recording.js';
+import { formatEventLine, isCause, isPending, type Language, type RecordedEvent } from '../recording.js';
 import { adaptSteps } from './adapt.js';
 import { type Plan, planTest } from './plan.js';
 import type { ActionStep, Assertion, OmittedStep, Step } from './step.js';
@@ -17,10 +17,14 @@ const FSYNC_KEY = 'kvorum-test/fsync';
 /** Linux's limit for one argument of a command, without its terminator. */
 const ARGUMENT_BYTES_MAX = 128 * 1024 - 1;
 
-/** Returns why the recording cannot give a test, or undefined if it can. */
-export function findRefusal(recording: readonly RecordedEvent[]): string | undefined {
+/** Returns why the recording cannot give a test, or undefined if it can. `current` is the cluster's state. */
+export function findRefusal(recording: readonly RecordedEvent[], current: ClusterState): string | undefined {
   const pending = recording.find(isPending);
-  return pending && `${formatEventLine('Shell', pending)} has not completed yet`;
+  if (pending !== undefined) return `${formatEventLine('Shell', pending)} has not completed yet`;
+  // During an action, a removed learner may still be listed beside its successor.
+  const states = recording.filter(isCause).flatMap(({ before, during = [] }) => (during.length === 0 ? [before] : []));
+  const hasLearners = [...states, current].some(({ members }) => members.filter(each => each.isLearner).length > 1);
+  return hasLearners ? 'the cluster has had several learners, and that of a test allows only one' : undefined;
 }
 
 /** Returns the recorded steps that the test does not repeat. The recording must have no refusal. */
