@@ -12,7 +12,7 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
   const { page, complaints, waitForHeadline, show } = opened;
   const panel = page.getByRole('region', { name: 'Guided scenario' });
   const click = (name: string | RegExp): Promise<void> => clickWhenEnabled(panel.getByRole('button', { name }));
-  /** Resolves with whether the isolated leader has entries that the new one lacks, according to the cluster and not the page. */
+  /** Resolves with whether the isolated leader has divergent entries, according to the cluster and not the page. */
   const isolateLeader = async (): Promise<boolean> => {
     await click('Start the guided scenario');
     await click(/^Isolate m/);

@@ -7,7 +7,6 @@
 import { plural } from '../../base/prose.js';
 import { assessHealth, findFollowers } from '../../lab/health.js';
 import type { ClusterState, MemberState } from '../../lab/responses.js';
-import { splitLog } from '../cluster/segments.js';
 import { listVoters } from './quorum.js';
 
 export interface Scenario {
@@ -70,8 +69,9 @@ export function advanceScenario(scenario: Scenario, state: ClusterState): Scenar
 
 /** An uncommitted entry is not divergent if it has reached the new leader before the partition. */
 function countDivergent(member: MemberState, leaderState: MemberState): number {
-  const segments = splitLog(member, leaderState, member.commitIndex + 1);
-  return segments.reduce((sum, { from, to, kind }) => sum + (kind === 'divergent' ? to - from : 0), 0);
+  const lastTerm = member.terms.at(-1)?.[1] ?? 0;
+  const [firstReplaced] = leaderState.terms.find(([, term]) => term > lastTerm) ?? [leaderState.lastIndex + 1];
+  return Math.max(0, member.lastIndex + 1 - firstReplaced);
 }
 
 /** Explains the current step. */
@@ -87,7 +87,7 @@ export function describeScenario({ step, member, divergent }: Scenario): string 
     case 'diverged':
       return divergent === 0
         ? `${member} has stepped down, and the new leader has all its entries. Its log falls behind while the others continue.`
-        : `The logs have diverged: ${member} has ${entries} that the new leader lacks, and others are committed instead.`;
+        : `The logs have diverged: ${member} has ${entries} that the new leader will replace.`;
     case 'healing':
       return `${member} learns of the new term and receives the leader’s entries.`;
     case 'done':
