@@ -79,7 +79,7 @@ export class RandomUser {
 
   /** Changes the cluster while the page receives no events. */
   async changeUnseen(): Promise<void> {
-    await this.#recorder.act('heal');
+    await this.#recover();
     const running = () => this.#state.members.filter(({ state }) => state === 'running');
     await this.#recorder.whileDisconnected(async () => {
       await this.step();

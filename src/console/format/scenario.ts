@@ -86,7 +86,7 @@ export function describeScenario({ step, member, divergent }: Scenario): string 
       return `${member} still accepts writes, but cannot commit them. The others vote after the election timeout.`;
     case 'diverged':
       return divergent === 0
-        ? `${member} has stepped down, and the new leader has all its entries. Its log falls behind while the others continue.`
+        ? `${member} has stepped down without divergent entries. Its log falls behind while the others continue.`
         : `The logs have diverged: ${member} has ${entries} that the new leader will replace.`;
     case 'healing':
       return `${member} learns of the new term and receives the leader’s entries.`;
