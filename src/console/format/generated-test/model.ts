@@ -4,7 +4,7 @@
  *
  * The recorded states cannot serve for this: they include the effects of actions in progress and of unrecorded changes.
  */
-import type { ActionBody } from '../../../lab/actions.js';
+import { type ActionBody, CHECKPOINTS_MAX } from '../../../lab/actions.js';
 import { findElectable, type HealthLink } from '../../../lab/health.js';
 import type { MemberState } from '../../../lab/responses.js';
 import { type ActionStep, isRestart } from './step.js';
@@ -39,8 +39,6 @@ const QUORUM_TOLERANCE: Tolerance = { delayMs: 200, dropRate: 0.05 };
 /** A transfer of the leadership has one attempt, which must end within an election timeout. */
 export const TRANSFER_TOLERANCE: Tolerance = { delayMs: 50, dropRate: 0 };
 
-/** The lab releases the oldest checkpoint beyond this number. */
-const CHECKPOINTS_MAX = 10;
 const NO_LINK_FAULTS: LinkFaults = { cut: false, delayMs: 0, dropRate: 0 };
 const NO_DISK_FAULTS: ModelMember['disk'] = { delayMs: 0, full: false };
 
