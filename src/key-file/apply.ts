@@ -6,6 +6,7 @@
  */
 import { equalBytes } from '../base/bytes.js';
 import { quoteKey } from '../base/escape.js';
+import type { CallOptions } from '../client/channel.js';
 import type { EtcdClient, KeyValue, Operation } from '../client/client.js';
 import { forEachBatch, isTooLarge, readBatch, retryCall, type StepOptions } from './batches.js';
 import { invalidKeyFile, type KeyEntry, type KeyFile } from './format/entries.js';
@@ -20,6 +21,11 @@ export interface ImportResult {
   readonly conflicts: readonly Uint8Array[];
 }
 
+interface ApplyOptions extends StepOptions {
+  /** Called with the error of each failed attempt to write, also if the attempt is repeated. */
+  readonly onWriteError?: (error: unknown) => void;
+}
+
 /** Every server accepts a change of this size. */
 const SMALL_CHANGE_BYTES = 1_024;
 
@@ -31,13 +37,13 @@ const SMALL_CHANGE_BYTES = 1_024;
 export async function applyImport(
   client: EtcdClient,
   plan: ImportPlan,
-  options: StepOptions = {},
+  options: ApplyOptions = {},
 ): Promise<ImportResult> {
   const { signal, onProgress } = options;
   const conflicts = new Set<KeyChange>();
   const write = async (batch: readonly KeyChange[]): Promise<void> => {
     let pending = batch;
-    while (pending.length > 0 && !(await writeIfUnchanged(client, pending, signal))) {
+    while (pending.length > 0 && !(await writeIfUnchanged(client, pending, options))) {
       const stored = await readBatch(client, pending, signal);
       pending = pending.filter((change, at) => {
         if (isUnchanged(change, stored[at])) return true;
@@ -85,20 +91,27 @@ function withLargestFirst(changes: readonly KeyChange[]): readonly KeyChange[] {
 async function writeIfUnchanged(
   client: EtcdClient,
   changes: readonly KeyChange[],
-  signal: AbortSignal | undefined,
+  { signal, onWriteError }: ApplyOptions,
 ): Promise<boolean> {
+  const retryWrite = (write: (options: CallOptions) => Promise<boolean>): Promise<boolean> =>
+    retryCall(client, signal, options =>
+      write(options).catch(error => {
+        onWriteError?.(error);
+        throw error;
+      }),
+    );
   const compare = changes.map(({ key, modRevision }) => ({ key, modRevision }));
   const success = changes.map(
     ({ kind, key, value }): Operation => (kind === 'delete' ? { delete: key } : { put: key, value }),
   );
   try {
-    return (await retryCall(client, signal, options => client.txn({ compare, success }, options))).succeeded;
+    return await retryWrite(async options => (await client.txn({ compare, success }, options)).succeeded);
   } catch (error) {
     if (changes.length > 1 || !isTooLarge(error)) throw error;
   }
   // A value just below the server's limit fits a put but no transaction, so its check is a separate request.
   const change = changes[0] as KeyChange;
-  return await retryCall(client, signal, async options => {
+  return await retryWrite(async options => {
     if (!isUnchanged(change, await client.get(change.key, options))) return false;
     await (change.kind === 'delete'
       ? client.delete(change.key, options)

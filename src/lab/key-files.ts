@@ -1,9 +1,20 @@
 /** Exports and imports key files for the console, with the code of `kvorum export` and `kvorum import`. */
 import { createHash } from 'node:crypto';
 import type { EtcdClient } from '../client/client.js';
-import { applyImport, exportKeys, type KeyChange, parseKeyFile, planImport } from '../key-file/index.js';
+import { hasEtcdMessage } from '../client/errors.js';
+import { classify } from '../client/retry/failure.js';
+import {
+  applyImport,
+  exportKeys,
+  type ImportPlan,
+  type ImportResult,
+  type KeyChange,
+  parseKeyFile,
+  planImport,
+} from '../key-file/index.js';
+import { EtcdErrorCode } from '../wire/errors.js';
 import { decodeField, encodeField } from './encoding.js';
-import { LabError } from './error.js';
+import { LabError, toLabError } from './error.js';
 import type { BodyOf } from './fields.js';
 import { PageBudget } from './page-budget.js';
 import { EXPORT_FIELDS, IMPORT_FIELDS, parseQuery } from './queries.js';
@@ -50,8 +61,9 @@ export async function importKeyFile(
   }
   const file = await parseKeyFile(contents, params.name ?? 'file');
   const replacePrefix = params.replace === true ? (prefix ?? '') : undefined;
-  const plan = await planImport(client, file, { replacePrefix, signal });
-  const digest = hashChanges(plan.changes);
+  const compare = (): Promise<ImportPlan> => planImport(client, file, { replacePrefix, signal });
+  const plan = await compare();
+  const digest = hashChanges(plan);
   if (params.plan !== undefined && params.plan !== digest) {
     throw new LabError(
       409,
@@ -62,7 +74,7 @@ export async function importKeyFile(
   const filter = (wanted: KeyChange['kind']): KeyChange[] => plan.changes.filter(({ kind }) => kind === wanted);
   const [creates, updates, deletes] = [filter('create'), filter('update'), filter('delete')];
   const planned = { created: creates.length, updated: updates.length, deleted: deletes.length, conflicts: [] };
-  const { conflicts, ...counts } = params.dryRun === true ? planned : await applyImport(client, plan, { signal });
+  const { conflicts, ...counts } = params.dryRun === true ? planned : await writePlan(client, plan, compare, signal);
   const breaking = updates.filter(({ breaksJson }) => breaksJson);
   const listed = [deletes, updates, creates].flatMap(changes => changes.slice(0, LISTED_MAX));
   return {
@@ -83,9 +95,41 @@ export async function importKeyFile(
   };
 }
 
-/** Leaves out the revisions: the update of a key that an application keeps writing is still the confirmed one. */
-function hashChanges(changes: readonly KeyChange[]): string {
+/**
+ * Applies a plan. An error has the code `partial` if changes may have been written. After any other error, none were.
+ * `compare` makes the plan again.
+ */
+async function writePlan(
+  client: EtcdClient,
+  plan: ImportPlan,
+  compare: () => Promise<ImportPlan>,
+  signal: AbortSignal,
+): Promise<ImportResult> {
+  let done = 0;
+  const uncertain: unknown[] = [];
+  const onWriteError = (error: unknown): void => {
+    if (classify(error).outcome === 'unknown') uncertain.push(error);
+  };
+  const isUnwritten = async (): Promise<boolean> => {
+    if (done > 0 || !uncertain.every(error => hasEtcdMessage(error, EtcdErrorCode.NoSpace))) return false;
+    // etcd may apply the write that exceeds its quota, but does so before it responds.
+    return uncertain.length === 0 || hashChanges(await compare()) === hashChanges(plan);
+  };
+  try {
+    return await applyImport(client, plan, { signal, onWriteError, onProgress: count => (done = count) });
+  } catch (error) {
+    if (await isUnwritten().catch(() => false)) throw error;
+    const { status, message } = toLabError(error);
+    const failure = `the import stopped after ${done} of ${plan.changes.length} changes`;
+    throw new LabError(status, 'partial', `${failure}: ${message}`);
+  }
+}
+
+/** Covers the revisions, which the writes compare, so that an import overwrites only the values that the dry run saw. */
+function hashChanges({ changes }: ImportPlan): string {
   const hash = createHash('sha256');
-  for (const { kind, key } of changes) hash.update(`${kind} ${key.length} `).update(key);
+  for (const { kind, key, value, modRevision } of changes) {
+    hash.update(`${kind} ${modRevision} ${key.length} ${value.length} `).update(key).update(value);
+  }
   return hash.digest('hex');
 }

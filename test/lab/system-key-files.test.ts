@@ -1,7 +1,10 @@
 /** The lab's previews and search, and its import and export of key files. */
 import assert from 'node:assert/strict';
 import { after, afterEach, test } from 'node:test';
+import type { RuleOptions } from 'kvorum';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import { toLabError } from '../../src/lab/error.js';
+import { importKeyFile } from '../../src/lab/key-files.js';
 import { IMPORT_BYTES_MAX } from '../../src/lab/queries.js';
 import type { ImportReport, KeyItem, KeyPage } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
@@ -10,7 +13,10 @@ import { withTestDefaults } from '../support/cluster.js';
 const cluster = await Cluster.start(withTestDefaults({ members: 1, logLevel: 'silent', bcryptCost: 4 }));
 const lab = await openLab(cluster);
 const client = cluster.client();
-afterEach(() => client.delete({ prefix: '' }));
+afterEach(() => {
+  cluster.heal();
+  return client.delete({ prefix: '' });
+});
 after(async () => {
   await lab.close();
   await cluster.close();
@@ -112,6 +118,59 @@ test('an import with the plan of a dry run writes nothing if it would make other
     (await client.getAll({ prefix: '' })).kvs.map(({ key }) => key),
     ['app/new', 'outside'],
   );
+});
+
+test('an import with the plan of a dry run writes nothing if one of its keys or values has changed since', async () => {
+  const path = 'import?replace=true';
+  const file = 'updated: 1\nsame: old';
+  for (const key of ['updated', 'deleted', 'same']) {
+    for (const each of ['updated', 'deleted', 'same']) await client.put(each, 'old');
+    const { plan } = await read<ImportReport>(`${path}&dryRun=true`, file);
+    assert.equal(await fail(`${path}&plan=${plan}`, file.replace('1', '2')), '409 plan');
+    await client.put(key, 'theirs');
+    const before = await readAll();
+    assert.equal(await fail(`${path}&plan=${plan}`, file), '409 plan', key);
+    assert.deepEqual(await readAll(), before);
+  }
+});
+
+/** Imports with an application's client, because rules do not match the lab's own requests. */
+const importUnderRules = (query: string, file: string): Promise<ImportReport> =>
+  importKeyFile(client, new URLSearchParams(query), Buffer.from(file), new AbortController().signal);
+
+test('an import keeps a change that another client makes between the check of the plan and the write', async () => {
+  await client.put('old', '');
+  const { plan } = await read<ImportReport>('import?replace=true&dryRun=true', 'new: 1');
+  const rule = cluster.inject({ method: 'Txn', key: 'old', hold: true, times: 1 });
+  const importing = importUnderRules(`replace=true&plan=${plan}`, 'new: 1');
+  const held = await rule.next();
+  await client.put('old', 'theirs');
+  held.release();
+  const { created, deleted, conflicts } = await importing;
+  assert.deepEqual([created, deleted, conflicts], [1, 0, 1]);
+  assert.equal((await client.get('old'))?.value, 'theirs');
+});
+
+test('a failed import has the code partial only if it may have written changes', async () => {
+  const importAfter = async (puts: number, ...faults: RuleOptions[]): Promise<string> => {
+    cluster.heal();
+    await client.delete({ prefix: '' });
+    await client.put('old', '');
+    // Of the import's transactions, only the last one names this key.
+    for (const fault of faults) cluster.inject({ method: 'Txn', key: 'old', times: 1, ...fault });
+    const file = Array.from({ length: puts }, (_, at) => `k${at}: 1\n`).join('');
+    const { status, code } = await importUnderRules('replace=true', file).then(
+      () => assert.fail('imported'),
+      toLabError,
+    );
+    return `${status} ${code}, keys: ${(await readAll()).length}`;
+  };
+  const refused = { error: 'invalid-token', times: 100 } as const;
+  assert.equal(await importAfter(2, refused), '401 login, keys: 1');
+  assert.equal(await importAfter(130, refused), '401 partial, keys: 129');
+  assert.equal(await importAfter(2, { error: 'timeout', when: 'after' }, refused), '401 partial, keys: 2');
+  assert.equal(await importAfter(2, { error: 'no-space' }), '503 etcd, keys: 1');
+  assert.equal(await importAfter(2, { error: 'no-space', when: 'after' }), '503 partial, keys: 2');
 });
 
 test('an import reports the updates that replace valid JSON with invalid JSON', async () => {
