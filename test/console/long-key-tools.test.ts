@@ -90,6 +90,12 @@ test('the Keys view exports a prefix, and imports a file after it has shown the 
   await apply('2 changes');
   await page.getByRole('alert').getByText('nothing was imported').waitFor();
   await page.getByRole('button', { name: 'Compare again' }).click();
+  await page.getByRole('button', { name: 'Apply 3 changes' }).waitFor();
+  await client.put('app/a', 'edited again');
+  await apply('3 changes');
+  await page.getByRole('alert').getByText('nothing was imported').waitFor();
+  assert.equal((await client.get('app/a'))?.value, 'edited again');
+  await page.getByRole('button', { name: 'Compare again' }).click();
   await apply('3 changes');
   await page.getByText('Imported: 0 new, 1 changed, 2 deleted, 0 unchanged.').waitFor();
   assert.deepEqual(await readAll(), original);
@@ -151,8 +157,14 @@ test('every folder has a visible name, and its deletion removes exactly the keys
   await askToDelete('Delete 2 keys in /app/?', 'Delete', () => client.put('/app/unseen', ''));
   await page.getByRole('alert').getByText('Not deleted: keys were added').waitFor();
   await askToDelete('Delete 3 keys in /app/?', 'Delete', () => client.put('/app/unseen', 'changed'));
+  await page.getByRole('alert').getByText('Not deleted: keys were added or changed').waitFor();
+  assert.equal((await client.get('/app/unseen'))?.value, 'changed');
+  await askToDelete('Delete 3 keys in /app/?', 'Delete');
   await page.getByText('Deleted 3 keys.').waitFor();
   assert.deepEqual(await readKeys(), others);
+  await client.put('/app/later', '');
+  await page.getByText('Deleted 3 keys.').waitFor({ state: 'detached' });
+  await client.delete('/app/later');
   await show('');
   await page.getByText('kvorum del --prefix /app/').waitFor();
 

@@ -1,5 +1,8 @@
 /** Conversions between bytes, base64 and text. The lab sends binary keys and values in base64. */
 
+import { fromByteString, toByteString } from '../../base/byte-string.js';
+import { utf8Encode } from '../../base/bytes.js';
+
 export { decodeBase64, encodeBase64 } from '../../base/json-bytes.js';
 
 const strictDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -19,3 +22,11 @@ export const escapeBytes = (bytes: Uint8Array): string =>
   Array.from(bytes, byte =>
     byte > 31 && byte < 127 && byte !== 92 ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`,
   ).join('');
+
+/** Reverses {@link escapeBytes}. Any character outside an escape stands for its UTF-8 bytes. */
+export const unescapeBytes = (text: string): Uint8Array =>
+  fromByteString(
+    toByteString(utf8Encode(text)).replace(/\\x([0-9a-fA-F]{2})/g, (_, hex) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    ),
+  );

@@ -1,9 +1,9 @@
 /** The names of keys and folders, which the lab sends as text or in base64. */
-import { utf8Decode } from '../../base/bytes.js';
+import { utf8Decode, utf8Encode } from '../../base/bytes.js';
 import { escapeCodePoint, quote } from '../../base/escape.js';
 import { readField } from '../../base/json-bytes.js';
 import type { KeyName } from '../../lab/responses.js';
-import { decodeBase64, encodeBase64, escapeBytes } from './bytes.js';
+import { decodeBase64, encodeBase64, escapeBytes, unescapeBytes } from './bytes.js';
 
 const SLASH = 0x2f;
 /** What `quote` leaves although a page does not show it: blank characters, a mark without a base, repeated spaces. */
@@ -42,6 +42,24 @@ export function listFolders(prefix: Uint8Array): Uint8Array[] {
 /** Returns a field as text, or escaped if it was sent in base64 because it is not UTF-8. */
 export const formatField = (text: string | undefined, base64: string | undefined): string =>
   text ?? escapeBytes(decodeBase64(base64 ?? ''));
+
+/** A key or prefix in an input field. */
+export interface NameInput {
+  readonly text: string;
+  /** Whether `\xff` in the text stands for a byte. */
+  readonly isEscaped: boolean;
+}
+
+/** Returns a name for an input field. It is escaped if it is not UTF-8, or has a line end, which the field would drop. */
+export function toNameInput(name: Uint8Array): NameInput {
+  const text = utf8Decode(name);
+  const isEscaped = text === undefined || /[\r\n]/.test(text);
+  return { text: isEscaped ? escapeBytes(name) : text, isEscaped };
+}
+
+/** Returns the bytes of a name in an input field. */
+export const parseNameInput = ({ text, isEscaped }: NameInput): Uint8Array =>
+  isEscaped ? unescapeBytes(text) : utf8Encode(text);
 
 /** Returns a key in base64, as etcd's JSON gateway expects it. */
 export const toGatewayKey = ({ key, key64 }: KeyName): string => key64 ?? encodeBase64(key ?? '');

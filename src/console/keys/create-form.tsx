@@ -1,43 +1,59 @@
-/** The form for creating a key. It never overwrites an existing key. */
-import { useSignal } from '@preact/signals';
+/** The form for creating a key. */
+import { encodeField } from '../../base/json-bytes.js';
 import { linkTo } from '../components/route.js';
-import { save } from './save.js';
+import { type NameInput, parseNameInput, toKeyQuery } from '../format/names.js';
+import { ABSENT_KEY, newKeyDraft } from './drafts.js';
+import { Editor } from './editor.js';
+import type { Query } from './pages.js';
 
-export function CreateKeyForm({ prefix, onSaved }: { prefix: string; onSaved: () => void }) {
-  const errorMessage = useSignal<string | null>(null);
-  const submit = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
-    const fields = new FormData(event.currentTarget as HTMLFormElement);
-    const key = String(fields.get('key'));
-    try {
-      if (await save({ key }, 0, String(fields.get('value')))) {
-        location.hash = linkTo('keys', { prefix, key });
-        onSaved();
-      } else errorMessage.value = 'This key already exists. Choose another name, or edit the existing key.';
-    } catch (error) {
-      errorMessage.value = (error as Error).message;
-    }
+interface CreateKeyFormProps {
+  /** The start of the key, until the user changes it. */
+  readonly prefix: NameInput;
+  readonly listQuery: Query;
+  readonly onSaved: () => void;
+}
+
+export function CreateKeyForm({ prefix, listQuery, onSaved }: CreateKeyFormProps) {
+  const draft = newKeyDraft.value;
+  const key = draft.key.value ?? prefix;
+  const name = encodeField('key', parseNameInput(key));
+  const rename = (text: string): void => {
+    draft.key.value = { ...key, text };
+    // These concern the earlier name.
+    draft.base.value = ABSENT_KEY;
+    draft.conflict.value = null;
+    draft.outcome.value = null;
   };
   return (
-    <form class="key" aria-label="New key" onSubmit={submit}>
+    <section class="key" aria-label="New key">
       <h2>New key</h2>
-      <label>
-        Key
-        <input name="key" required spellcheck={false} autocomplete="off" defaultValue={prefix} />
-      </label>
-      <label>
-        Value
-        <textarea name="value" rows={6} spellcheck={false} />
-      </label>
-      {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
-      <div class="row">
-        <button type="submit" class="primary">
-          Save
-        </button>
-        <a class="button" href={linkTo('keys', { prefix })}>
-          Cancel
-        </a>
-      </div>
-    </form>
+      <Editor
+        name={name}
+        draft={draft}
+        label="Value"
+        onInput={() => (draft.key.value = key)}
+        onCancel={() => (location.hash = linkTo('keys', listQuery))}
+        onSaved={() => {
+          location.hash = linkTo('keys', { ...listQuery, ...toKeyQuery(name) });
+          onSaved();
+        }}
+      >
+        <label>
+          Key
+          <input
+            required
+            spellcheck={false}
+            autocomplete="off"
+            readOnly={draft.outcome.value?.kind === 'pending'}
+            value={key.text}
+            onInput={event => rename(event.currentTarget.value)}
+          />
+        </label>
+        {key.isEscaped && <p class="note">In this key, \x and two hexadecimal digits stand for one byte.</p>}
+        <p class="label" aria-hidden="true">
+          Value
+        </p>
+      </Editor>
+    </section>
   );
 }

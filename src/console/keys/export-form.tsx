@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import { plural } from '../../base/prose.js';
 import { RadioGroup } from '../components/radio-group.js';
 import { send } from '../lab/api.js';
+import { describeRefusal, type Outcome, OutcomeMessage } from './outcome.js';
 import type { Scope } from './pages.js';
 
 const FORMATS = ['YAML', 'JSON'] as const;
@@ -12,21 +13,22 @@ const REVOKE_DELAY_MS = 60_000;
 export function ExportForm({ prefix, prefixQuery, listLink }: Scope) {
   const selected = useSignal<(typeof FORMATS)[number]>('YAML');
   const isBusy = useSignal(false);
-  const outcome = useSignal<string | Error>('');
+  const outcome = useSignal<Outcome | null>(null);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const format = selected.value.toLowerCase();
     const name = `${prefixQuery.prefix?.match(/\w+/g)?.join('-') ?? 'keys'}.${format}`;
     isBusy.value = true;
-    outcome.value = '';
+    outcome.value = null;
     try {
       const response = await send(`/lab/export?${new URLSearchParams({ ...prefixQuery, format })}`);
       download(await response.blob(), name);
       const count = (header: string): number => Number(response.headers.get(header));
       const omitted = count('Kvorum-Leased') === 0 ? '' : ` Left out ${plural(count('Kvorum-Leased'), 'leased key')}.`;
-      outcome.value = `Exported ${plural(count('Kvorum-Exported'), 'key')} to ${name}.${omitted}`;
+      const message = `Exported ${plural(count('Kvorum-Exported'), 'key')} to ${name}.${omitted}`;
+      outcome.value = { kind: 'done', message };
     } catch (error) {
-      outcome.value = error as Error;
+      outcome.value = describeRefusal('Not exported', error as Error);
     }
     isBusy.value = false;
   };
@@ -45,8 +47,7 @@ export function ExportForm({ prefix, prefixQuery, listLink }: Scope) {
           Close
         </a>
       </div>
-      {outcome.value instanceof Error && <p role="alert">Not exported: {outcome.value.message}</p>}
-      <p role="status">{typeof outcome.value === 'string' && outcome.value}</p>
+      <OutcomeMessage outcome={outcome} />
     </form>
   );
 }

@@ -8,7 +8,8 @@ import { formatSize } from '../../lab/space.js';
 import { askFirst } from '../components/confirm.js';
 import { formatKey } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
-import { type ApiError, request } from '../lab/api.js';
+import { ApiError, request } from '../lab/api.js';
+import { describeRefusal, type Outcome, OutcomeMessage, runWrite } from './outcome.js';
 import type { Query, Scope } from './pages.js';
 
 /** The contents are read once, so that the file cannot change between the dry run and the import. */
@@ -17,37 +18,38 @@ interface ChosenFile {
   readonly contents: ArrayBuffer;
 }
 
-type Progress =
-  | { readonly step: 'empty' | 'comparing' | 'importing' }
-  | { readonly step: 'planned' | 'done'; readonly report: ImportReport }
-  | { readonly step: 'failed'; readonly message: string };
-
 export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope & { readonly onImported: () => void }) {
   const file = useSignal<ChosenFile | null>(null);
   const replaces = useSignal(false);
-  const progress = useSignal<Progress>({ step: 'empty' });
-  const run = async (step: 'comparing' | 'importing', query: Query): Promise<void> => {
-    if (file.value === null) return;
-    const { name, contents } = file.value;
-    const started = { step };
-    progress.value = started;
+  /** The result of the dry run, until it is applied. */
+  const preview = useSignal<ImportReport | null>(null);
+  const outcome = useSignal<Outcome | null>(null);
+  const isImporting = useSignal(false);
+  const send = async ({ name, contents }: ChosenFile, query: Query): Promise<ImportReport> => {
     const params = new URLSearchParams({ name, ...(replaces.value && { replace: 'true', ...prefixQuery }), ...query });
-    const next = await request<ImportReport>(`/lab/import?${params}`, contents).then(
-      (report): Progress => ({ step: step === 'comparing' ? 'planned' : 'done', report }),
-      ({ message, status }: ApiError): Progress => {
-        // The lab rejects a file or a plan before the first write, but an outage can end an import halfway.
-        const mayBePartial = step === 'importing' && status !== 400 && status !== 409;
-        return { step: 'failed', message: mayBePartial ? `${message}. Some changes may have been applied.` : message };
-      },
-    );
-    if (progress.value === started) progress.value = next;
+    const report = await request<Partial<ImportReport>>(`/lab/import?${params}`, contents);
+    if (report.plan === undefined) throw new ApiError(0, undefined, 'the response is incomplete');
+    return report as ImportReport;
   };
-  const compare = (): void => void run('comparing', { dryRun: 'true' });
-  useEffect(compare, [file.value, replaces.value]);
+  const compare = async (): Promise<void> => {
+    if (file.value === null) return;
+    const started: Outcome = { kind: 'pending', message: 'Comparing the file with the cluster …' };
+    preview.value = null;
+    outcome.value = started;
+    const report = await send(file.value, { dryRun: 'true' }).catch((error: Error) => error);
+    if (outcome.value !== started) return;
+    if (report instanceof Error) outcome.value = describeRefusal('Not imported', report);
+    else {
+      preview.value = report;
+      outcome.value = describeReport('Not imported yet', report);
+    }
+  };
+  useEffect(() => void compare(), [file.value, replaces.value]);
 
   const choose = async (chosen: File | undefined): Promise<void> => {
     file.value = null;
-    progress.value = { step: 'empty' };
+    preview.value = null;
+    outcome.value = null;
     try {
       if (chosen === undefined) return;
       if (chosen.size > IMPORT_BYTES_MAX) {
@@ -55,7 +57,7 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
       }
       file.value = { name: chosen.name, contents: await chosen.arrayBuffer() };
     } catch (error) {
-      progress.value = { step: 'failed', message: (error as Error).message };
+      outcome.value = describeRefusal('Not imported', error as Error);
     }
   };
   const apply = async ({ deleted, brokenJson = 0, plan }: ImportReport): Promise<void> => {
@@ -65,13 +67,16 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
     ];
     const consequence = 'Their earlier revisions remain readable until the next compaction.';
     const question = { title: formatList(['Import', ...losses]), verb: 'Import', consequence };
-    if (losses.length > 0 && !(await askFirst(question))) return;
-    await run('importing', { plan });
+    const chosen = file.value;
+    if (chosen === null || (losses.length > 0 && !(await askFirst(question)))) return;
+    preview.value = null;
+    isImporting.value = true;
+    await runWrite(outcome, 'import', async () => describeReport('Imported', await send(chosen, { plan })));
+    isImporting.value = false;
     onImported();
   };
 
-  const current = progress.value;
-  const isImporting = current.step === 'importing';
+  const report = preview.value;
   return (
     <section class="key transfer" aria-label="Import">
       <h2>Import keys</h2>
@@ -79,7 +84,7 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
         A YAML or JSON mapping from key to value, as for kvorum import
         <input
           type="file"
-          disabled={isImporting}
+          disabled={isImporting.value}
           // Otherwise choosing the same file again, after it was corrected, would be no change.
           onClick={({ currentTarget }) => {
             currentTarget.value = '';
@@ -91,23 +96,22 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
       <label class="check">
         <input
           type="checkbox"
-          disabled={isImporting}
+          disabled={isImporting.value}
           checked={replaces.value}
           onChange={event => (replaces.value = event.currentTarget.checked)}
         />
         Delete {prefix === '' ? 'all other keys' : `the other keys that start with “${prefix}”`}, except leased ones
       </label>
-      {current.step === 'failed' && <p role="alert">{current.message}</p>}
-      <p role="status">{describeProgress(current)}</p>
-      {current.step === 'planned' && <Changes {...current.report} />}
+      <OutcomeMessage outcome={outcome} />
+      {report !== null && <Changes {...report} />}
       <div class="row">
-        {current.step === 'planned' && countChanges(current.report) > 0 && (
-          <button type="button" class="primary" onClick={() => void apply(current.report)}>
-            Apply {plural(countChanges(current.report), 'change')}
+        {report !== null && countChanges(report) > 0 && (
+          <button type="button" class="primary" onClick={() => void apply(report)}>
+            Apply {plural(countChanges(report), 'change')}
           </button>
         )}
-        {current.step === 'failed' && file.value !== null && (
-          <button type="button" onClick={compare}>
+        {report === null && file.value !== null && outcome.value?.kind !== 'pending' && (
+          <button type="button" onClick={() => void compare()}>
             Compare again
           </button>
         )}
@@ -121,21 +125,16 @@ export function ImportForm({ prefix, prefixQuery, listLink, onImported }: Scope 
 
 const countChanges = ({ created, updated, deleted }: ImportReport): number => created + updated + deleted;
 
-function describeProgress(progress: Progress): string {
-  if (progress.step === 'comparing') return 'Comparing the file with the cluster …';
-  if (progress.step === 'importing') return 'Importing …';
-  if (!('report' in progress)) return '';
-  const { created, updated, deleted, unchanged, leased, conflicts, warnings } = progress.report;
+function describeReport(title: string, report: ImportReport): Outcome {
+  const { created, updated, deleted, unchanged, leased, conflicts, warnings } = report;
   const counts = Object.entries({ new: created, changed: updated, deleted, unchanged });
-  return [
-    progress.step === 'done' ? 'Imported:' : 'Not imported yet:',
-    `${counts.map(([what, count]) => `${formatCount(count)} ${what}`).join(', ')}.`,
+  const sentences = [
+    `${title}: ${counts.map(([what, count]) => `${formatCount(count)} ${what}`).join(', ')}.`,
     leased > 0 && `Skipped ${plural(leased, 'key')} with a lease.`,
     conflicts > 0 && `Skipped ${plural(conflicts, 'key')} that another client has changed meanwhile.`,
     ...warnings,
-  ]
-    .filter(Boolean)
-    .join(' ');
+  ];
+  return { kind: 'done', message: sentences.filter(Boolean).join(' ') };
 }
 
 function Changes(report: ImportReport) {

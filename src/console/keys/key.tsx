@@ -4,17 +4,16 @@ import { useCallback, useEffect, useRef } from 'preact/hooks';
 import type { HistoryPage, KeyName, Revision } from '../../lab/responses.js';
 import { askFirst } from '../components/confirm.js';
 import { CopyButton } from '../components/copy-button.js';
-import { showObject } from '../components/decoder.js';
-import { RadioGroup } from '../components/radio-group.js';
-import { decodeBase64 } from '../format/bytes.js';
-import { diffLines } from '../format/diff.js';
 import { formatField, formatKey, toKeyQuery } from '../format/names.js';
 import { formatCount } from '../format/numbers.js';
-import { formatValue, type ValueFormat } from '../format/values.js';
 import { request } from '../lab/api.js';
 import { useRefresh } from '../lab/refresh.js';
+import { discardDraft, findEdit, isChanged, startEdit } from './drafts.js';
 import { Editor } from './editor.js';
-import { save } from './save.js';
+import { type Outcome, OutcomeMessage, runWrite } from './outcome.js';
+import { useRetry } from './retry.js';
+import { RevisionPanel } from './revision.js';
+import { readKey, writeKey } from './transactions.js';
 
 interface KeyProps {
   readonly name: KeyName;
@@ -25,31 +24,31 @@ interface KeyProps {
 
 export function Key({ name, listLink, onSaved }: KeyProps) {
   const history = useSignal<HistoryPage | null>(null);
-  const errorMessage = useSignal<string | null>(null);
+  const loadError = useSignal<Error | null>(null);
+  const deletion = useSignal<Outcome | null>(null);
+  const deletedRevision = useRef(0);
   /** The displayed revision and the base of the diff. By default, the newest revision and no diff. */
   const selected = useSignal<number | undefined>(undefined);
   const base = useSignal<number | undefined>(undefined);
-  const isEditing = useSignal(false);
-  const formatName = useSignal<ValueFormat['name'] | undefined>(undefined);
-  const showsManagedFields = useSignal(false);
   const hasLoadedOlder = useSignal(false);
-  /** Whether the key has changed while the user was editing it or reading older revisions. */
+  /** Whether the key has changed while the user was reading older revisions. */
   const isOutdated = useSignal(false);
   const path = `/lab/history?${new URLSearchParams(toKeyQuery(name))}`;
   const load = useCallback(async () => {
     try {
       history.value = await request<HistoryPage>(path);
-      errorMessage.value = null;
+      loadError.value = null;
       hasLoadedOlder.value = false;
       isOutdated.value = false;
     } catch (error) {
-      errorMessage.value = (error as Error).message;
+      loadError.value = error as Error;
     }
-  }, [path, history, errorMessage, hasLoadedOlder, isOutdated]);
+  }, [path, history, loadError, hasLoadedOlder, isOutdated]);
   const firstLoad = useRef<Promise<void> | undefined>(undefined);
   useEffect(() => {
     firstLoad.current = load();
   }, [load]);
+  useRetry(loadError.value, load);
   useRefresh(async () => {
     // A second load that began meanwhile would arrive later, and discard the older revisions that the user has loaded.
     await firstLoad.current;
@@ -60,7 +59,7 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
     const isSame = history.value !== null && newest?.revision === shown?.revision && newest?.value === shown?.value;
     if (isSame) return undefined;
     const isOlderSelected = selected.value !== undefined && selected.value !== shown?.revision;
-    if (isEditing.value || isOlderSelected || base.value !== undefined || hasLoadedOlder.value) isOutdated.value = true;
+    if (isOlderSelected || base.value !== undefined || hasLoadedOlder.value) isOutdated.value = true;
     else {
       selected.value = undefined;
       await load();
@@ -75,13 +74,13 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
       if (newer !== null && history.value === newer) {
         history.value = { ...older, revisions: [...newer.revisions, ...older.revisions] };
         hasLoadedOlder.value = true;
+        loadError.value = null;
       }
     } catch (error) {
-      errorMessage.value = (error as Error).message;
+      loadError.value = error as Error;
     }
   };
   const showLatest = (): void => {
-    isEditing.value = false;
     selected.value = undefined;
     base.value = undefined;
     void load();
@@ -93,13 +92,29 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
   const remove = async (revision: number): Promise<void> => {
     const consequence = 'Its earlier revisions remain readable until the next compaction.';
     if (!(await askFirst({ title: `Delete ${formatKey(name)}`, verb: 'Delete', consequence }))) return;
-    try {
-      if (await save(name, revision, undefined)) saved();
-      else errorMessage.value = 'Not deleted: the key was modified after you opened it.';
-    } catch (error) {
-      errorMessage.value = `Not deleted: ${(error as Error).message}`;
-    }
+    deletedRevision.current = revision;
+    await runWrite(deletion, 'delete', async () => {
+      const stored = await writeKey(name, revision, undefined);
+      saved();
+      if (stored === undefined || stored.revision === 0) return null;
+      return { kind: 'conflict', message: 'Not deleted: the key was modified after you opened it.' };
+    });
   };
+  const recheckDeletion = async (): Promise<void> => {
+    // The deletion cannot be applied anymore, and the history shows whether it was.
+    const isDecided = (await readKey(name)).revision !== deletedRevision.current;
+    if (isDecided && deletion.value?.kind === 'unknown') deletion.value = null;
+  };
+  const dismissFailure = (): void => {
+    if (deletion.value?.kind === 'conflict' || deletion.value?.kind === 'refused') deletion.value = null;
+  };
+  const draft = findEdit(name);
+  useEffect(
+    () => () => {
+      if (draft !== undefined && !isChanged(draft)) discardDraft(draft);
+    },
+    [draft],
+  );
 
   const revisions = history.value?.revisions ?? [];
   const at = Math.max(
@@ -107,15 +122,6 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
     revisions.findIndex(({ revision }) => revision === selected.value),
   );
   const current = revisions[at];
-  const others = revisions.filter(other => other.type === 'put' && other !== current);
-  const before = others.find(({ revision }) => revision === base.value);
-  const formats = formatRevision(current, showsManagedFields.value);
-  const shown = formats.find(({ name: title }) => title === formatName.value) ?? formats[0];
-  const text = formats.find(({ name: title }) => title === 'Text')?.text;
-  const copied =
-    shown?.name === 'Object'
-      ? { what: 'as YAML', text: shown.text }
-      : { what: text === undefined ? 'as base64' : 'value', text: text ?? current?.value ?? '' };
   return (
     <section class="key" aria-label={`Key ${formatKey(name)}`}>
       <div class="title">
@@ -129,8 +135,9 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
           </a>
         </div>
       </div>
-      {errorMessage.value !== null && <p role="alert">{errorMessage.value}</p>}
-      {isOutdated.value && !isEditing.value && (
+      {loadError.value !== null && <p role="alert">{loadError.value.message}</p>}
+      <OutcomeMessage outcome={deletion} onRecheck={recheckDeletion} />
+      {isOutdated.value && (
         <p class="row">
           This key has changed.
           <button type="button" onClick={showLatest}>
@@ -144,7 +151,7 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
           {formatCount(history.value.compactRevision)}.
         </p>
       )}
-      {current !== undefined && (
+      {(current !== undefined || draft !== undefined) && (
         <div class="history">
           <Revisions
             revisions={revisions}
@@ -153,73 +160,33 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
             onSelect={revision => {
               selected.value = revision;
               base.value = undefined;
-              isEditing.value = false;
+              dismissFailure();
             }}
           />
-          <div class="value">
-            {isEditing.value && text !== undefined ? (
-              <Editor name={name} stored={text} revision={current.revision} onCancel={showLatest} onSaved={saved} />
-            ) : (
-              <>
-                <div class="row">
-                  {shown !== undefined && formats.length > 1 && (
-                    <RadioGroup
-                      label="Show value as"
-                      value={shown.name}
-                      options={formats.map(({ name: title }) => title)}
-                      onSelect={title => (formatName.value = title)}
-                    />
-                  )}
-                  {shown?.name === 'Object' && (
-                    <label class="managed-fields">
-                      <input
-                        type="checkbox"
-                        checked={showsManagedFields.value}
-                        onChange={event => (showsManagedFields.value = event.currentTarget.checked)}
-                      />
-                      Managed fields
-                    </label>
-                  )}
-                  {shown !== undefined && others.length > 0 && (
-                    <label class="since">
-                      Compare with{' '}
-                      <select
-                        value={before?.revision ?? ''}
-                        onChange={event => (base.value = Number(event.currentTarget.value) || undefined)}
-                      >
-                        <option value="">none</option>
-                        {others.map(({ revision }) => (
-                          <option key={revision} value={revision}>
-                            revision {formatCount(revision)}
-                          </option>
-                        ))}
-                      </select>
-                    </label>
-                  )}
-                  {shown !== undefined && (
-                    <span class="row end">
-                      <CopyButton label={`Copy ${copied.what}`} read={() => copied.text} />
-                      {at === 0 && text !== undefined && (
-                        <button type="button" onClick={() => (isEditing.value = true)}>
-                          Edit
-                        </button>
-                      )}
-                      {at === 0 && (
-                        <button type="button" class="destructive" onClick={() => void remove(current.revision)}>
-                          Delete
-                        </button>
-                      )}
-                    </span>
-                  )}
-                </div>
-                {shown === undefined ? (
-                  <p class="empty">
-                    Deleted at revision {formatCount(current.revision)}. Select an earlier revision to see its value.
-                  </p>
-                ) : (
-                  <Value shown={shown} before={formatRevision(before, showsManagedFields.value)} />
-                )}
-              </>
+          <div class="side-by-side">
+            {draft !== undefined && (
+              <Editor
+                name={name}
+                draft={draft}
+                label={`Value of ${formatKey(name)}`}
+                onCancel={showLatest}
+                onSaved={saved}
+              />
+            )}
+            {current !== undefined && (draft === undefined || selected.value !== undefined) && (
+              <RevisionPanel
+                current={current}
+                others={revisions.filter(other => other.type === 'put' && other !== current)}
+                base={base}
+                isWritable={at === 0 && draft === undefined}
+                onEdit={(stored, text) => {
+                  selected.value = undefined;
+                  base.value = undefined;
+                  dismissFailure();
+                  startEdit(name, stored, text);
+                }}
+                onDelete={() => void remove(current.revision)}
+              />
             )}
           </div>
         </div>
@@ -228,15 +195,9 @@ export function Key({ name, listLink, onSaved }: KeyProps) {
   );
 }
 
-function formatRevision(item: Revision | undefined, showsManagedFields: boolean): readonly ValueFormat[] {
-  if (item?.value === undefined) return [];
-  const bytes = decodeBase64(item.value);
-  return formatValue(bytes, showObject(bytes, { revision: item.revision, showsManagedFields })?.text);
-}
-
 interface RevisionsProps {
   readonly revisions: readonly Revision[];
-  readonly current: Revision;
+  readonly current: Revision | undefined;
   readonly onSelect: (revision: number) => void;
   /** Loads the next page; undefined on the last one. */
   readonly onOlder: (() => void) | undefined;
@@ -247,7 +208,7 @@ function Revisions({ revisions, current, onSelect, onOlder }: RevisionsProps) {
     <ol aria-label="Revisions">
       {revisions.map(({ revision, type, version }) => (
         <li key={revision}>
-          <button type="button" aria-pressed={revision === current.revision} onClick={() => onSelect(revision)}>
+          <button type="button" aria-pressed={revision === current?.revision} onClick={() => onSelect(revision)}>
             <b>{formatCount(revision)}</b>
             <span>{type === 'delete' ? 'deleted' : version === 1 ? 'created' : `version ${formatCount(version)}`}</span>
           </button>
@@ -261,31 +222,5 @@ function Revisions({ revisions, current, onSelect, onOlder }: RevisionsProps) {
         </li>
       )}
     </ol>
-  );
-}
-
-const DIFF_CLASSES = { '+': 'new', '-': 'old', '=': 'same' } as const;
-
-/** Shows a value, as a diff if `before` has the same format of another revision. */
-function Value({ shown, before }: { shown: ValueFormat; before: readonly ValueFormat[] }) {
-  const old = before.find(({ name }) => name === shown.name)?.text;
-  // A hex dump must keep its columns aligned.
-  const className = shown.name === 'Hex' ? 'columns' : '';
-  if (old === undefined && shown.text === '') return <p class="empty">The value is empty.</p>;
-  if (old === undefined || old === shown.text) {
-    return (
-      <pre tabindex={0} class={className}>
-        {shown.text}
-      </pre>
-    );
-  }
-  return (
-    <pre tabindex={0} class={className}>
-      {diffLines(old, shown.text).map(([sign, line], at) => (
-        <span key={at} class={DIFF_CLASSES[sign]}>
-          {sign === '=' ? ' ' : sign} {line}
-        </span>
-      ))}
-    </pre>
   );
 }

@@ -4,21 +4,31 @@
  * The route holds the prefix and the search. Typing, opening a folder and following a link all change the route.
  */
 import { useEffect } from 'preact/hooks';
-import { readField } from '../../base/json-bytes.js';
+import { encodeField, readField } from '../../base/json-bytes.js';
 import { assessHealth } from '../../lab/health.js';
 import type { ClusterState } from '../../lab/responses.js';
 import { LogIn } from '../components/log-in.js';
 import { linkTo, replaceRoute, route } from '../components/route.js';
-import { formatField, formatKey, formatName, isFolder, parseKeyQuery, toKeyQuery } from '../format/names.js';
+import {
+  formatKey,
+  formatName,
+  isFolder,
+  parseKeyQuery,
+  parseNameInput,
+  toKeyQuery,
+  toNameInput,
+} from '../format/names.js';
 import { needsLogIn, user } from '../lab/api.js';
 import { useRefresh } from '../lab/refresh.js';
 import { CreateKeyForm } from './create-form.js';
 import { DeleteFolder } from './delete-folder.js';
+import { DraftLinks } from './draft-links.js';
 import { ExportForm } from './export-form.js';
 import { ImportForm } from './import-form.js';
 import { Key } from './key.js';
 import { Breadcrumbs, Items } from './list.js';
 import { loadError, loadPages, type Query } from './pages.js';
+import { useRetry } from './retry.js';
 
 /** A search reads every value, so it waits for a pause in the typing. */
 const SEARCH_DEBOUNCE_MS = 250;
@@ -28,8 +38,8 @@ export function Keys(state: ClusterState) {
   const { query } = route.value;
   const { prefix64, search = '' } = query;
   const prefixQuery: Query = prefix64 === undefined ? { prefix: query.prefix ?? '' } : { prefix64 };
-  const prefixText = formatField(prefixQuery.prefix, prefix64);
   const prefixBytes = readField(prefixQuery.prefix, prefix64);
+  const prefixInput = toNameInput(prefixBytes);
   const prefix = formatName(prefixBytes);
   const searchQuery = search === '' ? {} : { search };
   const listQuery = { ...prefixQuery, ...searchQuery };
@@ -39,6 +49,7 @@ export function Keys(state: ClusterState) {
     return () => clearTimeout(timer);
   }, [prefix, search, user.value]);
   useRefresh(() => loadPages(listQuery).then(() => loadError.value));
+  useRetry(loadError.value, () => loadPages(listQuery));
   const form = Object.keys(FORMS).find(name => name in query);
   useEffect(() => {
     if (form === undefined && openKey === undefined) return;
@@ -49,12 +60,13 @@ export function Keys(state: ClusterState) {
   if (needsLogIn(loadError.value)) return <LogIn what="keys" />;
 
   const refresh = (): void => void loadPages(listQuery);
-  const filter = (next: Query): void => replaceRoute('keys', { ...(openKey && toKeyQuery(openKey)), ...next });
+  const panelQuery = form === undefined ? openKey && toKeyQuery(openKey) : { [form]: '' };
+  const filter = (next: Query): void => replaceRoute('keys', { ...panelQuery, ...next });
   const listLink = linkTo('keys', listQuery);
   const scope = { prefix, prefixQuery, listLink };
   const panel =
     form === 'new' ? (
-      <CreateKeyForm prefix={prefixText} onSaved={refresh} />
+      <CreateKeyForm prefix={prefixInput} listQuery={listQuery} onSaved={refresh} />
     ) : form === 'import' ? (
       <ImportForm key={prefix} {...scope} onImported={refresh} />
     ) : form === 'export' ? (
@@ -76,14 +88,24 @@ export function Keys(state: ClusterState) {
           </div>
         </div>
         {!assessHealth(state).hasQuorum && (
-          <p class="details">Without a quorum, this list may be out of date. Edits, imports and exports fail.</p>
+          <p class="details">
+            Without a quorum, this list may be out of date. Edits time out, but may be applied later. Imports and
+            exports fail.
+          </p>
         )}
+        <DraftLinks
+          listQuery={listQuery}
+          openKey={form === undefined ? openKey : undefined}
+          isCreating={form === 'new'}
+        />
         <div class="filters">
           <Filter
             label="Prefix"
             placeholder="Prefix, such as users/0001"
-            value={prefixText}
-            onInput={text => filter({ prefix: text, ...searchQuery })}
+            value={prefixInput.text}
+            onInput={text =>
+              filter({ ...(encodeField('prefix', parseNameInput({ ...prefixInput, text })) as Query), ...searchQuery })
+            }
           />
           <Filter
             label="Search"

@@ -1,9 +1,8 @@
-/** Value formats, diffs and the encoding of edited values. */
+/** The formats in which values are displayed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { decodeBase64, encodeBase64 } from '../../../src/console/format/bytes.js';
-import { diffLines } from '../../../src/console/format/diff.js';
-import { formatValue, toEditorText, toStoredText } from '../../../src/console/format/values.js';
+import { formatValue } from '../../../src/console/format/values.js';
 
 const formatAs = (value: Uint8Array | string, name: string): string | undefined =>
   formatValue(Buffer.from(value)).find(form => form.name === name)?.text;
@@ -35,56 +34,13 @@ test('a decoded Kubernetes object is the first format', () => {
   );
 });
 
-test('compact JSON stays compact after an edit, and large numbers are not rounded', () => {
-  const stored = '{"id":1,"note":"a  b\\" c"}';
-  const edited = toEditorText(stored).replace('1', '12345678901234567890');
-  assert.equal(toStoredText(edited, stored), '{"id":12345678901234567890,"note":"a  b\\" c"}');
-  const own = '{\n\t"id": 1 }';
-  assert.equal(toEditorText(own), own);
-  assert.equal(toStoredText(`${own}\n`, own), `${own}\n`);
-  assert.equal(toStoredText('{ "id":', stored), '{ "id":', 'invalid JSON is stored unchanged');
-  const large = '12345678901234567890';
-  assert.equal(
-    toEditorText(`{"id":${large}}`),
-    `{"id":${large}}`,
-    'a number that JSON.parse would round is left alone',
-  );
+test('the indented text of deeply nested JSON grows in proportion to the value', () => {
+  const nested = '['.repeat(2_000) + ']'.repeat(2_000);
+  assert.ok((formatAs(nested, 'JSON')?.length ?? Number.NaN) < 50 * nested.length);
 });
 
 test('base64 encoding round-trips large and non-ASCII values', () => {
   const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
   assert.deepEqual(decodeBase64(encodeBase64(bytes)), bytes);
   assert.equal(encodeBase64('grün'), Buffer.from('grün').toString('base64'));
-});
-
-test('diffLines keeps every line of both texts in order', () => {
-  const [before, after] = ['a\nb\nc\nd', 'a\nc\nx\nd\ne'];
-  const lines = diffLines(before, after);
-  assert.deepEqual(
-    lines.map(([sign, line]) => sign + line),
-    ['=a', '-b', '=c', '+x', '=d', '+e'],
-  );
-  const long = Array.from({ length: 3000 }, (_, at) => `line ${at}`).join('\n');
-  const all = diffLines(long, `${long}\nmore`);
-  assert.equal(
-    all
-      .filter(([sign]) => sign !== '+')
-      .map(([, line]) => line)
-      .join('\n'),
-    long,
-  );
-});
-
-test('diffLines shows a replaced line as removed and then added', () => {
-  assert.deepEqual(
-    diffLines('a\nb\nc', 'a\nx\nc').map(([sign, line]) => sign + line),
-    ['=a', '-b', '+x', '=c'],
-  );
-});
-
-test('diffLines gives up on large texts that differ too much, and shows them as replaced', () => {
-  const build = (prefix: string): string[] =>
-    Array.from({ length: 100_000 }, (_, at) => (at % 2 ? 'same' : prefix + at));
-  const signs = diffLines(build('old').join('\n'), build('new').join('\n')).map(([sign]) => sign);
-  assert.equal(signs.join(''), '-'.repeat(100_000) + '+'.repeat(100_000));
 });

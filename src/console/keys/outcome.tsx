@@ -1,0 +1,83 @@
+/** Runs the writes of the Keys view, and shows their progress and outcome for as long as it is true. */
+import { computed, type Signal, useSignalEffect } from '@preact/signals';
+import { assessHealth } from '../../lab/health.js';
+import { classifyFailure, isTransient } from '../format/failures.js';
+import { ApiError } from '../lab/api.js';
+import { connection } from '../lab/connection.js';
+import { useRefresh } from '../lab/refresh.js';
+import { state } from '../lab/store.js';
+
+/** The state of a request. A write with a `conflict`, or one that was `refused`, has changed nothing. */
+export interface Outcome {
+  readonly kind: 'pending' | 'done' | 'conflict' | 'refused' | 'unknown';
+  readonly message: string;
+  /** Whether a recovery of the cluster or a new login may end the cause of a refusal. */
+  readonly isTemporary?: boolean;
+}
+
+const WRITES = {
+  save: { pending: 'Saving …', failed: 'Not saved', unknown: 'The value may or may not have been saved' },
+  delete: { pending: 'Deleting …', failed: 'Not deleted', unknown: 'The deletion may or may not have been applied' },
+  import: { pending: 'Importing …', failed: 'Not imported', unknown: 'Some changes may have been applied' },
+} as const;
+
+/** Returns the outcome of a request that has certainly changed nothing. `failed` begins the message: `Not saved`. */
+export function describeRefusal(failed: string, error: Error): Outcome {
+  const isTemporary = error instanceof ApiError && (isTransient(error) || error.status === 401);
+  return { kind: 'refused', message: `${failed}: ${error.message}`, isTemporary };
+}
+
+/** Runs `write`, which resolves with the outcome to show, if any. Does nothing while an earlier write is pending. */
+export async function runWrite(
+  outcome: Signal<Outcome | null>,
+  name: keyof typeof WRITES,
+  write: () => Promise<Outcome | null>,
+): Promise<void> {
+  const { pending, failed, unknown } = WRITES[name];
+  const earlier = outcome.value?.kind;
+  if (earlier === 'pending') return;
+  outcome.value = { kind: 'pending', message: pending };
+  // A request that fails to connect cannot be told from one whose response is lost.
+  const writing =
+    connection.value === 'live' ? write() : Promise.reject(new ApiError(0, 'unsent', 'no connection to the server'));
+  outcome.value = await writing.catch((error: Error): Outcome => {
+    const kind = error instanceof ApiError ? classifyFailure(error) : 'unknown';
+    if (kind === 'conflict') return { kind, message: error.message };
+    // A refusal says nothing about the earlier attempt.
+    if (kind === 'refused' && earlier !== 'unknown') return describeRefusal(failed, error);
+    const isLost = error instanceof ApiError && error.status === 0;
+    return { kind: 'unknown', message: `${unknown}: ${isLost ? 'no response has arrived' : error.message}` };
+  });
+}
+
+const isAvailable = computed(
+  () => connection.value === 'live' && state.value !== null && assessHealth(state.value).level !== 'unavailable',
+);
+
+interface OutcomeMessageProps {
+  readonly outcome: Signal<Outcome | null>;
+  /** Reads the keys of a write whose outcome is unknown, and replaces the outcome if they reveal it. */
+  readonly onRecheck?: () => Promise<void>;
+}
+
+/** Shows an outcome. A temporary refusal ends when the cluster recovers, or when its form is opened again. */
+export function OutcomeMessage({ outcome, onRecheck }: OutcomeMessageProps) {
+  useSignalEffect(() => {
+    if (isAvailable.value && outcome.peek()?.isTemporary === true) outcome.value = null;
+  });
+  const { kind, message } = outcome.value ?? {};
+  const isFailure = kind === 'conflict' || kind === 'refused' || kind === 'unknown';
+  return (
+    <div class="outcome" data-kind={kind}>
+      {isFailure && <p role="alert">{message}</p>}
+      <p role="status">{!isFailure && message}</p>
+      {kind === 'unknown' && onRecheck !== undefined && <Recheck onRecheck={onRecheck} />}
+    </div>
+  );
+}
+
+/** Calls `onRecheck` once, and then after every change of the store. */
+function Recheck({ onRecheck }: { onRecheck: () => Promise<void> }) {
+  useRefresh(() => onRecheck().catch((error: Error) => error));
+  return null;
+}

@@ -1,0 +1,94 @@
+/** The reads and compare-and-swap writes of the Keys view, through etcd's JSON gateway. */
+import { utf8Decode } from '../../base/bytes.js';
+import type { KeyName } from '../../lab/responses.js';
+import { decodeBase64, encodeBase64 } from '../format/bytes.js';
+import { toGatewayKey } from '../format/names.js';
+import { ApiError, request } from '../lab/api.js';
+import { recordWrite } from '../lab/recorder.js';
+
+/** The state of a key. */
+export interface StoredKey {
+  /** The mod revision, or 0 if the key does not exist. */
+  readonly revision: number;
+  readonly value: Uint8Array;
+}
+
+/** The gateway sends numbers as strings, and omits zero, false and empty fields. */
+interface RangeResponse {
+  readonly header: { readonly revision: string };
+  readonly kvs?: readonly { readonly mod_revision: string; readonly value?: string }[];
+  readonly count?: string;
+}
+
+interface TxnResponse {
+  readonly header?: object;
+  readonly succeeded?: boolean;
+  readonly responses?: readonly {
+    readonly response_range?: RangeResponse;
+    readonly response_delete_range?: { readonly deleted?: string };
+  }[];
+}
+
+/** Returns the current state of a key. */
+export async function readKey(name: KeyName): Promise<StoredKey> {
+  return toStoredKey(await request<RangeResponse>('/v3/kv/range', { key: toGatewayKey(name) }));
+}
+
+/**
+ * Puts `text`, or deletes the key if `text` is undefined. If the key's mod revision is not `revision`, writes nothing and
+ * returns the key's state.
+ */
+export async function writeKey(
+  name: KeyName,
+  revision: number,
+  text: string | undefined,
+): Promise<StoredKey | undefined> {
+  const key = toGatewayKey(name);
+  const write =
+    text === undefined
+      ? { request_delete_range: { key } }
+      : { request_put: { key, value: encodeBase64(text), ...(revision === 0 ? {} : { ignore_lease: true }) } };
+  const comparison = { key, target: 'MOD', result: 'EQUAL', mod_revision: String(revision) };
+  const { succeeded, responses } = await transact(comparison, write, [{ request_range: { key } }]);
+  if (succeeded !== true) return toStoredKey(responses?.[0]?.response_range);
+  if (name.key !== undefined) recordWrite({ key: name.key, ...(text === undefined ? {} : { value: text }) });
+  return undefined;
+}
+
+/** Returns the number of keys in a folder, and the revision at which they were counted. */
+export async function countKeys(folder: Uint8Array): Promise<{ count: number; revision: number }> {
+  const { header, count = 0 } = await request<RangeResponse>('/v3/kv/range', { ...toRange(folder), count_only: true });
+  return { count: Number(count), revision: Number(header.revision) };
+}
+
+/** Deletes a folder and returns the number of its keys. Returns undefined if a key was written after `revision`. */
+export async function deleteFolder(folder: Uint8Array, revision: number): Promise<number | undefined> {
+  const range = toRange(folder);
+  const comparison = { ...range, target: 'MOD', result: 'LESS', mod_revision: String(revision + 1) };
+  const { succeeded, responses } = await transact(comparison, { request_delete_range: range });
+  if (succeeded !== true) return undefined;
+  const prefix = utf8Decode(folder);
+  if (prefix !== undefined) recordWrite({ key: prefix, isPrefix: true });
+  return Number(responses?.[0]?.response_delete_range?.deleted ?? 0);
+}
+
+async function transact(comparison: object, write: object, failure: readonly object[] = []): Promise<TxnResponse> {
+  const send = (branches: object): Promise<TxnResponse> =>
+    request('/v3/kv/txn', { compare: [comparison], ...branches });
+  const response = await send({ success: [write], failure }).catch(async (error: ApiError) => {
+    // etcd may apply the write that exceeds its quota, but does so before it responds.
+    const isUnwritten = error.status === 429 && (await send({}).catch(() => undefined))?.succeeded === true;
+    throw isUnwritten ? new ApiError(error.status, 'exhausted', error.message) : error;
+  });
+  // A truncated response must not pass for a failed comparison.
+  if (response.header === undefined) throw new ApiError(0, undefined, 'the response is incomplete');
+  return response;
+}
+
+/** "0" follows the slash that ends a folder. */
+const toRange = (folder: Uint8Array) => ({ key: encodeBase64(folder), range_end: encodeBase64(folder.with(-1, 0x30)) });
+
+function toStoredKey(response: RangeResponse | undefined): StoredKey {
+  const kv = response?.kvs?.[0];
+  return { revision: Number(kv?.mod_revision ?? 0), value: decodeBase64(kv?.value ?? '') };
+}
