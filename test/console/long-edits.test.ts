@@ -102,7 +102,7 @@ test('the Keys view says that the editor cannot represent a value, and offers no
   const keys = await openKeys(t);
   if (keys === undefined) return;
   const { page, client, openKey } = keys;
-  for (const [key, value] of Object.entries({ nul: 'a\0b', mark: '␍\r' })) {
+  for (const [key, value] of Object.entries({ nul: 'a\0b', mark: '¶\r' })) {
     await client.put(key, value);
     await openKey(key);
     await page.getByText('The editor cannot represent this value').waitFor();
@@ -132,7 +132,7 @@ test('New key stores pasted text exactly, and keeps the bytes of a folder that i
   await prefix.press('b');
   await keyField.press('End');
   await keyField.press('c');
-  await paste('␍\r');
+  await paste('¶\r');
   await page.getByRole('alert').getByText('Not pasted').waitFor();
   await field.fill('inside');
   await save();

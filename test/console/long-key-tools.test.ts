@@ -72,7 +72,7 @@ test('the Keys view exports a prefix, and imports a file after it has shown the 
   await choose(Buffer.from('a: 1\na: 2\n'));
   await page
     .getByRole('alert')
-    .getByText(/^dev\.yaml:2: /)
+    .getByText(/^Not imported: dev\.yaml:2: /)
     .waitFor();
   await choose(Buffer.alloc(IMPORT_BYTES_MAX + 1));
   await page.getByRole('alert').getByText('load it with kvorum import').waitFor();

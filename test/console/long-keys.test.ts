@@ -39,6 +39,7 @@ test('the Keys view edits a key, warns of invalid JSON, shows its history and ke
   await warning.getByRole('button', { name: 'Cancel' }).click();
   assert.equal(await field.inputValue(), '{"shards": 4,}', 'the edit stays');
   await field.fill('{\n  "shards": 4,\n  "banner": null\n}');
+  await page.getByLabel('Save as compact JSON').check();
   await page.getByRole('button', { name: 'Save' }).click();
   await page.getByRole('button', { name: 'version 2', pressed: true }).waitFor();
   assert.equal(await page.locator('pre').textContent(), '{\n  "shards": 4,\n  "banner": null\n}', 'no diff by default');

@@ -1,8 +1,8 @@
 /** Converts between a value and the text of a textarea, which turns every carriage return into a line feed. */
 import { compactJson, indentJson } from './json.js';
 
-/** The character that stands for a carriage return in the notation `marked`. */
-export const CR_MARK = '␍';
+/** The character that stands for a carriage return in the notation `marked`. The console's fonts lack U+240D. */
+export const CR_MARK = '¶';
 
 /** A value as the editor shows it. */
 export interface EditorText {
@@ -44,7 +44,9 @@ export function insertText(current: EditorText, start: number, end: number, inse
     return { text: head + normalizeLineEnds(inserted) + tail, notation };
   }
   const isKeystroke = inserted.length <= 1;
-  if (!inserted.includes('\r') && (isKeystroke || !replacesAll)) return { text: head + inserted + tail, notation };
+  const hasLiteralMark = notation === 'marked' && inserted.includes(CR_MARK);
+  const keepsNotation = !inserted.includes('\r') && (isKeystroke || !(replacesAll || hasLiteralMark));
+  if (keepsNotation) return { text: head + inserted + tail, notation };
   return encodeLineEnds(toStoredText({ text: head, notation }) + inserted + toStoredText({ text: tail, notation }));
 }
 

@@ -86,7 +86,7 @@ export function ValueField({ label, value, offersCompaction, isReadOnly, onChang
             checked={notation === 'indented'}
             onChange={event => onChange({ text, notation: event.currentTarget.checked ? 'indented' : 'plain' })}
           />
-          Save as compact JSON, like the stored value
+          Save as compact JSON, as before
         </label>
       )}
       {isRejected.value && (

@@ -9,13 +9,13 @@ const open = (stored: string): EditorText => toEditorText(stored) ?? assert.fail
 test('toEditorText chooses a notation from which toStoredText restores the value', () => {
   for (const [stored, text, notation] of [
     ['a\nb', 'a\nb', 'plain'],
-    ['\ufeff␍', '\ufeff␍', 'plain'],
+    ['\ufeff¶', '\ufeff¶', 'plain'],
     ['{}', '{}', 'plain'],
     ['{\n\t"id": 1 }', '{\n\t"id": 1 }', 'plain'],
     ['{"id":1}\n', '{"id":1}\n', 'plain'],
-    ['a\r\n␍\r\n', 'a\n␍\n', 'crlf'],
-    ['a\r\nb\n', 'a␍\nb\n', 'marked'],
-    ['a\rb', 'a␍b', 'marked'],
+    ['a\r\n¶\r\n', 'a\n¶\n', 'crlf'],
+    ['a\r\nb\n', 'a¶\nb\n', 'marked'],
+    ['a\rb', 'a¶b', 'marked'],
     [
       '[12345678901234567890,1.0,"a  \\u003c\\" b"]',
       '[\n  12345678901234567890,\n  1.0,\n  "a  \\u003c\\" b"\n]',
@@ -28,8 +28,9 @@ test('toEditorText chooses a notation from which toStoredText restores the value
 });
 
 test('a value with both a lone carriage return and its mark can be neither opened nor pasted', () => {
-  assert.equal(toEditorText('␍\r'), undefined);
-  assert.equal(insertText(open('␍'), 1, 1, 'a\rb'), undefined);
+  assert.equal(toEditorText('¶\r'), undefined);
+  assert.equal(insertText(open('¶'), 1, 1, 'a\rb'), undefined);
+  assert.equal(insertText(open('\r'), 1, 1, '¶ 1'), undefined);
 });
 
 test('toStoredText leaves indented text unchanged if it is no longer valid JSON', () => {
