@@ -80,7 +80,7 @@ function diffTexts(format: Diff['format'], before: string, after: string): Diff 
     const [own, others] = sign === '-' ? [oldLines, newLines] : [newLines, oldLines];
     const line = own[index] as string;
     if (sign === '=') return [clipEnd(line)];
-    return otherIndex === undefined ? [line] : markChange(line, others[otherIndex] as string);
+    return otherIndex === undefined ? [revealLine(line)] : markChange(line, others[otherIndex] as string);
   });
 }
 
@@ -169,10 +169,11 @@ function markChange(line: string, other: string): DiffLine['parts'] {
   let tail = 0;
   while (head + tail < shared && line.at(-1 - tail) === other.at(-1 - tail)) tail += 1;
   if (tail > 0 && splitsCharacter(line, line.length - tail)) tail -= 1;
-  const changed = line.slice(head, line.length - tail);
-  // An accented letter looks the same as one character and as two.
-  const invisible = line.normalize() === other.normalize() ? /[^!-~]/gu : INVISIBLE;
-  return [clipStart(line.slice(0, head)), changed.replace(invisible, reveal), clipEnd(line.slice(line.length - tail))];
+  const show = (text: string, hidden: RegExp): string => text.slice(head, text.length - tail).replace(hidden, reveal);
+  // An accented letter can be one character or two, and a text can contain what looks like an escape.
+  const looksSame = line.normalize() === other.normalize() || show(line, INVISIBLE) === show(other, INVISIBLE);
+  const changed = show(line, looksSame ? /[^!-~]|\\/gu : INVISIBLE);
+  return [clipStart(line.slice(0, head)), changed, clipEnd(line.slice(line.length - tail))];
 }
 
 /** Characters without a glyph, and every space but a single one between two words. */
@@ -180,6 +181,12 @@ const INVISIBLE = /[^\S ]|[\p{C}\p{Default_Ignorable_Code_Point}\u2800]|(?<!\S) 
 const SYMBOLS: Readonly<Record<string, string>> = { ' ': '·', '\t': '\\t', '\r': '\\r' };
 
 const reveal = (character: string): string => SYMBOLS[character] ?? escapeCodePoint(character);
+
+/** Makes the characters of an added or removed line visible, except for the spaces that indent its text. */
+function revealLine(line: string): string {
+  const start = Math.max(0, line.search(/[^ ]/));
+  return line.slice(0, start) + line.slice(start).replace(INVISIBLE, reveal);
+}
 
 /** Returns whether `at` is the second half of a surrogate pair. */
 const splitsCharacter = (text: string, at: number): boolean => /[\udc00-\udfff]/.test(text.charAt(at));

@@ -37,6 +37,8 @@ test('diffValues makes a changed character visible, and does not split it', () =
     ['a b', 'a\u00a0b', '-a<·>b', '+a<\\u00a0>b'],
     ['a', '\ufeffa', '-a', '+<\\ufeff>a'],
     ['\u00e9', 'e\u0301', '-<\\u00e9>', '+<e\\u0301>'],
+    ['a', 'a\n  b c \r', '=a', '+  b c·\\r'],
+    ['\r', '\\r', '-<\\r>', '+<\\u005cr>'],
     ['😀', '😁', '-<😀>', '+<😁>'],
   ] as const) {
     assert.deepEqual(compare(before, after).slice(1), expected);

@@ -59,8 +59,11 @@ test('the diff of two different values has removed or added lines that differ, w
     if (diff === undefined) continue;
     events.count(diff.format === format ? format : 'other format');
     const lines = diff.formatLines(diff.lineCount);
+    // White space at the end of a changed line is not visible, so it does not count as a difference.
     const read = (omitted: string) =>
-      lines.filter(({ sign }) => sign !== omitted).map(({ parts }) => parts.join('').trimEnd());
+      lines
+        .filter(({ sign }) => sign !== omitted)
+        .map(({ sign, parts }) => (sign === '=' ? parts.join('') : parts.join('').trimEnd()));
     assert.notDeepEqual(read('+'), read('-'), `seed ${seed}`);
   }
 });
