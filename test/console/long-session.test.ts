@@ -144,7 +144,6 @@ test('a logout while the server is away hides the values, and the same user can 
 
   await cluster.close();
   const restarted = await startTestCluster(t, { ...OPTIONS, ...options });
-  await restarted.incident('expire-tokens');
   await waitForForm();
   await logIn('root', 'secret');
   await value.waitFor();
@@ -154,4 +153,45 @@ test('a logout while the server is away hides the values, and the same user can 
   await page.getByRole('button', { name: 'Log out root' }).click();
   await value.waitFor({ state: 'detached' });
   assert.equal(await contains('private value'), false);
+});
+
+test('a draft outlives an expired token and a restart, and the page asks before it discards one', async t => {
+  const options = { dataDir: temporaryDirectory(t) };
+  const opened = await openWithUsers(t, options);
+  if (opened === undefined) return;
+  const { page, cluster, show, logIn, waitForForm, contains } = opened;
+  await reservePortOf(t, cluster.consoleUrl as string);
+  const field = page.getByRole('textbox', { name: 'Value of public/a' });
+  const answer = (name: string) => page.getByRole('dialog').getByRole('button', { name }).click();
+  const edit = async (text: string): Promise<void> => {
+    await page.getByRole('button', { name: 'Edit' }).click();
+    await field.fill(text);
+  };
+  await show('keys?key=public/a');
+  await logIn('root', 'secret');
+  await edit('first draft');
+  await page.getByRole('button', { name: 'Log out root' }).click();
+  await answer('Cancel');
+  await cluster.incident('expire-tokens');
+  await waitForForm();
+  await logIn('root', 'secret');
+  assert.equal(await field.inputValue(), 'first draft');
+
+  await cluster.close();
+  const restarted = await startTestCluster(t, { ...OPTIONS, ...options });
+  await waitForForm();
+  await logIn('root', 'secret');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.locator('pre', { hasText: 'first draft' }).waitFor();
+
+  await edit('second draft');
+  await restarted.incident('expire-tokens');
+  await waitForForm();
+  await logIn('reader', 'secret');
+  await answer('Log in');
+  await page.locator('pre', { hasText: 'first draft' }).waitFor();
+  assert.equal(await field.count(), 0);
+  await show('');
+  await page.getByRole('list', { name: 'Recorded actions' }).getByText('ended login').waitFor();
+  assert.equal(await contains('first draft'), false);
 });

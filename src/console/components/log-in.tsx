@@ -2,7 +2,9 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { formatRanges } from '../format/ranges.js';
-import { logIn, mayReadAllKeys, session } from '../lab/session.js';
+import { clearDrafts, hasDrafts } from '../keys/drafts.js';
+import { logIn, logOut, mayReadAllKeys, session } from '../lab/session.js';
+import { askFirst } from './confirm.js';
 
 /** What a view shows of the keys. */
 export interface Contents {
@@ -37,13 +39,43 @@ export function WithPermission({ what, needsAllKeys = false, children }: Content
   );
 }
 
+/** The last user who was logged in. The drafts belong to that user, and outlive the login. */
+let lastUser: string | null = null;
+session.subscribe(({ user }) => {
+  if (user === null) return;
+  if (lastUser !== null && user !== lastUser) clearDrafts();
+  lastUser = user;
+});
+
+/** Resolves with true if there are no drafts, or if the user agrees to lose them. */
+async function confirmLossOfDrafts(title: string, verb: string): Promise<boolean> {
+  return !hasDrafts() || (await askFirst({ title, verb, consequence: `The unsaved edits of ${lastUser} are lost.` }));
+}
+
+export function LogOutButton() {
+  const { user } = session.value;
+  const click = async (): Promise<void> => {
+    if (!(await confirmLossOfDrafts('Log out', 'Log out'))) return;
+    clearDrafts();
+    logOut();
+  };
+  if (user === null) return null;
+  return (
+    <button type="button" onClick={() => void click()}>
+      Log out {user}
+    </button>
+  );
+}
+
 function LogIn({ what }: Contents) {
   const errorMessage = useSignal<string | null>(null);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
+    const name = String(fields.get('user'));
+    if (name !== (lastUser ?? name) && !(await confirmLossOfDrafts(`Log in as ${name}`, 'Log in'))) return;
     try {
-      await logIn(String(fields.get('user')), String(fields.get('password')));
+      await logIn(name, String(fields.get('password')));
     } catch (error) {
       errorMessage.value = (error as Error).message;
     }
@@ -53,6 +85,7 @@ function LogIn({ what }: Contents) {
       <h1>Log in to see {what}</h1>
       <p class="details">
         Authentication is enabled. The console shows what your user may read, and logs you out when the page closes.
+        {hasDrafts() && ' Your unsaved edits are kept.'}
       </p>
       <form class="log-in" onSubmit={submit}>
         <label>

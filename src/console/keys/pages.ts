@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { KeyPage } from '../../lab/responses.js';
 import { request } from '../lab/api.js';
+import { session } from '../lab/session.js';
 
 /** Query parameters of the lab or of a route. */
 export type Query = Readonly<Record<string, string>>;
@@ -22,6 +23,13 @@ export const loadError = signal<Error | null>(null);
 let latestRequest = 0;
 /** The number of pages to show. A reload fetches all of them, because a change may be on any page. */
 let pageCount = 1;
+
+// The next session may not be permitted to see the keys.
+session.subscribe(() => {
+  latestRequest += 1;
+  page.value = null;
+  loadError.value = null;
+});
 
 export function findCursor({ next, next64 }: KeyPage): Query | undefined {
   if (next64 !== undefined) return { from64: next64 };

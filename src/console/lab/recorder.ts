@@ -10,15 +10,28 @@ import {
   recordState,
   type Write,
 } from '../format/recording.js';
+import { session } from './session.js';
 import { state } from './store.js';
 
 /** Recorded actions and their outcomes, oldest first. */
 export const recording = signal<readonly RecordedEvent[]>([]);
 
-/** Appends a write of the console to the recording. */
-export function recordWrite(write: Pick<Write, 'key' | 'value' | 'isPrefix'>): void {
-  if (state.value === null) return;
-  recording.value = appendWrite(recording.value, write, state.value, Date.now());
+let recordedUser: string | null = null;
+// The writes have keys and values, which must leave the page with their user.
+session.subscribe(({ user }) => {
+  const others = recording.value.filter(({ kind }) => kind !== 'write');
+  if (recordedUser !== null && user !== recordedUser && others.length < recording.value.length) {
+    recording.value = others;
+    recordGap('the writes of an ended login were removed');
+  }
+  recordedUser = user;
+});
+
+/** Appends a write of the console to the recording. `key` is undefined if it is not UTF-8. */
+export function recordWrite(key: string | undefined, write: Pick<Write, 'value' | 'isPrefix'>): void {
+  if (key === undefined) recordGap('a write to a key that is not UTF-8 is not recorded');
+  else if (state.value !== null)
+    recording.value = appendWrite(recording.value, { key, ...write }, state.value, Date.now());
 }
 
 /** Notes that the recording may lack a change. `reason` is a clause such as `the outcome of a write is unknown`. */
