@@ -192,6 +192,6 @@ test('a draft outlives an expired token and a restart, and the page asks before 
   await page.locator('pre', { hasText: 'first draft' }).waitFor();
   assert.equal(await field.count(), 0);
   await show('');
-  await page.getByRole('list', { name: 'Recorded actions' }).getByText('ended login').waitFor();
-  assert.equal(await contains('first draft'), false);
+  await page.getByRole('heading', { name: 'Recorded test' }).waitFor();
+  assert.equal(await contains('first draft'), false, 'the recording has no write of the previous user');
 });

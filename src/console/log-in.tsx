@@ -1,10 +1,10 @@
 /** The login. With etcd auth enabled, the console shows only the data that the user may read. */
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { formatRanges } from '../format/ranges.js';
-import { clearDrafts, hasDrafts } from '../keys/drafts.js';
-import { logIn, logOut, mayReadAllKeys, session } from '../lab/session.js';
-import { askFirst } from './confirm.js';
+import { askFirst } from './components/confirm.js';
+import { formatRanges } from './format/ranges.js';
+import { clearDrafts, hasDrafts } from './keys/drafts.js';
+import { logIn, logOut, mayReadAllKeys, session } from './lab/session.js';
 
 /** What a view shows of the keys. */
 export interface Contents {
