@@ -20,8 +20,10 @@ test('the buttons work with eight windows of one browser, each of which has two 
     await page.getByText('Waiting for requests').waitFor();
     pages.push(page);
   }
-  await opened.page.getByRole('button', { name: 'Generate load' }).click();
-  for (const page of pages) await page.getByText('kvorum-load/').first().waitFor();
+  await opened.page.getByRole('button', { name: /^Take a checkpoint/ }).click();
+  await opened.page.getByRole('button', { name: /^Restore the checkpoint/ }).waitFor();
+  await cluster.client().put('seen-by-all', '1');
+  for (const page of pages) await page.getByText('seen-by-all').waitFor();
 });
 
 test('the error of an action disappears when the connection is back', async t => {

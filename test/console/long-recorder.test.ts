@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { startTestLab } from '../lab/lab-fixture.js';
 import { requestLab } from '../lab/lab-request.js';
-import { startTestCluster } from '../support/cluster.js';
+import { followerOf, followersOf, startTestCluster } from '../support/cluster.js';
 import { openConsole } from '../support/console.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { reservePortOf } from '../support/ports.js';
@@ -29,7 +29,8 @@ async function setHidden(page: Page, isHidden: boolean): Promise<void> {
 }
 
 test('a hidden tab records for 15 minutes, and its test makes up for the later changes', async t => {
-  const { lab } = await startTestLab(t);
+  const { cluster, lab } = await startTestLab(t);
+  const { name: member } = followerOf(cluster);
   const opened = await openConsole(t, lab.url);
   if (opened === undefined) return;
   const { page, waitForHeadline } = opened;
@@ -41,24 +42,24 @@ test('a hidden tab records for 15 minutes, and its test makes up for the later c
 
   await setHidden(page, true);
   await page.clock.fastForward('10:00');
-  await act('kill', { member: 'm3' });
-  await findRecorded(page, 'kvorum lab kill m3').waitFor();
+  await act('kill', { member });
+  await findRecorded(page, `kvorum lab kill ${member}`).waitFor();
   // The action's result has arrived.
   await page.getByRole('button', { name: 'Copy the test', disabled: false }).waitFor();
   await page.clock.fastForward('05:00');
   await findRecorded(page, 'changes may be missing here: the tab was hidden for more than 15 minutes').waitFor();
-  await act('start', { member: 'm3' });
+  await act('start', { member });
   await setHidden(page, false);
   await waitForHeadline('healthy');
-  assert.equal(await findRecorded(page, 'kvorum lab start m3').count(), 0, 'the stream was closed');
+  assert.equal(await findRecorded(page, `kvorum lab start ${member}`).count(), 0, 'the stream was closed');
 
   await setHidden(page, true);
   await setHidden(page, false);
-  await act('pause', { member: 'm3' });
-  await findRecorded(page, 'kvorum lab pause m3').waitFor();
+  await act('pause', { member });
+  await findRecorded(page, `kvorum lab pause ${member}`).waitFor();
   assert.equal(await findRecorded(page, 'changes may be missing').count(), 1);
   const script = await copyTest(page);
-  assert.match(script, /were not recorded\nkvorum lab start m3\n/);
+  assert.match(script, new RegExp(`were not recorded\nkvorum lab start ${member}\n`));
   await assertPasses(t, 'Shell', script);
 });
 
@@ -89,16 +90,18 @@ test('the page gives no test while an action waits, and lists the steps that the
   if (opened === undefined) return;
   const { page, complaints, waitForHeadline } = opened;
   await waitForHeadline('healthy');
-  for (const member of ['m2', 'm3']) await requestLab(lab.variable, '/lab/pause', { post: { member } });
-  await requestLab(lab.variable, '/lab/disk', { post: { member: 'm2', failNextSync: true } });
-  await requestLab(lab.variable, '/lab/disk', { post: { member: 'm2' } });
+  const followers = followersOf(cluster);
+  for (const { name } of followers) await requestLab(lab.variable, '/lab/pause', { post: { member: name } });
+  const member = followers[0].name;
+  await requestLab(lab.variable, '/lab/disk', { post: { member, failNextSync: true } });
+  await requestLab(lab.variable, '/lab/disk', { post: { member } });
   await page.getByRole('button', { name: /^Take a checkpoint/ }).click();
   await page.getByText('Cannot give a test: kvorum lab checkpoint has not completed yet.').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Copy the test' }).isDisabled(), true);
   await requestLab(lab.variable, '/lab/heal', { post: { all: true } });
 
   await page.getByText('The test leaves out 1 step').click();
-  await page.getByText('kvorum lab disk m2 --fail-next-sync (no write through m2 is certain').waitFor();
+  await page.getByText(`kvorum lab disk ${member} --fail-next-sync (no write through ${member} is certain`).waitFor();
   const script = await copyTest(page);
   assert.match(script, /^kvorum lab heal --all\n(#.*\n)*assert_quorum\nkvorum lab checkpoint$/m);
   assert.deepEqual(complaints, []);
