@@ -32,7 +32,6 @@ const browser = await launchBrowser();
 await fillShop(cluster.client(), USERS);
 const close = openShop(cluster);
 try {
-  // The dark page is opened first, because its plots only cover the time for which it has been open.
   const page = await browser.newPage({ viewport: SIZE, colorScheme: 'light' });
   const dark = await browser.newPage({ viewport: SIZE, colorScheme: 'dark' });
   await dark.goto(lab.url);
