@@ -4,7 +4,6 @@
  *     client --message*--> member          member --message*--> client
  *                                          credit <-- what the client's connection has taken
  */
-
 import { CreditReturn } from '../../transport/stream-credit.js';
 import { type EtcdErrorCode, GrpcCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';

@@ -9,7 +9,6 @@
  * of them must still be called when the work for the call has stopped. Until then the call counts as one of its
  * connection's concurrent calls. A client that opens and resets calls can thus cause no more work than one that waits.
  */
-
 import { type EtcdErrorCode, etcdError } from '../../wire/errors.js';
 import { PROMPT_RENEWALS_METADATA } from '../../wire/request-hints.js';
 import type { UndeliveredRevisions } from '../../wire/watch.js';

@@ -247,6 +247,7 @@ export class InterceptedWatches extends InterceptedStream {
 
   #addUndelivered(watcher: Watcher, revision: number): UndeliveredResponse {
     const response = { revision, sentMs: Number.POSITIVE_INFINITY };
+    // Keeps the set small even if the lab never asks for it.
     this.#findUndelivered(watcher);
     watcher.undelivered ??= new Set();
     watcher.undelivered.add(response);

@@ -5,7 +5,6 @@
  *     new ──start──> running <──pause, resume──> paused
  *                       `──stop, crash, an error in a turn──> ended
  */
-
 import { assert } from '../../base/assert.js';
 import type { KeySpan } from '../../base/key-ranges.js';
 import { IDENTITY_CHECK_INTERVAL_MS } from '../../runtime/file-identity.js';

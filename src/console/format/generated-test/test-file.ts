@@ -1,5 +1,4 @@
 /** Generates a runnable test from a recording: a shell script, a node:test file or a pytest file. */
-
 import { utf8Encode } from '../../../base/bytes.js';
 import { escapeLine } from '../../../base/escape.js';
 import type { ClusterState } from '../../../lab/responses.js';
