@@ -150,8 +150,8 @@ test('the console counts leases and watches beyond one page, and its headline re
   await Promise.all(Array.from({ length: 150 }, () => client.leaseGrant({ ttlSeconds: 3_600 })));
   await Promise.all(Array.from({ length: 120 }, (_, at) => client.watch(`key${at}`).created));
   await show('watches');
-  // The view's own feed of changes is a watch too.
-  await page.getByRole('heading', { name: '121 watches' }).waitFor();
+  // The view's own feed of changes does not count.
+  await page.getByRole('heading', { name: '120 watches' }).waitFor();
   await page.getByRole('heading', { name: '150 leases' }).waitFor();
   const leases = page.getByRole('region', { name: 'Leases', exact: true });
   await leases.getByRole('button', { name: 'Show more' }).click();
