@@ -193,11 +193,7 @@ export class ClusterClock<Member extends HostedMember> {
       if (renewals.poll(unrenewed, due) === undefined) return undefined;
       // A renewal may still be in a socket.
       await this.#roundTrip(connected);
-      const keptAlive = new Set(renewals.listKeptAlive());
-      return renewals.poll(
-        unrenewed.filter(id => !keptAlive.has(id)),
-        due,
-      );
+      return renewals.poll(unrenewed, due);
     };
     const undecided = (await poll(clock, listUndecided, { delayMs: RENEWAL_POLL_MS })) ?? [];
     if (undecided.length === 0) return;

@@ -40,11 +40,15 @@ export class RenewalCheck {
   }
 
   /**
-   * Probes the clients of the `unrenewed` leases, and returns the undecided ones, or undefined while more evidence may
+   * Probes the clients of the `listed` leases, and returns the undecided ones, or undefined while more evidence may
    * arrive. `due` has the leases that would expire. The others need a verdict too: with less time left, the lease of a
    * live client could expire before its next renewal.
    */
-  poll(unrenewed: readonly bigint[], due: ReadonlySet<bigint>): bigint[] | undefined {
+  poll(listed: readonly bigint[], due: ReadonlySet<bigint>): bigint[] | undefined {
+    // A renewal may have arrived since the leader made the list. The check would not wait for a probe of that lease, and
+    // a client that loses its stream while it has the probe's short TTL gives the lease up.
+    const keptAlive = new Set(this.listKeptAlive());
+    const unrenewed = listed.filter(id => !keptAlive.has(id));
     const elapsedMs = this.#clock.nowMs() - this.#startedMs;
     const streams = this.#leases.listUsableStreams();
     const { isIncomplete, hasClients, brokenMs } = this.#leases;
