@@ -62,6 +62,8 @@ interface LeaseCallsContext {
 interface Renewal {
   readonly stream: KeepAliveStream;
   readonly leaseId: bigint;
+  /** The lease that the client no longer keeps alive, or 0. It takes effect in order with the stream's renewals. */
+  readonly releasedId: bigint;
   readonly startedMs: number;
 }
 
@@ -91,9 +93,9 @@ class KeepAliveStream implements CallHandler {
   }
 
   message(payload: Uint8Array, nowMs: number): void {
-    const leaseId = decode('etcdserverpb.LeaseKeepAliveRequest', payload).ID;
+    const { ID: leaseId, released: releasedId } = decode('kvorumpb.LeaseKeepAliveRequest', payload);
     this.#pendingResponses += 1;
-    this.#calls.renew({ stream: this, leaseId, startedMs: nowMs });
+    this.#calls.renew({ stream: this, leaseId, releasedId, startedMs: nowMs });
   }
 
   ended(): void {
@@ -149,18 +151,17 @@ export class LeaseCalls {
 
   /** Returns the leases that clients of this member keep alive, except for the clients of `cutStreams`. */
   keptAlive(nowMs: number, cutStreams: ReadonlySet<number>): bigint[] {
-    const keptAlive = new Set<bigint>();
-    const canRenew = (stream: KeepAliveStream): boolean => stream.canRenew && !cutStreams.has(stream.call.id);
+    const keptAlive = new Map<KeepAliveStream, Set<bigint>>();
     for (const stream of this.#streams) {
-      const { leases } = stream;
+      const { leases, canRenew, call } = stream;
       leases.removeLapsed(nowMs);
-      if (canRenew(stream)) for (const leaseId of leases.untilMs.keys()) keptAlive.add(leaseId);
+      if (canRenew && !cutStreams.has(call.id)) keptAlive.set(stream, new Set(leases.untilMs.keys()));
     }
-    // A first renewal may still wait for the leader.
-    for (const renewal of [...this.#queue, ...(this.#round ?? [])]) {
-      if (isStreamOpen(renewal) && canRenew(renewal.stream)) keptAlive.add(renewal.leaseId);
+    // A first renewal or a release may still wait for the leader.
+    for (const { stream, leaseId, releasedId } of [...(this.#round ?? []), ...this.#queue]) {
+      keptAlive.get(stream)?.add(leaseId).delete(releasedId);
     }
-    return [...keptAlive];
+    return [...new Set([...keptAlive.values()].flatMap(ids => [...ids]))].filter(id => id !== 0n);
   }
 
   /**
@@ -349,7 +350,7 @@ export class LeaseCalls {
     this.#round = undefined;
     const retries: Renewal[] = [];
     round.forEach((renewal, at) => {
-      const { stream, leaseId } = renewal;
+      const { stream, leaseId, releasedId } = renewal;
       const ttlSeconds = getTtl(renewal, at);
       if (stream.call.closed) return;
       if (ttlSeconds === RETRY_LATER) stream.notBeforeMs = this.#nowMs + RETRY_DELAY_MS;
@@ -357,6 +358,7 @@ export class LeaseCalls {
         retries.push(renewal);
         return;
       }
+      if (releasedId !== 0n) stream.leases.untilMs.delete(releasedId);
       if (ttlSeconds === UNKNOWN_LEASE) stream.leases.untilMs.delete(leaseId);
       else stream.leases.untilMs.set(leaseId, this.#nowMs + Number(ttlSeconds) * 1_000);
       stream.respond(this.#keepAliveResponse(leaseId, ttlSeconds));

@@ -1,7 +1,7 @@
 /**
  * The leases that one keep-alive stream has renewed, which `cluster.advance()` treats as kept alive.
  *
- * A client does not announce that it is done with a lease, so the table is swept: when it has doubled since the last
+ * A client does not announce that it has revoked a lease, so the table is swept: when it has doubled since the last
  * sweep, or has twice as many entries as there are leases. A sweep thus costs a constant time for each lease.
  */
 import type { Lessor } from '../lease/lessor.js';

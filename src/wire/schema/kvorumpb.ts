@@ -3,6 +3,11 @@
  * the store. See messages.ts for the notation. `restores` counts how often the state was restored to a checkpoint.
  */
 export const kvorumpb = {
+  /**
+   * etcd's request, and a field with which kvorum's client takes a lease off its stream. `ID` is then 0, which no lease
+   * has, so etcd renews nothing, and responds with a TTL of 0.
+   */
+  'kvorumpb.LeaseKeepAliveRequest': { ID: [1, 'int64'], released: [1000, 'int64'] },
   /** One lab action. `session` and `number` deduplicate a request that is sent twice. */
   'kvorumpb.LabRequest': {
     session: [1, 'uint64'],
