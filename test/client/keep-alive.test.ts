@@ -50,6 +50,10 @@ function requestedIds(stream: ScriptedStream | undefined): bigint[] {
   return stream?.sent('etcdserverpb.LeaseKeepAliveRequest').map(({ ID }) => ID) ?? [];
 }
 
+function releasedIds(stream: ScriptedStream): bigint[] {
+  return stream.sent('kvorumpb.LeaseKeepAliveRequest').flatMap(({ released }) => (released === 0n ? [] : released));
+}
+
 function respond(stream: ScriptedStream, id: bigint, ttlSeconds: number): void {
   stream.respond('etcdserverpb.LeaseKeepAliveResponse', { ID: id, TTL: ttlSeconds });
 }
@@ -207,19 +211,15 @@ test('LeaseKeeper renews a lease immediately after a suspension shorter than its
   assert.deepEqual(lost, []);
 });
 
-test('releasing leases replaces the stream once, and opens the new one before it cancels the old one', async context => {
+test('a release is one request on the same stream, which renews no lease', async context => {
   const { channel, keeper, keep } = start(context);
   for (const id of [1n, 2n, 3n, 4n]) keep(id, 9);
-  let renewedBeforeCancel: bigint[] = [];
-  context.mock.method(channel.streams[0]!, 'cancel', () => {
-    renewedBeforeCancel = requestedIds(channel.streams[1]);
-  });
-  keeper.release(1n);
-  keeper.release(3n);
-  await Promise.resolve();
-  assert.deepEqual(renewedBeforeCancel, [2n, 4n]);
-  assert.equal(channel.streams.length, 2);
-  assert.equal(channel.streams[1]?.options.failover, false);
+  for (const id of [1n, 3n]) {
+    keeper.release(id);
+    await Promise.resolve();
+  }
+  assert.deepEqual(channel.streams.map(requestedIds), [[0n, 0n]]);
+  assert.deepEqual(channel.streams.map(releasedIds), [[1n, 3n]]);
 });
 
 test('releasing the last lease opens no stream', async context => {
@@ -234,34 +234,29 @@ test('releasing the last lease opens no stream', async context => {
   );
 });
 
-test('a lease that could not be renewed in time is taken off the stream once the server responds', async context => {
+test('a lease that could not be renewed in time is taken off every stream of a failover', context => {
   const { channel, lost, keep, advance } = start(context);
   keep(1n, 9);
   keep(2n, 900);
   advance(9_000);
   assert.equal(lost.length, 1);
-  respond(channel.streams.at(-1)!, 2n, 900);
-  await Promise.resolve();
-  const open = channel.streams.filter(stream => !stream.canceled);
-  assert.deepEqual(open.map(requestedIds), [[2n]]);
+  const renewing = channel.streams.filter(stream => requestedIds(stream).includes(1n));
+  assert.ok(renewing.length > 1);
+  for (const stream of renewing) assert.deepEqual(releasedIds(stream), [1n]);
 });
 
-test('releases that come faster than responses neither starve a lease nor change the server', async context => {
+test('a steady flow of releases neither starves a lease nor changes the server', context => {
   const { channel, keeper, lost, keep, advance } = start(context);
   keep(1n, 9);
   for (let id = 2n; id < 200n; id++) keep(id, 900);
-  let previous: ScriptedStream | undefined;
+  const stream = channel.streams[0]!;
   for (let id = 2n; id < 200n; id++) {
     keeper.release(id);
-    await Promise.resolve();
-    // A response arrives only on a stream that has outlived the next release.
-    const stream = channel.streams.at(-1)!;
-    if (stream === previous) respond(stream, 1n, 9);
-    previous = stream;
     advance(100);
+    for (const requested of requestedIds(stream)) respond(stream, requested, requested === 0n ? 0 : 9);
+    stream.requests.length = 0;
   }
-  assert.deepEqual(lost, []);
-  assert.ok(channel.streams.every(stream => stream.options.failover === false));
+  assert.deepEqual([lost, channel.streams.length], [[], 1]);
 });
 
 test('LeaseKeeper fails over if the server responds for only one of two leases', context => {
@@ -286,26 +281,4 @@ test('LeaseKeeper reports at once the leases that an advance of the clock leaves
   for (const id of [1n, 2n]) keep(id, 9);
   keeper.advance(10_000, new Set([1n]));
   assert.deepEqual([lost.length, keeper.leaseIds], [1, [2n]]);
-});
-
-test('a release replaces the stream only after a lease in the second half of its TTL is renewed', async context => {
-  const { channel, keeper, keep } = start(context);
-  keep(1n, 9);
-  keeper.keep({ id: 2n, lost() {} }, 9, keeper.nowMs() - 5_000);
-  keeper.release(1n);
-  await Promise.resolve();
-  assert.equal(channel.streams.length, 1);
-  respond(channel.streams[0]!, 2n, 9);
-  await Promise.resolve();
-  assert.equal(channel.streams.length, 2);
-});
-
-test('LeaseKeeper checks its leases once when many are released while a renewal is overdue', async context => {
-  const { keeper, keep, advance } = start(context);
-  for (let id = 1n; id <= 10n; id++) keep(id, 9);
-  advance(5_000);
-  const nowMs = context.mock.method(keeper, 'nowMs');
-  for (let id = 2n; id <= 10n; id++) keeper.release(id);
-  await Promise.resolve();
-  assert.equal(nowMs.mock.callCount(), 1);
 });

@@ -11,15 +11,14 @@
  * All leases share a stream, which has one failover timer. When the server is silent for too long, another stream is
  * opened at the next endpoint. The server may only be slow, so both streams stay open until one of them responds.
  *
- * `cluster.advance()` skips every lease that an open stream has renewed, and the protocol cannot take a lease off a
- * stream. Releasing a lease therefore replaces the stream with one that renews only the remaining leases.
+ * `cluster.advance()` skips every lease that an open stream has renewed, so a release is sent on the open streams.
  *
  * Invariants: streams are open only while there is a lease, only an open stream confirms a renewal, and a failed renewal
  * is retried until its lease is lost.
  */
 
 import { assert } from '../../base/assert.js';
-import { type Clock, defer, TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
+import { type Clock, TIMER_MS_MAX, type Timer } from '../../runtime/clock.js';
 import { Method } from '../../wire/methods.js';
 import { type Channel, clockOf, type LeaseHolder } from '../channel.js';
 import { ClosedError, streamEndedError } from '../errors.js';
@@ -61,9 +60,8 @@ export class LeaseKeeper implements LeaseHolder {
   readonly #entries = new Map<bigint, Entry>();
   /** One stream, or several during a failover. The newest is last. */
   #streams: RenewalStream[] = [];
-  #isReplacementScheduled = false;
   /** Set while a renewal awaits its response. */
-  #failover: { readonly timer: Timer; readonly ttlMs: number; readonly halfwayMs: number } | undefined;
+  #failover: { readonly timer: Timer; readonly ttlMs: number } | undefined;
   #roundTripMs = 0;
   #retry: Timer | undefined;
   readonly #attempts: Attempts;
@@ -96,8 +94,7 @@ export class LeaseKeeper implements LeaseHolder {
   /** Stops renewing a lease that still exists, and makes the server see that this client no longer keeps it alive. */
   release(id: bigint): void {
     this.drop(id);
-    for (const stream of this.#streams) stream.isStale = true;
-    this.#scheduleReplacement();
+    for (const stream of this.#streams) stream.release(id);
   }
 
   /** Stops renewing a lease that is gone or about to be revoked. */
@@ -128,26 +125,6 @@ export class LeaseKeeper implements LeaseHolder {
         entry.renewAtMs += durationMs;
       } else if (this.#entries.has(entry.lease.id)) this.#onDue(entry);
     }
-  }
-
-  /** Deferred, so that releasing many leases in a loop replaces the stream once. */
-  #scheduleReplacement(): void {
-    if (this.#isReplacementScheduled) return;
-    this.#isReplacementScheduled = true;
-    defer(() => {
-      this.#isReplacementScheduled = false;
-      if (this.#streams.at(-1)?.isStale !== true) return;
-      // A replacement discards the responses in flight, so a steady flow of releases could starve the other leases, or
-      // make the server look silent.
-      const nowMs = this.nowMs();
-      if (this.#failover !== undefined && nowMs >= this.#failover.halfwayMs) return;
-      for (const { renewedAtMs, ttlMs } of this.#entries.values()) if (nowMs - renewedAtMs >= ttlMs / 2) return;
-      // The old stream ends last, so that the leases are on an open stream at every moment. If the new one needs another
-      // connection, which may take long, the first response decides between them.
-      const replaced = this.#streams.filter(stream => stream.isCurrent);
-      this.#openStream(false);
-      this.#cancelStreams(stream => replaced.includes(stream));
-    });
   }
 
   /** After a suspension, reports each lease as lost or renews it immediately. */
@@ -214,11 +191,7 @@ export class LeaseKeeper implements LeaseHolder {
     this.#stopFailoverTimer();
     const { minPart, maxPart, minMs, roundTrips } = SILENCE;
     const silenceMs = Math.min(Math.max(ttlMs * minPart, minMs, this.#roundTripMs * roundTrips), ttlMs * maxPart);
-    this.#failover = {
-      timer: this.#startTimer(() => this.#failOver(), silenceMs),
-      ttlMs,
-      halfwayMs: this.nowMs() + silenceMs / 2,
-    };
+    this.#failover = { timer: this.#startTimer(() => this.#failOver(), silenceMs), ttlMs };
   }
 
   #stopFailoverTimer(): void {
@@ -242,7 +215,6 @@ export class LeaseKeeper implements LeaseHolder {
     const awaitedTtlMs = this.#failover?.ttlMs;
     this.#stopFailoverTimer();
     if (stream.isWaiting && awaitedTtlMs !== undefined) this.#startFailoverTimer(awaitedTtlMs);
-    if (stream.isStale) this.#scheduleReplacement();
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     // After `cluster.advance()`, this response may come without a request.

@@ -18,8 +18,6 @@ interface RenewalListener {
 }
 
 export class RenewalStream {
-  /** True if the stream has renewed a lease that was released since. */
-  isStale = false;
   readonly #stream: ClientStream;
   /** When the requests without a response were sent, oldest first. */
   readonly #requests = new Map<bigint, number[]>();
@@ -45,6 +43,11 @@ export class RenewalStream {
   renew(id: bigint, nowMs: number): void {
     this.#requests.set(id, [...(this.#requests.get(id) ?? []), nowMs]);
     this.#stream.send(encode('etcdserverpb.LeaseKeepAliveRequest', { ID: id }));
+  }
+
+  /** Takes a lease off the stream. The response is that for an unknown lease with the id 0. */
+  release(id: bigint): void {
+    this.#stream.send(encode('kvorumpb.LeaseKeepAliveRequest', { released: id }));
   }
 
   cancel(): void {

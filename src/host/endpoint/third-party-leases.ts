@@ -1,7 +1,7 @@
 /**
  * Records the renewals of clients other than kvorum's own, for `cluster.advance()` (host/cluster/renewal-check.ts).
  *
- * kvorum's client closes a stream when it stops renewing one of its leases, so a member can tell from its open streams
+ * kvorum's client tells its stream when it stops renewing one of its leases, so a member can tell from its open streams
  * which leases are kept alive. Other clients give no such sign: etcd's Go client keeps its stream open for good. The
  * record is in the host because a killed member forgets its streams.
  */

@@ -2,7 +2,9 @@
  * Intercepts a LeaseKeepAlive stream. With `when: 'before'` a rule acts on the renewal, so the lease can expire; with
  * `'after'` it acts on the response. The member responds in the order of the requests, and both keep that order.
  */
+import { ProtoError } from '../../base/proto.js';
 import type { ErrorStatus } from '../../wire/errors.js';
+import { decode } from '../../wire/schema.js';
 import { injectedStatus } from './failures.js';
 import { ALL_LANES } from './ordered-queue.js';
 import type { Passage } from './registry.js';
@@ -37,6 +39,7 @@ export class InterceptedKeepAlives extends InterceptedStream {
 
   protected override onRequest(bytes: Uint8Array): void {
     if (!this.registry.isActive && this.requests.isEmpty) return this.inner.message(bytes);
+    if (isRelease(bytes)) return this.#passRelease(new Uint8Array(bytes));
     const passage = this.registry.begin(summarizeRequest('LeaseKeepAlive', bytes), this.origin);
     const rule = this.registry.claim(passage);
     const isBefore = rule?.options.when === 'before';
@@ -82,9 +85,27 @@ export class InterceptedKeepAlives extends InterceptedStream {
     }
   }
 
+  /** A release is not a renewal, so no rule acts on it. It is repeated after waiting renewals, which would undo it. */
+  #passRelease(request: Uint8Array): void {
+    const deliver = (): void => this.inner.message(request);
+    deliver();
+    if (!this.requests.isEmpty) this.requests.push(ALL_LANES, request.length, deliver);
+  }
+
   #failIfInjected({ rule }: Passage): boolean {
     const error = rule?.options.error;
     if (error !== undefined) this.fail(injectedStatus(error, 'LeaseKeepAlive'));
     return error !== undefined;
+  }
+}
+
+/** Returns whether kvorum's client takes a lease off the stream with this request. */
+function isRelease(request: Uint8Array): boolean {
+  try {
+    const { ID: id, released } = decode('kvorumpb.LeaseKeepAliveRequest', request);
+    return id === 0n && released !== 0n;
+  } catch (error) {
+    if (error instanceof ProtoError) return false;
+    throw error;
   }
 }

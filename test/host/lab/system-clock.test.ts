@@ -162,6 +162,25 @@ for (const kind of ['in-process', 'socket']) {
   });
 }
 
+test('advance expires a lease that is released behind a held renewal, and a trace omits the release', async t => {
+  const cluster = await startTestCluster(t, ONE_THREAD);
+  const client = remoteClient(t, cluster);
+  const [kept, released] = [await client.lease(TTL), await client.lease(TTL)];
+  await cluster.advance({ seconds: 1 });
+  using trace = cluster.trace({ keepAlives: true });
+  using rule = cluster.inject({ method: 'LeaseKeepAlive', hold: true });
+  const late = await client.lease(TTL);
+  const renewal = await rule.next();
+  late.release();
+  released.release();
+  await client.get('key');
+  renewal.release();
+  const { expired, keptAlive } = await cluster.advance(PAST_TTL);
+  assert.deepEqual([new Set(expired), keptAlive], [new Set([released.id, late.id]), [kept.id]]);
+  const renewals = trace.read().filter(({ method }) => method === 'LeaseKeepAlive');
+  assert.equal(renewals.length, 1);
+});
+
 const LEADER_FAULTS: Record<string, (cluster: Cluster, leader: ClusterMember) => unknown> = {
   partitioned: (cluster, leader) => cluster.partition([leader]),
   paused: (_, leader) => leader.pause(),
