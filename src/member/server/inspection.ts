@@ -15,7 +15,6 @@ import type { Applier } from '../apply/applier.js';
 import type { Principals } from '../calls/principals.js';
 import type { KeyIndex } from '../mvcc/key-index.js';
 import type { LogStorage } from '../raft/types.js';
-import { rangeEndBytes } from '../watch/watch-hub.js';
 import { type Watcher, WatcherState } from '../watch/watcher.js';
 
 /** Maximum number of data bytes shown per entry: enough to recognize it. */
@@ -55,11 +54,11 @@ export function listWatchers(watchers: Iterable<Watcher>, revision: number, quer
   const views: WatcherView[] = [];
   for (const { stream, id, group, start, next, state } of watchers) {
     const undelivered = query.streams.get(stream.id);
-    const rangeEnd = rangeEndBytes(group.to);
-    if (undelivered === undefined || !readable.covers(group.key, rangeEnd)) continue;
+    const { key, rangeEnd } = group.toRequestRange();
+    if (undelivered === undefined || !readable.covers(key, rangeEnd)) continue;
     const delivered = (undelivered.get(id) ?? (state === WatcherState.Synced ? revision + 1 : next)) - 1;
     const behind = Math.max(0, Math.max(revision, query.revision) - Math.max(delivered, start - 1));
-    views.push({ streamId: stream.id, key: group.key, rangeEnd, startRevision: start, revision: delivered, behind });
+    views.push({ streamId: stream.id, key, rangeEnd, startRevision: start, revision: delivered, behind });
   }
   return { count: views.length, views: views.sort((left, right) => right.behind - left.behind).slice(0, query.limit) };
 }

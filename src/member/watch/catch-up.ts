@@ -2,27 +2,25 @@
  * Brings unsynced watchers up to date from the store, in bounded steps.
  *
  *   one key   the index lists the key's revisions; a visit reads as many as fit into a step
- *   range     a scan reads all records from `next` on into a window, which serves every watcher whose `next` lies in it
+ *   range     a window has all records of some revisions (scan-windows.ts); a step scans at most one
  *
- *       window   from ............ to        all records of these revisions
- *       watchers    next   next
- *
- * Streams with credit take turns, and so do the watchers of a stream. Watchers at the same revision thus stay together
- * and share windows. A watcher that has reached the current revision is synced immediately, so that it neither misses
- * an event nor gets one twice. A watcher that needs compacted revisions is canceled, and so is one whose
- * events of one revision do not fit into a message.
+ * Streams with credit take turns, and so do the watchers of a stream. A range watcher without a window is skipped. A
+ * watcher that has reached the current revision is synced immediately, so that it neither misses an event nor gets one
+ * twice. A watcher that needs compacted revisions is canceled, and so is one whose events of one revision do not fit
+ * into a message.
  *
  * Invariants: every visit increases a watcher's `next`, cancels the watcher or blocks its stream. A response never
  * contains a partial revision. Between steps, `next` is the only state retained for a watcher.
  */
 import { assert } from '../../base/assert.js';
+import { fromByteString } from '../../base/byte-string.js';
 import { BODY_BYTES_MAX } from '../../transport/layout.js';
 import { formatSizeExcess } from '../../wire/errors.js';
 import { totalEventSize } from '../../wire/watch.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
-import { copyRecord } from '../mvcc/record.js';
-import { Changes, encodeEvent } from './changes.js';
+import { encodeEvent } from './changes.js';
 import { REVISIONS_MAX, type WatchResponseWriter } from './response-writer.js';
+import { readsWindow, type ScanWindow, ScanWindows } from './scan-windows.js';
 import type { Watcher, WatcherGroup } from './watcher.js';
 import { advance, type Watchers } from './watchers.js';
 
@@ -30,6 +28,8 @@ import { advance, type Watchers } from './watchers.js';
 const WORK_PER_RECORD = 2;
 /** Cost of finding a watcher's events and writing a response. */
 const VISIT_WORK = 8;
+/** Cost of skipping a watcher. */
+const SKIP_WORK = 1;
 /** Cost of an event that was already read for another watcher. */
 const HIT_WORK = 0.25;
 /** Cost of sending one byte, which is copied several times. */
@@ -41,9 +41,7 @@ export class CatchUp {
   readonly #watchers: Watchers;
   readonly #writer: WatchResponseWriter;
   readonly #cancel: CancelWatcher;
-  readonly #window = new Changes();
-  #windowFrom = 0;
-  #windowTo = 0;
+  readonly #windows = new ScanWindows();
   // The events of the watcher being served, with their revisions, and the group and revision for which they were
   // collected: the next watcher may need the same.
   readonly #events: Uint8Array[] = [];
@@ -61,9 +59,7 @@ export class CatchUp {
 
   /** Drops the records that were read. */
   restart(): void {
-    this.#window.clear();
-    this.#windowFrom = 0;
-    this.#windowTo = 0;
+    this.#windows.clear();
     this.#clearCollected();
   }
 
@@ -76,75 +72,70 @@ export class CatchUp {
     if (!this.#writer.isFull) this.#watchers.unblock();
     const workMax = recordsMax * WORK_PER_RECORD;
     let work = 0;
-    let scanned = false;
-    for (; work < workMax; work += VISIT_WORK) {
+    let hasChosen = false;
+    while (work < workMax) {
       const stream = ready.first;
       if (stream === undefined) break;
-      const watcher = stream.unsynced.first!;
       if (stream.credit <= 0) {
         // Live events or control responses have used up the credit.
         this.#watchers.updateReady(stream);
         continue;
       }
-      const creditBefore = stream.credit;
-      if (watcher.next > mvcc.currentRevision) {
-        this.#watchers.markSynced(watcher);
-      } else if (watcher.next < mvcc.compactRevision) {
-        this.#watchers.markCompacted(watcher);
-        const { compactRevision } = mvcc;
-        this.#writer.sendNotice(stream, 0, { watchId: watcher.id, canceled: true, compactRevision });
-      } else if (watcher.group.to === undefined) {
-        work += this.#readKey(mvcc, watcher, recordsMax);
-      } else if (this.#inWindow(watcher) || !scanned) {
-        if (!this.#inWindow(watcher)) {
-          this.#scan(mvcc, watcher, recordsMax);
-          scanned = true;
-          work += this.#window.length;
-        }
-        work += this.#readWindow(mvcc, watcher, watcher.group.to) * HIT_WORK;
+      const waiting = stream.unsynced.first!;
+      const needsWindow = readsWindow(mvcc, waiting);
+      if (needsWindow && !hasChosen) {
+        hasChosen = true;
+        work += this.#visitChosen(mvcc, waiting, recordsMax);
+      } else if (needsWindow && this.#windows.find(waiting) === undefined) {
+        endTurn(waiting);
+        work += SKIP_WORK;
+      } else {
+        work += this.#visit(mvcc, waiting, recordsMax);
       }
-      work += (creditBefore - stream.credit) * BYTE_WORK;
-      if (watcher.queue !== undefined) watcher.queue.rotate(watcher);
-      if (stream.queue !== undefined) stream.queue.rotate(stream);
     }
     const more = ready.size > 0 || (blocked.size > 0 && !this.#writer.isFull);
     if (!more) this.restart();
     return more;
   }
 
-  #inWindow({ next }: Watcher): boolean {
-    return next >= this.#windowFrom && next < this.#windowTo;
+  /** Serves the watcher that the windows choose instead of `waiting`, after a scan if it needs one. Returns the work. */
+  #visitChosen(mvcc: Mvcc, waiting: Watcher, recordsMax: number): number {
+    const { watcher, window } = this.#windows.choose(mvcc, this.#watchers.ready, waiting);
+    if (this.#windows.find(watcher) !== undefined) return this.#visit(mvcc, watcher, recordsMax);
+    this.#clearCollected();
+    window.scan(mvcc, watcher.next, recordsMax, this.#writer.catchUpBytes(watcher));
+    return window.changes.length + this.#visit(mvcc, watcher, recordsMax);
   }
 
-  /** Reads complete revisions into the window, starting at the watcher's next one. */
-  #scan(mvcc: Mvcc, watcher: Watcher, recordsMax: number): void {
-    const from = watcher.next;
-    this.restart();
-    this.#windowFrom = from;
-    this.#windowTo = mvcc.currentRevision + 1;
-    const { mains } = this.#window;
-    let bytes = 0;
-    mvcc.storage.scanRecords({ main: from, sub: 0 }, (main, _sub, tombstone, record) => {
-      const full = mains.length >= recordsMax || bytes >= this.#writer.catchUpBytes(watcher);
-      if (full && main !== mains[mains.length - 1]) {
-        this.#windowTo = main;
-        return false;
-      }
-      bytes += record.length;
-      this.#window.push(main, tombstone, copyRecord(record));
-      return true;
-    });
+  /** Serves a watcher that needs no scan. Returns the work. */
+  #visit(mvcc: Mvcc, watcher: Watcher, recordsMax: number): number {
+    const { stream, group } = watcher;
+    const creditBefore = stream.credit;
+    let work = VISIT_WORK;
+    if (watcher.next > mvcc.currentRevision) {
+      this.#watchers.markSynced(watcher);
+    } else if (watcher.next < mvcc.compactRevision) {
+      this.#watchers.markCompacted(watcher);
+      const { compactRevision } = mvcc;
+      this.#writer.sendNotice(stream, 0, { watchId: watcher.id, canceled: true, compactRevision });
+    } else if (group.to === undefined) {
+      work += this.#readKey(mvcc, watcher, recordsMax);
+    } else {
+      work += this.#readWindow(mvcc, watcher, group.to) * HIT_WORK;
+    }
+    endTurn(watcher);
+    return work + (creditBefore - stream.credit) * BYTE_WORK;
   }
 
-  /** Serves a range watcher from the window. Returns the number of events that were found. */
-  #readWindow(mvcc: Mvcc, watcher: Watcher, to: Uint8Array | null): number {
+  /** Serves a range watcher from its window. Returns the number of events that were found. */
+  #readWindow(mvcc: Mvcc, watcher: Watcher, to: string | null): number {
     const { group, next } = watcher;
     let found = 0;
     if (this.#collectedFor !== group || this.#collectedFrom !== next) {
       this.#clearCollected();
-      const window = this.#window;
-      window.select(group.key, to, window.positionOf(next), this.#found);
-      this.#collectedTo = this.#collectFound(mvcc, watcher);
+      const window = this.#windows.find(watcher)!;
+      window.changes.select(group.key, to, window.changes.positionOf(next), this.#found);
+      this.#collectedTo = this.#collectFound(mvcc, watcher, window);
       this.#collectedFor = group;
       this.#collectedFrom = next;
       found = this.#found.length;
@@ -157,20 +148,19 @@ export class CatchUp {
    * Collects the events of about one response, because previous values can make them far larger than the window. Returns
    * the first revision that it has not covered.
    */
-  #collectFound(mvcc: Mvcc, watcher: Watcher): number {
+  #collectFound(mvcc: Mvcc, watcher: Watcher, { changes, to }: ScanWindow): number {
     const { group } = watcher;
-    const window = this.#window;
     let bytes = 0;
     for (const at of this.#found) {
-      if (!group.accepts(window.tombstones[at]!)) continue;
-      const main = window.mains[at]!;
+      if (!group.accepts(changes.tombstones[at]!)) continue;
+      const main = changes.mains[at]!;
       if (bytes >= this.#writer.catchUpBytes(watcher) && main !== this.#mains.at(-1)) return main;
-      const event = window.event(at, group.prevKv, mvcc);
+      const event = changes.event(at, group.prevKv, mvcc);
       bytes += event.length;
       this.#events.push(event);
       this.#mains.push(main);
     }
-    return this.#windowTo;
+    return to;
   }
 
   /** Serves a watcher of one key from the index. Returns the number of revisions that were examined. */
@@ -178,7 +168,7 @@ export class CatchUp {
     this.#clearCollected();
     const { group, next } = watcher;
     const { table } = mvcc.index;
-    const slot = mvcc.index.find(group.key);
+    const slot = mvcc.index.find(fromByteString(group.key));
     const start = slot === -1 ? 0 : table.positionAt(slot, next - 1) + 1;
     const count = slot === -1 ? 0 : table.count(slot);
     const revisionsMax = Math.min(recordsMax, REVISIONS_MAX);
@@ -199,13 +189,14 @@ export class CatchUp {
     const tombstone = table.tombstoneAt(slot, at);
     if (!group.accepts(tombstone)) return 0;
     const main = table.mainAt(slot, at);
-    const record = tombstone ? group.key : mvcc.storage.getRecord(main, table.subAt(slot, at));
+    const key = table.key(slot);
+    const record = tombstone ? key : mvcc.storage.getRecord(main, table.subAt(slot, at));
     if (record === undefined) {
       // Of the compact revision, only the last change to each key is kept.
       assert(main === mvcc.compactRevision, 'indexed revision must have a record', { main });
       return 0;
     }
-    const event = encodeEvent(mvcc, group.key, main, tombstone, record, group.prevKv);
+    const event = encodeEvent(mvcc, key, main, tombstone, record, group.prevKv);
     this.#events.push(event);
     this.#mains.push(main);
     return event.length;
@@ -256,4 +247,10 @@ export class CatchUp {
     this.#mains.length = 0;
     this.#collectedFor = undefined;
   }
+}
+
+/** Moves a watcher and its stream to the ends of their queues. */
+function endTurn(watcher: Watcher): void {
+  watcher.queue?.rotate(watcher);
+  watcher.stream.queue?.rotate(watcher.stream);
 }

@@ -5,6 +5,7 @@
  *
  * Holds either the changes of one turn or the result of a store scan. A revision is never included partially.
  */
+import { compareByteString } from '../../base/byte-string.js';
 import { compareBytes } from '../../base/bytes.js';
 import { beginDeleteEvent, beginPutEvent, finishEvent } from '../../wire/watch.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
@@ -60,13 +61,14 @@ export class Changes {
 
   /**
    * Fills `found` with the positions, `start` or later, of all changes with a key in [from, to), in ascending order.
+   * The bounds are byte strings.
    */
-  select(from: Uint8Array, to: Uint8Array | null, start: number, found: number[]): void {
+  select(from: string, to: string | null, start: number, found: number[]): void {
     if (this.#byKey.length !== this.length) this.#sortByKey();
     found.length = 0;
     for (let at = this.#lowerBound(from); at < this.#byKey.length; at += 1) {
       const position = this.#byKey[at]!;
-      if (to !== null && compareBytes(this.#keys[position]!, to) >= 0) break;
+      if (to !== null && compareByteString(to, this.#keys[position]!) <= 0) break;
       if (position >= start) found.push(position);
     }
     found.sort((left, right) => left - right);
@@ -90,12 +92,12 @@ export class Changes {
   }
 
   /** Returns the position in #byKey of the first key that is not less than `from`. */
-  #lowerBound(from: Uint8Array): number {
+  #lowerBound(from: string): number {
     let low = 0;
     let high = this.#byKey.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (compareBytes(this.#keys[this.#byKey[middle]!]!, from) < 0) low = middle + 1;
+      if (compareByteString(from, this.#keys[this.#byKey[middle]!]!) > 0) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -8,22 +8,22 @@
  *         /         \                 stab('h'): the left subtree ends at g and is skipped;
  *    [a, g) ..g    [e, k) ..k         [d, f) does not contain h, [e, k) does
  *
- * A range is [from, to); it is unbounded if `to` is null. Adding and removing take O(log n).
+ * A range is [from, to), in byte strings; it is unbounded if `to` is null. Adding and removing take O(log n).
  *
  * Invariants: heights of siblings differ by at most one; `maxEnd` is the greatest `to` of the subtree.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareByteString } from '../../base/byte-string.js';
 
 class RangeNode<Value> {
   height = 1;
   left: RangeNode<Value> | undefined;
   right: RangeNode<Value> | undefined;
   /** The greatest `to` of this subtree. */
-  maxEnd: Uint8Array | null;
+  maxEnd: string | null;
 
   constructor(
-    readonly from: Uint8Array,
-    readonly to: Uint8Array | null,
+    readonly from: string,
+    readonly to: string | null,
     public value: Value,
   ) {
     this.maxEnd = to;
@@ -40,7 +40,7 @@ export class IntervalTree<Value> {
   }
 
   /** Returns the node with exactly this range. */
-  find(from: Uint8Array, to: Uint8Array | null): RangeNode<Value> | undefined {
+  find(from: string, to: string | null): RangeNode<Value> | undefined {
     let node = this.#root;
     while (node !== undefined) {
       const order = compareRanges(from, to, node);
@@ -51,12 +51,12 @@ export class IntervalTree<Value> {
   }
 
   /** Adds a range, which must not be in the tree yet. */
-  add(from: Uint8Array, to: Uint8Array | null, value: Value): void {
+  add(from: string, to: string | null, value: Value): void {
     this.#root = insert(this.#root, new RangeNode(from, to, value));
   }
 
   /** Removes exactly this range, if present. */
-  remove(from: Uint8Array, to: Uint8Array | null): void {
+  remove(from: string, to: string | null): void {
     this.#root = erase(this.#root, from, to);
   }
 
@@ -70,14 +70,14 @@ function collect<Value>(start: Tree<Value>, key: Uint8Array, found: Value[]): vo
   let node = start;
   while (node !== undefined && endsAfter(node.maxEnd, key)) {
     collect(node.left, key, found);
-    if (compareBytes(node.from, key) > 0) return;
+    if (compareByteString(node.from, key) > 0) return;
     if (endsAfter(node.to, key)) found.push(node.value);
     node = node.right;
   }
 }
 
-function endsAfter(end: Uint8Array | null, key: Uint8Array): boolean {
-  return end === null || compareBytes(key, end) < 0;
+function endsAfter(end: string | null, key: Uint8Array): boolean {
+  return end === null || compareByteString(end, key) > 0;
 }
 
 function insert<Value>(tree: Tree<Value>, node: RangeNode<Value>): RangeNode<Value> {
@@ -87,7 +87,7 @@ function insert<Value>(tree: Tree<Value>, node: RangeNode<Value>): RangeNode<Val
   return balance(tree);
 }
 
-function erase<Value>(tree: Tree<Value>, from: Uint8Array, to: Uint8Array | null): Tree<Value> {
+function erase<Value>(tree: Tree<Value>, from: string, to: string | null): Tree<Value> {
   if (tree === undefined) return undefined;
   const order = compareRanges(from, to, tree);
   if (order < 0) {
@@ -166,15 +166,15 @@ function heightOf<Value>(tree: Tree<Value>): number {
   return tree === undefined ? 0 : tree.height;
 }
 
-function maxOfEnds(left: Uint8Array | null, right: Uint8Array | null): Uint8Array | null {
-  return compareEnds(left, right) >= 0 ? left : right;
+function maxOfEnds(left: string | null, right: string | null): string | null {
+  return compareBounds(left, right) >= 0 ? left : right;
 }
 
-function compareEnds(left: Uint8Array | null, right: Uint8Array | null): number {
-  if (left === null) return right === null ? 0 : 1;
-  return right === null ? -1 : compareBytes(left, right);
+function compareBounds(left: string | null, right: string | null): number {
+  if (left === right) return 0;
+  return right === null || (left !== null && left < right) ? -1 : 1;
 }
 
-function compareRanges<Value>(from: Uint8Array, to: Uint8Array | null, node: RangeNode<Value>): number {
-  return compareBytes(from, node.from) || compareEnds(to, node.to);
+function compareRanges<Value>(from: string, to: string | null, node: RangeNode<Value>): number {
+  return compareBounds(from, node.from) || compareBounds(to, node.to);
 }

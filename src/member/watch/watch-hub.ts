@@ -11,12 +11,11 @@
  *
  * Every request first delivers the changes made before it. A response with revision r is therefore correct at r.
  */
-import { compareBytes, EMPTY_BYTES } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes.js';
 import type { Prng } from '../../base/prng.js';
 import { STREAM_CREDIT_BYTES } from '../../transport/stream-credit.js';
 import { decode, type Message } from '../../wire/schema.js';
 import { INVALID_WATCH_ID, WatchCancelReason } from '../../wire/watch.js';
-import type { RangeEnd } from '../mvcc/key-index.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
 import { rangeEndOf } from '../mvcc/range.js';
 import { CatchUp } from './catch-up.js';
@@ -137,8 +136,8 @@ export class WatchHub {
     for (const stream of this.#streams.values()) {
       for (const watcher of [...stream.watchers.values()]) {
         if (watcher.state === WatcherState.Canceled) continue;
-        const { key, to } = watcher.group;
-        const cancelReason = this.#permissions.recheckWatch(stream.id, key, rangeEndBytes(to));
+        const { key, rangeEnd } = watcher.group.toRequestRange();
+        const cancelReason = this.#permissions.recheckWatch(stream.id, key, rangeEnd);
         if (cancelReason !== undefined) this.#cancelWatcher(stream, watcher, cancelReason);
       }
     }
@@ -301,12 +300,6 @@ export class WatchHub {
     }
     this.#writer.fanOut(body, 0);
   };
-}
-
-/** Returns the range_end that encodes `to`. */
-export function rangeEndBytes(to: RangeEnd): Uint8Array {
-  if (to === undefined) return EMPTY_BYTES;
-  return to ?? FIRST_KEY;
 }
 
 /** Allocates the next free watch id. Allocated ids are never reused. */

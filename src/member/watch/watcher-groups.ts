@@ -17,8 +17,10 @@ export class WatcherGroups {
   readonly #exact = new Map<string, WatcherGroup>();
   readonly #ranges = new IntervalTree<WatcherGroup>();
 
-  /** Returns the group and adds a reference to it. If the group is new, the keys are copied. */
-  acquire(key: Uint8Array, to: RangeEnd, noPut: boolean, noDelete: boolean, prevKv: boolean): WatcherGroup {
+  /** Returns the group and adds a reference to it. */
+  acquire(keyBytes: Uint8Array, end: RangeEnd, noPut: boolean, noDelete: boolean, prevKv: boolean): WatcherGroup {
+    const key = toByteString(keyBytes);
+    const to = end && toByteString(end);
     const head = this.#head(key, to);
     let group = head;
     while (group !== undefined) {
@@ -26,7 +28,7 @@ export class WatcherGroups {
       group = group.sibling;
     }
     if (group === undefined) {
-      group = new WatcherGroup(key.slice(), to?.slice() ?? to, noPut, noDelete, prevKv);
+      group = new WatcherGroup(key, to, noPut, noDelete, prevKv);
       if (head === undefined) {
         this.#addToIndex(group);
       } else {
@@ -65,18 +67,18 @@ export class WatcherGroups {
     this.#ranges.stab(key, found);
   }
 
-  #head(key: Uint8Array, to: RangeEnd): WatcherGroup | undefined {
-    return to === undefined ? this.#exact.get(toByteString(key)) : this.#ranges.find(key, to)?.value;
+  #head(key: string, to: WatcherGroup['to']): WatcherGroup | undefined {
+    return to === undefined ? this.#exact.get(key) : this.#ranges.find(key, to)?.value;
   }
 
   #addToIndex(group: WatcherGroup): void {
     const { key, to } = group;
-    if (to === undefined) this.#exact.set(toByteString(key), group);
+    if (to === undefined) this.#exact.set(key, group);
     else this.#ranges.add(key, to, group);
   }
 
   #removeFromIndex({ key, to }: WatcherGroup): void {
-    if (to === undefined) this.#exact.delete(toByteString(key));
+    if (to === undefined) this.#exact.delete(key);
     else this.#ranges.remove(key, to);
   }
 }

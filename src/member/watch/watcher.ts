@@ -9,9 +9,10 @@
  *   unsynced   It waits in its stream's queue. `next` is the first revision that it may lack.
  *   canceled   A compaction has removed revisions that it needed. Its id stays in use until the client cancels it.
  *
- * There may be very many watchers, so a watcher allocates no closures, maps or lists.
+ * There may be very many watchers, so a watcher allocates no closures, maps or lists. Keys are byte strings, because a
+ * typed array takes 200 bytes more.
  */
-import type { RangeEnd } from '../mvcc/key-index.js';
+import { fromByteString } from '../../base/byte-string.js';
 import { type Linked, LinkedQueue } from './linked-queue.js';
 
 export const WatcherState = { Synced: 0, Unsynced: 1, Canceled: 2 } as const;
@@ -30,12 +31,18 @@ export class WatcherGroup {
   lastHit = -1;
 
   constructor(
-    readonly key: Uint8Array,
-    readonly to: RangeEnd,
+    readonly key: string,
+    /** Undefined for the single key, null for no upper bound. */
+    readonly to: string | null | undefined,
     readonly noPut: boolean,
     readonly noDelete: boolean,
     readonly prevKv: boolean,
   ) {}
+
+  /** Returns the key and the range_end of a request for these keys. */
+  toRequestRange(): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+    return { key: fromByteString(this.key), rangeEnd: fromByteString(this.to === null ? '\0' : (this.to ?? '')) };
+  }
 
   accepts(tombstone: boolean): boolean {
     return tombstone ? !this.noDelete : !this.noPut;

@@ -1,20 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compareBytes } from '../../../src/base/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import { IntervalTree } from '../../../src/member/watch/interval-tree.js';
 import { bytesOf } from './support.js';
 
 interface Range {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array | null;
+  readonly from: string;
+  readonly to: string | null;
 }
 
-const nameOf = ({ from, to }: Range): string => `${Buffer.from(from)}..${to === null ? '' : Buffer.from(to)}`;
+const nameOf = ({ from, to }: Range): string => `${from}..${to ?? ''}`;
 
-function stab(tree: IntervalTree<string>, key: Uint8Array): string[] {
+function stab(tree: IntervalTree<string>, key: string): string[] {
   const found: string[] = [];
-  tree.stab(key, found);
+  tree.stab(bytesOf(key), found);
   return found.sort();
 }
 
@@ -23,8 +22,8 @@ test('IntervalTree.stab matches a naive list under random insertions and removal
     const prng = new Prng(seed);
     const tree = new IntervalTree<string>();
     const model = new Map<string, Range>();
-    const randomKey = (): Uint8Array =>
-      bytesOf(Array.from({ length: 1 + prng.nextBelow(2) }, () => 'abcdefgh'[prng.nextBelow(8)]).join(''));
+    const randomKey = (): string =>
+      Array.from({ length: 1 + prng.nextBelow(2) }, () => 'abcdef\x80\xff'[prng.nextBelow(8)]).join('');
     for (let step = 0; step < 400; step += 1) {
       const range: Range = { from: randomKey(), to: prng.nextBelow(6) === 0 ? null : randomKey() };
       const name = nameOf(range);
@@ -32,15 +31,13 @@ test('IntervalTree.stab matches a naive list under random insertions and removal
         assert.equal(tree.find(range.from, range.to)?.value, name);
         tree.remove(range.from, range.to);
         model.delete(name);
-      } else if (range.to === null || compareBytes(range.from, range.to) < 0) {
+      } else if (range.to === null || range.from < range.to) {
         tree.add(range.from, range.to, name);
         model.set(name, range);
       }
       assert.equal(tree.find(range.from, range.to)?.value, model.has(name) ? name : undefined);
       const key = randomKey();
-      const expected = [...model.values()].filter(
-        ({ from, to }) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0),
-      );
+      const expected = [...model.values()].filter(({ from, to }) => from <= key && (to === null || key < to));
       assert.deepEqual(stab(tree, key), expected.map(nameOf).sort());
     }
     for (const { from, to } of model.values()) tree.remove(from, to);
@@ -51,7 +48,7 @@ test('IntervalTree.stab matches a naive list under random insertions and removal
 test('IntervalTree stays balanced under ascending and descending insertions and bulk removals', () => {
   const tree = new IntervalTree<number>();
   const count = 10_000;
-  const key = (at: number): Uint8Array => bytesOf(`${100_000 + at}`);
+  const key = (at: number): string => `${100_000 + at}`;
   for (let at = 0; at < count; at += 1) tree.add(key(at), key(at + 1), at);
   for (let at = count - 1; at >= 0; at -= 1) tree.add(key(at), null, -1);
   assert.ok(tree.height <= 1.45 * Math.log2(2 * count), `height ${tree.height}`);
@@ -59,7 +56,7 @@ test('IntervalTree stays balanced under ascending and descending insertions and 
   for (let at = 0; at < count; at += 2) tree.remove(key(at), key(at + 1));
   assert.ok(tree.height <= 1.45 * Math.log2(count / 2), `height ${tree.height}`);
   const found: number[] = [];
-  tree.stab(key(4_001), found);
-  tree.stab(key(4_002), found);
+  tree.stab(bytesOf(key(4_001)), found);
+  tree.stab(bytesOf(key(4_002)), found);
   assert.deepEqual(found, [4_001]);
 });

@@ -202,10 +202,10 @@ test('watchers of one group each catch up from their own start revision', () => 
   fixture.settle();
   const last = 'k=5:5 k=6:6';
   assert.deepEqual(fixture.lines(1), [
+    `3@6 k=2:2 k=3:3 k=4:4 ${last}`,
     `0@6 k=3:3 k=4:4 ${last}`,
     `1@6 ${last}`,
     `2@6 ${last}`,
-    `3@6 k=2:2 k=3:3 k=4:4 ${last}`,
   ]);
 });
 
