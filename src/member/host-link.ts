@@ -163,6 +163,16 @@ export class HostLink {
     return this.#sender.unconsumedBytes;
   }
 
+  /** A number that changes whenever the host consumes records. */
+  get consumedPosition(): number {
+    return this.#sender.consumedPosition;
+  }
+
+  /** Sends a record that the host only consumes. */
+  ping(): void {
+    this.#sender.send(EnvelopeKind.Alive, 0, 0, EMPTY_BYTES);
+  }
+
   /** Makes the host wake this thread when it next consumes records. */
   ringWhenConsumed(): void {
     this.#sender.ringWhenConsumed();

@@ -214,6 +214,11 @@ export class PeerLinks {
     for (const { isRemote, doorbell } of this.#peers) if (!isRemote) doorbell.requestTicks();
   }
 
+  /** Returns the turns that the peers in this process are running (server/stalls.ts). */
+  listTurns(): { readonly position: number; readonly turn: number }[] {
+    return this.#peers.flatMap(({ position, doorbell: { turn } }) => (turn === undefined ? [] : [{ position, turn }]));
+  }
+
   /** Called each tick: sends keep-alives, and detects peers that have become silent. */
   tick(nowMs: number): void {
     for (const peer of this.#peers) {

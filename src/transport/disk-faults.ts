@@ -43,9 +43,12 @@ const CHANGES = 4;
 
 export class DiskFaultCells {
   readonly #cells: Int32Array;
+  readonly #onDelay: (() => void) | undefined;
 
-  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(20)) {
+  /** `onDelay` is called before this thread blocks for an injected delay. */
+  constructor(buffer: SharedArrayBuffer = new SharedArrayBuffer(20), onDelay?: () => void) {
     this.#cells = new Int32Array(buffer);
+    this.#onDelay = onDelay;
   }
 
   get buffer(): SharedArrayBuffer {
@@ -105,6 +108,7 @@ export class DiskFaultCells {
   /** Blocks for the delay, which may change meanwhile. */
   delay(): void {
     if (this.delayMs === 0) return;
+    this.#onDelay?.();
     const startedMs = realClock.nowMs();
     for (;;) {
       // Read first, so that the wait returns at once if a change follows.

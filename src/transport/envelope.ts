@@ -44,7 +44,10 @@ export const EnvelopeKind = {
   PeerCall: 14,
   /** The response to a PeerCall; lossy. aux is an EtcdErrorCode or 0. */
   PeerReply: 15,
-  /** member -> member: a keep-alive, so that otherwise idle members know that they are connected. */
+  /**
+   * member -> member: a keep-alive, so that otherwise idle members know that they are connected. member -> host: a
+   * record without effect, whose consumption shows that the host runs.
+   */
   Alive: 16,
   /**
    * A part of a unary response. More parts follow, and Reply carries the last one. aux = 1 marks the first part and

@@ -3,6 +3,7 @@
  *
  *     new leader ─> lessor.promote: every lease gets its full TTL plus an election timeout
  *     long pause ─> every lease gets the length of the pause, because its client could not renew it meanwhile
+ *     stall      ─> likewise while the host or another member is too busy to pass renewals on (server/stalls.ts)
  *     each turn  ─> a LeaseRevoke entry for every lease that is due; when applied, it deletes the keys in one revision
  *
  * Invariant (L7, V10; etcd #15247): a revocation is proposed in the turn that finds the lease due, by a member that
@@ -51,14 +52,24 @@ export class LeaseExpiry {
     return this.#open.state.applier.lessor.isDueWithin(2 * sleepMs + this.#extendMs);
   }
 
-  /** Proposes the revocations and lease checkpoints that are due. A planned sleep of `idleMs` is not a pause. */
-  turn(nowMs: number, idleMs = 0): void {
+  /** Whether this member tracks the expiry of any lease. */
+  get isActive(): boolean {
+    const { lessor } = this.#open.state.applier;
+    return lessor.isPrimary && lessor.size > 0;
+  }
+
+  /**
+   * Proposes the revocations and lease checkpoints that are due. A planned sleep of `idleMs` is not a pause. `stalledMs`
+   * is how long another thread was stalled since the last tick.
+   */
+  turn(nowMs: number, idleMs = 0, stalledMs = 0): void {
     const { raft, state } = this.#open;
     const { lessor } = state.applier;
     const pausedMs = nowMs - this.#turnMs - idleMs;
     this.#turnMs = nowMs;
     if (!raft.isLeader || !lessor.isPrimary) return;
-    if (pausedMs > this.#extendMs) lessor.extendAfterPause(pausedMs);
+    const lostMs = Math.max(pausedMs > this.#extendMs ? pausedMs : 0, stalledMs);
+    if (lostMs > 0) lessor.extendAfterPause(lostMs);
     const revocations = lessor.dueRevocations();
     if (revocations.length > 0) {
       const restores = state.checkpoints.stateEpoch;

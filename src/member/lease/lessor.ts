@@ -217,8 +217,8 @@ export class Lessor {
   }
 
   /**
-   * Postpones the expiries by `pausedMs`, for which the leader's thread was paused and no client could renew. Primary
-   * only. Skips leases whose revocation was proposed: it may be in the log, so they must not be renewed (L6).
+   * Postpones the expiries by `pausedMs`, in which clients could not renew. Primary only. Skips leases whose
+   * revocation was proposed: it may be in the log, so they must not be renewed (L6).
    */
   extendAfterPause(pausedMs: number): void {
     for (const lease of this.#leases.values()) {

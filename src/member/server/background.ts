@@ -9,6 +9,7 @@ import { ConflictReporter } from './committed-conflict.js';
 import type { Leadership } from './leadership.js';
 import type { Services } from './services.js';
 import type { Snapshots } from './snapshots.js';
+import { Stalls } from './stalls.js';
 import { StorageMaintenance } from './storage-maintenance.js';
 
 /** Maximum number of records that a compaction, a hash or an unsynced watcher processes in one turn. */
@@ -21,6 +22,7 @@ export class BackgroundTasks {
   readonly #snapshots: Snapshots;
   readonly #storage: StorageMaintenance;
   readonly #conflicts: ConflictReporter;
+  readonly #stalls: Stalls;
   /** The positions of the peers whose threads have exited since the tasks last ran. */
   readonly #gonePeers: number[] = [];
   readonly #pacer = new Pacer();
@@ -33,6 +35,7 @@ export class BackgroundTasks {
     this.#snapshots = snapshots;
     this.#storage = new StorageMaintenance(services.open, services.host);
     this.#conflicts = new ConflictReporter(services);
+    this.#stalls = new Stalls(services.peers, services.host, services.open.boot.settings.electionTimeoutMs);
   }
 
   peerGone(position: number): void {
@@ -48,9 +51,10 @@ export class BackgroundTasks {
     const { state } = open;
     // After the peer's last messages, which would mark it as connected again.
     for (const position of this.#gonePeers.splice(0)) peers.gone(position);
-    if (ticked) this.#tick(nowMs, ticksRaft);
+    const stalledMs = ticked ? this.#stalls.tick(nowMs, leaseExpiry.isActive) : 0;
+    if (ticked) this.#tick(nowMs, ticksRaft && !this.#stalls.isPeerStalled);
     publisher.offer(nowMs, state, this.#leadership.isEstablished ? state.members : undefined);
-    leaseExpiry.turn(nowMs, scheduler.tickDeferredMs);
+    leaseExpiry.turn(nowMs, scheduler.tickDeferredMs, stalledMs);
     leases.offer(nowMs);
     membership.offer(nowMs);
   }

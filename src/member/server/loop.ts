@@ -119,6 +119,7 @@ export class Loop {
     if (latencyMs !== undefined) member.metrics.woke(latencyMs);
     ticker.beginTurn(nowMs);
     storeGate.enter();
+    this.#doorbell.beginTurn();
     try {
       const sleepMs = member.turn(nowMs, ticker.isTick, ticker.isRaftTick);
       ticker.endTurn(nowMs);
@@ -127,6 +128,7 @@ export class Loop {
       member.metrics.turned(this.#endedMs - nowMs, threadBusyMs - this.#threadBusyMsAtStart);
       return Math.min(sleepMs, ticker.dueMs + TIMER_RESOLUTION_MS - this.#endedMs);
     } finally {
+      this.#doorbell.endTurn();
       storeGate.leave();
     }
   }

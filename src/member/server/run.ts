@@ -66,13 +66,16 @@ export class MemberRun implements MemberControl {
       const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
       const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
       const guard = new SpaceGuard(owned ?? disk, boot.directory, new RejectedWrites(boot.rejectedWrites));
-      const member = new Member(boot, faultyDisk(guard.disk, new DiskFaultCells(boot.diskFaults)));
+      const doorbell = new Doorbell(boot.doorbell);
+      // An injected delay must cause the elections and lease expiries that it would cause with etcd (stalls.ts).
+      const faults = new DiskFaultCells(boot.diskFaults, () => doorbell.endTurn());
+      const member = new Member(boot, faultyDisk(guard.disk, faults));
       this.#member = member;
       void this.ended.then(() => guard.freeSpare());
       guard.start(owned !== undefined);
       const files = owned && member.createFileCheck(owned);
       if (files !== undefined) this.#watchFiles(files);
-      this.#loop = new Loop(member, new Doorbell(boot.doorbell), boot, this.#sharesThread);
+      this.#loop = new Loop(member, doorbell, boot, this.#sharesThread);
       void this.#runLoop(member, this.#loop, files).then(this.#end);
       return member.report();
     } catch (error) {

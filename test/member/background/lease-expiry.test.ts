@@ -39,10 +39,10 @@ class Fixture {
     this.expiry.leads(leads);
   }
 
-  turn(nowMs: number): string[] {
+  turn(nowMs: number, stalledMs = 0): string[] {
     this.#nowMs = nowMs;
     this.lessor.advance(nowMs);
-    this.expiry.turn(nowMs);
+    this.expiry.turn(nowMs, 0, stalledMs);
     return this.proposed();
   }
 
@@ -114,6 +114,15 @@ test('a leader whose thread was paused adds the pause to the leases that have no
   assert.equal(fixture.lessor.renew(5n), 'expired');
   assert.deepEqual(fixture.pass(60_999), []);
   assert.deepEqual(fixture.pass(61_000), ['revoke 6']);
+});
+
+test('a stall of another thread is added to the leases, but only once if the leader was paused too', () => {
+  const fixture = new Fixture();
+  fixture.lead(true);
+  fixture.lessor.grant(5n, 2n);
+  assert.deepEqual([fixture.turn(500), fixture.turn(1_000, 500), fixture.turn(6_000, 5_000)].flat(), []);
+  assert.deepEqual(fixture.pass(7_499), []);
+  assert.deepEqual(fixture.pass(7_500), ['revoke 5']);
 });
 
 test('repeated pauses keep a renewed lease, and an abandoned one only for its TTL outside the pauses', () => {
