@@ -3,7 +3,7 @@ import { compareBytes, equalBytes, isOpenEnded, utf8Decode } from '../base/bytes
 import { encodeBase64 } from '../base/json-bytes.js';
 import { EtcdErrorCode, etcdError } from '../wire/errors.js';
 import { decodeKeyValue, keyValueWithoutValue, type RangeRequest, type RangeResult, SortTarget } from '../wire/kv.js';
-import { arrange, isLimited } from '../wire/range-order.js';
+import { isLimited, RangeOrder, type SortFields } from '../wire/range-order.js';
 import { Database } from './bbolt/database.js';
 import type { ByteSource } from './bbolt/format.js';
 import { decodeRecordKey, MetaKey, SnapshotError, type StateTable } from './buckets.js';
@@ -31,11 +31,13 @@ export function readRange(source: ByteSource, request: RangeRequest): SnapshotRa
   const records = collector.listRecords();
   const { limit, countOnly, keysOnly } = request;
   if (countOnly) return { kvs: [], more: false, count: records.length, revision };
-  const arranged = arrange(request, isLimited(request) ? records.slice(0, limit + 1) : records);
-  const more = limit > 0 && arranged.length > limit;
-  const kvs = more ? arranged.slice(0, limit) : arranged;
-  const shown = keysOnly ? kvs.map(record => keyValueWithoutValue(record, request)) : kvs;
-  return { kvs: shown, more, count: records.length, revision };
+  const order = new RangeOrder<SortFields & { readonly record: Uint8Array }>(request);
+  for (const record of isLimited(request) ? records.slice(0, limit + 1) : records) {
+    order.add({ record, ...decodeKeyValue(record) });
+  }
+  const { candidates, more } = order.finish();
+  const kvs = candidates.map(({ record }) => (keysOnly ? keyValueWithoutValue(record, request) : record));
+  return { kvs, more, count: records.length, revision };
 }
 
 class RangeCollector implements StateSink {

@@ -26,6 +26,8 @@ export interface Selection {
   readonly subs: number[];
 }
 
+type RevisionVisitor = (slot: number, main: number, sub: number) => boolean;
+
 /** A change in the history of a range. */
 interface Change {
   readonly main: number;
@@ -109,24 +111,29 @@ export class KeyIndex {
 
   /** The first `limit` keys (0: all) of the range that exist at `atMain`, with the revision each has there. */
   select(from: Uint8Array, to: RangeEnd, atMain: number, limit: number): Selection {
-    const { table } = this;
     const selection: Selection = { slots: [], mains: [], subs: [] };
-    this.#visit(from, to, slot => {
-      // The newest revision is found without reading the key's history.
-      if (table.newestMain(slot) <= atMain) {
-        if (!table.live(slot)) return true;
-        selection.mains.push(table.newestMain(slot));
-        selection.subs.push(table.newestSub(slot));
-      } else {
-        const position = table.positionAt(slot, atMain);
-        if (position < 0 || table.tombstoneAt(slot, position)) return true;
-        selection.mains.push(table.mainAt(slot, position));
-        selection.subs.push(table.subAt(slot, position));
-      }
-      selection.slots.push(slot);
-      return selection.slots.length !== limit;
+    this.visitLive(from, to, atMain, (slot, main, sub) => {
+      selection.mains.push(main);
+      selection.subs.push(sub);
+      return selection.slots.push(slot) !== limit;
     });
     return selection;
+  }
+
+  /**
+   * Visits the keys of the range that exist at `atMain` in order, with the revision each has there, until `visit`
+   * returns false. It may add revisions to keys, but must not add or remove keys.
+   */
+  visitLive(from: Uint8Array, to: RangeEnd, atMain: number, visit: RevisionVisitor): void {
+    const { table } = this;
+    this.#visit(from, to, slot => {
+      const newestMain = table.newestMain(slot);
+      // The newest revision is found without reading the key's history.
+      if (newestMain <= atMain) return !table.live(slot) || visit(slot, newestMain, table.newestSub(slot));
+      const position = table.positionAt(slot, atMain);
+      if (position < 0 || table.tombstoneAt(slot, position)) return true;
+      return visit(slot, table.mainAt(slot, position), table.subAt(slot, position));
+    });
   }
 
   /** All changes of the range at main >= `fromMain` that are not compacted, ascending by (main, sub). */

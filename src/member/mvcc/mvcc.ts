@@ -158,11 +158,10 @@ export class Mvcc {
     assert(this.#writing, 'deletions happen inside a write');
     this.#operations += 1;
     this.#cells.add(Scalar.deletes);
-    const { slots, mains, subs } = this.index.select(from, to, this.readRevision, 0);
     const main = this.#currentRevision + 1;
-    for (let at = 0; at < slots.length; at += 1) {
-      const slot = slots[at]!;
-      visit?.(mains[at]!, subs[at]!);
+    const firstSub = this.#changes;
+    this.index.visitLive(from, to, this.readRevision, (slot, lastMain, lastSub) => {
+      visit?.(lastMain, lastSub);
       const sub = this.#changes;
       this.#changes = sub + 1;
       this.index.tombstone(slot, main, sub);
@@ -170,8 +169,9 @@ export class Mvcc {
       this.storage.putRecord(main, sub, true, record);
       this.#attachments.attach(slot, 0n);
       this.listener?.changed(main, sub, true, slot, record);
-    }
-    return slots.length;
+      return true;
+    });
+    return this.#changes - firstSub;
   }
 
   /** Counts a range, standalone or within a transaction. */
