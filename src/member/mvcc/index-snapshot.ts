@@ -24,7 +24,7 @@ import { type UndoLog, undo } from './undo-log.js';
  * Increment this when the meaning of a part changes in key-table.ts, histories.ts, key-tree.ts, key-branch.ts or
  * slab.ts.
  */
-const LAYOUT = 4;
+const LAYOUT = 5;
 /** A machine with another byte order reads another number here. */
 const MAGIC = 0x6b76_6978 * 2 ** 16 + LAYOUT;
 const FOOTER_LENGTH = 8;

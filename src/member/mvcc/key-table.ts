@@ -27,6 +27,8 @@
  * an index snapshot is copied (index-snapshot.ts), every element is saved before it changes.
  */
 import { assert } from '../../base/assert.js';
+import { copyBytes } from '../../base/bytes.js';
+import { crc32c } from '../../base/crc32c.js';
 import { Histories, NO_HISTORY } from './histories.js';
 import type { Part, PartReader } from './index-parts.js';
 import { Slabs } from './slab.js';
@@ -48,6 +50,8 @@ const ROW_CHUNK_SHIFT = 15;
 const ROW_OFFSET_MASK = 2 ** ROW_CHUNK_SHIFT - 1;
 const SHARD_MASK = 255;
 const SHARD_CAPACITY_MIN = 16;
+/** From this length on, keys are hashed and compared faster by a call into native code than by a loop. */
+const LONG_KEY_BYTES_MIN = 128;
 
 /** Three views of the same memory. */
 interface RowChunk {
@@ -87,7 +91,7 @@ export class KeyTable {
     for (let at = (hash >>> 8) & mask; ; at = (at + 1) & mask) {
       const entry = shard[at * 2 + 1]!;
       if (entry === 0) return -1;
-      if (shard[at * 2] === hash && this.#keyEquals(entry - 1, key)) return entry - 1;
+      if (shard[at * 2] === hash && this.compareKey(entry - 1, key) === 0) return entry - 1;
     }
   }
 
@@ -100,8 +104,7 @@ export class KeyTable {
     this.#undoLog?.save(numbers, at, blockLength(key.length));
     numbers.fill(0, at, at + ROW_LENGTH);
     integers[at * 2 + KEY_LENGTH] = key.length;
-    const keyAt = at * 8 + ROW_BYTES;
-    for (let index = 0; index < key.length; index += 1) bytes[keyAt + index] = key[index]!;
+    copyBytes(key, bytes, at * 8 + ROW_BYTES);
     const hash = hashOf(key);
     this.#insert(hash & SHARD_MASK, hash, slot + 1);
     return slot;
@@ -130,6 +133,7 @@ export class KeyTable {
     const keyAt = at * 8 + ROW_BYTES;
     const length = integers[at * 2 + KEY_LENGTH]!;
     const shorter = Math.min(length, other.length);
+    if (shorter >= LONG_KEY_BYTES_MIN) return Buffer.compare(this.key(slot), other);
     for (let index = 0; index < shorter; index += 1) {
       const difference = bytes[keyAt + index]! - other[index]!;
       if (difference !== 0) return difference;
@@ -166,6 +170,13 @@ export class KeyTable {
     const history = this.#integer(slot, HISTORY);
     if (history !== NO_HISTORY) return this.#histories.version(history);
     return this.live(slot) ? 1 : 0;
+  }
+
+  /** The version of the key's last put at `main`; 0 if the key was deleted since, because the index then lacks it. */
+  versionAt(slot: number, main: number): number {
+    const version = this.version(slot);
+    if (version === 0 || main === this.newestMain(slot)) return version;
+    return main < this.createdMain(slot) ? 0 : version - (this.count(slot) - 1 - this.positionAt(slot, main));
   }
 
   /** Whether the key exists at the newest revision. */
@@ -316,18 +327,6 @@ export class KeyTable {
     );
   }
 
-  #keyEquals(slot: number, key: Uint8Array): boolean {
-    const { integers, bytes } = this.#rows.chunks[slot >>> ROW_CHUNK_SHIFT]!;
-    const at = slot & ROW_OFFSET_MASK;
-    const length = key.length;
-    if (integers[at * 2 + KEY_LENGTH] !== length) return false;
-    const keyAt = at * 8 + ROW_BYTES;
-    for (let index = 0; index < length; index += 1) {
-      if (bytes[keyAt + index] !== key[index]) return false;
-    }
-    return true;
-  }
-
   #insert(shardNumber: number, hash: number, entry: number): void {
     let shard = this.#shards[shardNumber]!;
     const size = this.#shardSizes[shardNumber]! + 1;
@@ -377,9 +376,10 @@ function rowChunk(numbers: Float64Array): RowChunk {
   };
 }
 
-/** Returns a signed 32-bit hash of the bytes. It affects only performance, never results. */
+/** Returns a signed 32-bit hash of the bytes. Index snapshots store it, so a change needs a new LAYOUT there. */
 function hashOf(key: Uint8Array): number {
   const length = key.length;
+  if (length >= LONG_KEY_BYTES_MIN) return crc32c(key) | 0;
   const endOfWords = length - (length & 3);
   let hash = length;
   let at = 0;

@@ -125,9 +125,11 @@ export class KeyTree {
     this.#save(leaf);
     const block = this.#block(leaf);
     const offset = this.#offset(leaf);
-    const at = this.#lowerBound(leaf, this.#table.key(slot));
     const count = block[offset + COUNT]! - 1;
-    assert(at <= count && this.#slot(leaf, at) === slot, 'the leaf holds the key', { slot, leaf, at });
+    // Comparing the slots of a leaf is faster than comparing a few keys.
+    let at = 0;
+    while (at <= count && this.#slot(leaf, at) !== slot) at += 1;
+    assert(at <= count, 'the leaf holds the key', { slot, leaf, at });
     this.#shift(leaf, at, at + 1, count + 1);
     block[offset + COUNT] = count;
     this.#size -= 1;

@@ -205,6 +205,7 @@ function example(): KeySpace {
   for (let number = 0; number < 200; number += 1) {
     keySpace.write(mvcc => mvcc.put(Buffer.from(`key ${(number * 31) % 150}`), NO_VALUE, BigInt(number % 4)));
   }
+  keySpace.write(mvcc => mvcc.put(Buffer.alloc(200, 'long'), NO_VALUE, 0n));
   keySpace.write(mvcc => mvcc.deleteRange(Buffer.from('key 2'), Buffer.from('key 4')));
   return keySpace;
 }
@@ -218,12 +219,12 @@ test('the index snapshot layout is unchanged; if it changes, increment LAYOUT an
   mvcc.put(Buffer.from('key 1'), NO_VALUE, 0n);
   mvcc.end();
   assert.ok(first !== undefined);
-  assert.equal(crc32c(bytesOf(snapshot), crc32c(first)).toString(16), '5d8271cb');
+  assert.equal(crc32c(bytesOf(snapshot), crc32c(first)).toString(16), '6650301e');
 });
 
 test('an index snapshot with another layout is ignored', () => {
   const bytes = bytesOf(example().mvcc.createIndexSnapshot());
-  assert.equal(StoredIndexSnapshot.from(bytes)?.revision, 202);
+  assert.equal(StoredIndexSnapshot.from(bytes)?.revision, 203);
   const footer = new Float64Array(bytes.buffer, bytes.length - 64, 8);
   footer[0]! += 1;
   assert.equal(StoredIndexSnapshot.from(bytes), undefined);

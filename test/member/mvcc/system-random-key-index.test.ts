@@ -260,6 +260,7 @@ const KEY_SHAPES: [string, number, (number: number) => string][] = [
   ['random keys', 3_000, number => (Math.imul(number + 1, 0x9e3779b1) >>> 0).toString(36)],
   ['keys with a long common part', 2_000, number => `/registry/pods/default/${number.toString(2).padStart(12, 'a')}`],
   ['keys that differ only near the end', 700, number => `${'x'.repeat(40)}${number % 7}${'y'.repeat(20)}${number}`],
+  ['keys of 120 to 139 bytes', 300, number => `${'x'.repeat(117 + (number % 20))}${100 + number}`],
   ['bytes at both ends', 400, number => String.fromCharCode(number % 2 === 0 ? 0 : 255).repeat(number % 40)],
 ];
 
