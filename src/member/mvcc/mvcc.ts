@@ -256,9 +256,10 @@ export class Mvcc {
     assert(this.#finishedCompactRevision <= compactRevision, 'a rollback cannot restore compacted records', {
       compactRevision,
     });
-    const slots = new Set<number>();
-    this.storage.scanRecords({ main: revision + 1, sub: 0 }, (_main, _sub, _tombstone, value) => {
-      slots.add(this.index.find(recordKey(value)));
+    const slots: number[] = [];
+    this.storage.scanRecords({ main: revision + 1, sub: 0 }, (main, sub, _tombstone, value) => {
+      const slot = this.index.find(recordKey(value));
+      if (this.index.table.newestMain(slot) === main && this.index.table.newestSub(slot) === sub) slots.push(slot);
       this.#addedRecords -= 1;
       return true;
     });

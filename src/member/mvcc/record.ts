@@ -6,7 +6,7 @@
 import { EMPTY_BYTES } from '../../base/bytes.js';
 import { type ChecksummedPart, crc32cWithin } from '../../base/crc32c.js';
 import { ProtoWriter } from '../../base/proto.js';
-import { decodeKeyValue, encodeKeyValue } from '../../wire/kv.js';
+import { decodeKeyValue, viewKeyValue } from '../../wire/kv.js';
 
 const KEY_TAG = 0x0a;
 
@@ -49,9 +49,9 @@ export function checksummedValue(
   return { at, data: value, checksum: crc32cWithin(data, from, from + value.length, checksum) };
 }
 
-/** The record of a deletion. */
+/** Returns the record of a deletion, as a view that is valid until the next record is encoded. */
 export function tombstoneRecord(key: Uint8Array): Uint8Array {
-  return encodeKeyValue({ key, createRevision: 0, modRevision: 0, version: 0, value: EMPTY_BYTES, lease: 0n });
+  return viewKeyValue({ key, createRevision: 0, modRevision: 0, version: 0, value: EMPTY_BYTES, lease: 0n });
 }
 
 /** Returns a copy that stays valid across later store calls. */

@@ -28,6 +28,7 @@ import { type Disk, dataFileIn, type Environment, type View, type Visitor, type 
 import type { Files } from './files.js';
 import { type IndexSnapshotRef, readIndexSnapshotFile } from './index-snapshot-file.js';
 import { RecordBuffer } from './record-buffer.js';
+import { RecordDeletions } from './record-deletions.js';
 import { checkStamp, decodeStamp, encodeStamp, type Stamp } from './stamp.js';
 import { damagedFile, isOutOfSpace, StorageError, StorageErrorKind } from './storage-error.js';
 import {
@@ -126,8 +127,7 @@ export class StateStore {
   readonly #files: Files;
   #environment: Environment;
   readonly #records = new RecordBuffer();
-  /** Committed records to delete, keyed for lookup (deletionKey). */
-  readonly #deletions = new Map<number | string, { main: number; sub: number; tombstone: boolean }>();
+  readonly #deletions = new RecordDeletions();
   readonly #small = new Map<string, SmallChange>();
   readonly #recordKey = new Uint8Array(RECORD_KEY_BYTES);
   readonly #tombstoneKey = new Uint8Array(TOMBSTONE_KEY_BYTES);
@@ -225,11 +225,9 @@ export class StateStore {
    */
   getRecord(main: number, sub: number): Uint8Array | undefined {
     const records = this.#records;
-    if (records.length > 0 && main >= records.mains[0]!) {
-      const at = records.find(main, sub);
-      if (at >= 0) return records.tombstones[at] ? undefined : withoutChecksum(records.sealedAt(at));
-    }
-    if (this.#deletions.size > 0 && this.#deletions.has(deletionKey(main, sub))) return undefined;
+    const at = records.find(main, sub);
+    if (at >= 0) return records.tombstoneAt(at) ? undefined : withoutChecksum(records.sealedAt(at));
+    if (this.#deletions.has(main, sub)) return undefined;
     writeRecordKey(this.#recordKey, main, sub);
     const stored = this.#environment.get(this.#recordKey);
     return stored === undefined ? undefined : this.#verify(this.#recordKey, stored, recordSeed(main, sub));
@@ -240,16 +238,15 @@ export class StateStore {
     this.#deletedMain = Math.max(this.#deletedMain, main);
     const at = this.#records.find(main, sub);
     if (at >= 0) this.#records.drop(at);
-    else this.#deletions.set(deletionKey(main, sub), { main, sub, tombstone });
+    else this.#deletions.add(main, sub, tombstone);
   }
 
   /** Buffers the deletion of every record above revision `main`. These revisions may then be put again. */
   rollBack(main: number): void {
     this.#records.truncate(main + 1);
-    this.#environment.scanKeys(beforeRevision(main + 1), END_KEY, Number.MAX_SAFE_INTEGER, key => {
-      const record = { main: mainOf(key), sub: subOf(key), tombstone: isTombstone(key) };
-      this.#deletions.set(deletionKey(record.main, record.sub), record);
-    });
+    this.#environment.scanKeys(beforeRevision(main + 1), END_KEY, Number.MAX_SAFE_INTEGER, key =>
+      this.#deletions.add(mainOf(key), subOf(key), isTombstone(key)),
+    );
     this.#lastMain = main;
     this.#lastSub = Number.MAX_SAFE_INTEGER;
     if (this.#indexSnapshotEndMain > main) this.#indexSnapshot = undefined;
@@ -266,7 +263,7 @@ export class StateStore {
     this.#environment.scan(start, END_KEY, (key, stored) => {
       const main = mainOf(key);
       const sub = subOf(key);
-      if (this.#deletions.size > 0 && this.#deletions.has(deletionKey(main, sub))) return true;
+      if (this.#deletions.has(main, sub)) return true;
       const seed = recordSeed(main, sub);
       continues = visit(main, sub, isTombstone(key), this.#verify(key, stored, seed), checksumOf(stored), seed);
       return continues;
@@ -276,9 +273,9 @@ export class StateStore {
       const sealed = records.sealedAt(at);
       const value = withoutChecksum(sealed);
       if (sealed === undefined || value === undefined) continue;
-      const main = records.mains[at]!;
-      const sub = records.subs[at]!;
-      continues = visit(main, sub, records.tombstones[at]!, value, checksumOf(sealed), recordSeed(main, sub));
+      const main = records.mainAt(at);
+      const sub = records.subAt(at);
+      continues = visit(main, sub, records.tombstoneAt(at), value, checksumOf(sealed), recordSeed(main, sub));
     }
   }
 
@@ -552,7 +549,7 @@ export class StateStore {
    * not reach that size, so dbSize would fall at the next start. Throws like commit().
    */
   commitBeforeCompaction(revision: number): void {
-    const isBuffered = this.#records.length > 0 && this.#records.mains[0]! <= revision;
+    const isBuffered = this.#records.length > 0 && this.#records.mainAt(0) <= revision;
     if (isBuffered && !this.waitsForSpace && this.#reportedBytes > this.sizeBytes()) this.tryCommit();
   }
 
@@ -651,8 +648,7 @@ export class StateStore {
 
   #changedKeys(): Uint8Array[] {
     const keys = [...this.#small.values()].map(({ treeKey }) => treeKey);
-    for (const { main, sub, tombstone } of this.#deletions.values())
-      keys.push(this.#keyOf(main, sub, tombstone).slice());
+    this.#deletions.visit((main, sub, tombstone) => keys.push(this.#keyOf(main, sub, tombstone).slice()));
     return keys;
   }
 
@@ -663,18 +659,17 @@ export class StateStore {
   }
 
   #deleteRecords(writer: Writer): void {
-    if (this.#deletions.size === 0) return;
-    const deletions = [...this.#deletions.values()].sort((a, b) => a.main - b.main || a.sub - b.sub);
-    for (const { main, sub, tombstone } of deletions) {
+    this.#deletions.visit((main, sub, tombstone) => {
       assert(writer.remove(this.#keyOf(main, sub, tombstone)), 'record to delete does not exist', { main, sub });
-    }
+    });
   }
 
   #appendRecords(writer: Writer): void {
-    const { mains, subs, tombstones } = this.#records;
-    for (let at = 0; at < mains.length; at += 1) {
-      const value = this.#records.sealedAt(at);
-      if (value !== undefined) writer.append(this.#keyOf(mains[at]!, subs[at]!, tombstones[at]!), value);
+    const records = this.#records;
+    for (let at = 0; at < records.length; at += 1) {
+      const value = records.sealedAt(at);
+      if (value === undefined) continue;
+      writer.append(this.#keyOf(records.mainAt(at), records.subAt(at), records.tombstoneAt(at)), value);
     }
   }
 
@@ -735,10 +730,6 @@ function describeKey(key: Uint8Array): string {
 
 function withoutChecksum(sealed: Uint8Array | undefined): Uint8Array | undefined {
   return sealed?.subarray(0, sealed.length - CHECKSUM_BYTES);
-}
-
-function deletionKey(main: number, sub: number): number | string {
-  return sub === 0 ? main : `${main}_${sub}`;
 }
 
 function nameOf(treeKey: Uint8Array): string {

@@ -3,7 +3,7 @@
  *
  *   position 0, 1, 2, ...   revision, whether it is a deletion, stored record      ascending by (main, sub)
  *
- * Holds either the changes of one turn or the result of a store scan. A revision is never included partially.
+ * Holds either the watched changes of one turn, or the complete revisions of a store scan.
  */
 import { compareByteString } from '../../base/byte-string.js';
 import { compareBytes } from '../../base/bytes.js';
@@ -43,10 +43,6 @@ export class Changes {
     this.#byKey = [];
   }
 
-  key(at: number): Uint8Array {
-    return recordKey(this.#records[at]!);
-  }
-
   /** Returns the position of the first change at revision `main` or later. */
   positionOf(main: number): number {
     let low = 0;
@@ -79,7 +75,8 @@ export class Changes {
     const events = prevKv ? this.#withPrevious : this.#plain;
     let event = events[at];
     if (event === undefined) {
-      event = encodeEvent(mvcc, this.key(at), this.mains[at]!, this.tombstones[at]!, this.#records[at]!, prevKv);
+      const record = this.#records[at]!;
+      event = encodeEvent(mvcc, recordKey(record), this.mains[at]!, this.tombstones[at]!, record, prevKv);
       events[at] = event;
     }
     return event;

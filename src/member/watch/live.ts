@@ -1,8 +1,8 @@
 /**
  * Live events: sends the changes of a turn to the synced watchers.
  *
- *   changed, changed, ... ─> deliver():  each change ─> the watcher groups of its key
- *                                        each group  ─> one encoded response for all its watchers
+ *   changed():  each change ─> the watcher groups of its key; without any, the change is not kept
+ *   deliver():  each group  ─> one encoded response for all its watchers
  *
  * Several revisions of a turn share a response, whose header has the last of them. Watchers that want fragments are
  * served one by one, and so are those that start within the batch or later. A watcher whose stream has no credit
@@ -10,20 +10,18 @@
  *
  * Many watchers and previous values multiply the work. Above a limit, the rest is left to the bounded steps of CatchUp.
  *
- * Invariant: after a complete deliver(), every synced watcher has been sent all matching events up to `delivered`.
+ * Invariants: after a complete deliver(), every synced watcher has been sent all matching events up to `delivered`. No
+ * watcher becomes synced between a change and its delivery.
  */
-import { ProtoWriter } from '../../base/proto.js';
 import { BODY_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../transport/layout.js';
 import { eventSize, totalEventSize } from '../../wire/watch.js';
 import type { Mvcc } from '../mvcc/mvcc.js';
+import { copyRecord, recordKey } from '../mvcc/record.js';
 import { Changes } from './changes.js';
 import { Hits } from './hits.js';
 import type { WatchResponseWriter } from './response-writer.js';
 import type { Watcher, WatcherGroup } from './watcher.js';
 import { advance, type Watchers } from './watchers.js';
-
-/** Allocates small copies from a shared buffer, which is much cheaper than one array per copy. */
-const copies = new ProtoWriter();
 
 /** Maximum number of pairs of a change and a watcher group in one delivery: two million. */
 const HITS_MAX = MESSAGE_BYTES_MAX / 256;
@@ -48,20 +46,22 @@ export class Live {
     this.#writer = writer;
   }
 
-  /** The first revision that synced watchers have not been sent. */
+  /** A revision before which synced watchers have been sent all their events. */
   get next(): number {
     return this.#changes.length > 0 ? this.#changes.mains[0]! : this.#delivered + 1;
   }
 
-  /** Adds a change. Changes arrive in ascending order. Copies `record` if there is a synced watcher. */
+  /** Adds a change. Changes arrive in ascending order. Copies `record` if a synced watcher needs it. */
   changed(main: number, tombstone: boolean, record: Uint8Array): void {
-    if (this.#watchers.synced === 0) return;
-    copies.reset().raw(record);
-    this.#changes.push(main, tombstone, copies.finish());
+    const hits = this.#hits.size;
+    if (this.#watchers.synced === 0 || hits > HITS_MAX) return;
+    this.#match(this.#changes.length, recordKey(record), tombstone);
+    if (this.#hits.size > hits) this.#changes.push(main, tombstone, copyRecord(record));
   }
 
   /** Drops the changes that were not delivered and continues after the revision `delivered`. */
   restart(delivered: number): void {
+    this.#hits.clear();
     this.#changes.clear();
     this.#delivered = delivered;
   }
@@ -71,7 +71,6 @@ export class Live {
     this.#delivered = mvcc.currentRevision;
     if (this.#changes.length === 0) return true;
     this.#bytesLeft = BODY_BYTES_MAX;
-    for (let at = 0; at < this.#changes.length && this.#hits.size <= HITS_MAX; at += 1) this.#match(at);
     let isComplete = this.#hits.size <= HITS_MAX;
     for (const group of this.#hits.touched) isComplete &&= this.#deliverToGroup(group, mvcc);
     this.#hits.clear();
@@ -82,12 +81,12 @@ export class Live {
   }
 
   /** Adds the change to every matching watcher group that has synced watchers. */
-  #match(at: number): void {
-    this.#found.length = 0;
-    this.#watchers.groups.find(this.#changes.key(at), this.#found);
+  #match(at: number, key: Uint8Array, tombstone: boolean): void {
+    if (this.#found.length > 0) this.#found.length = 0;
+    this.#watchers.groups.find(key, this.#found);
     for (const head of this.#found) {
       for (let group: WatcherGroup | undefined = head; group !== undefined; group = group.sibling) {
-        const accepts = group.watchers.length > 0 && group.accepts(this.#changes.tombstones[at]!);
+        const accepts = group.watchers.length > 0 && group.accepts(tombstone);
         if (accepts) this.#hits.add(group, at);
       }
     }
