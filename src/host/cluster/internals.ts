@@ -12,7 +12,7 @@ import type { ClusterOptions } from '../config/options.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Starter } from '../data/running-record.js';
 import type { SavedPorts } from '../data/saved-ports.js';
-import type { Interception } from '../endpoint/router.js';
+import type { Interception } from '../endpoint/router-context.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import type { Log } from '../logger.js';
 import { type CallContext, SERVER_CONTEXT } from '../member/call.js';

@@ -13,7 +13,8 @@ import { openDeferred } from '../grpc/deferred-call.js';
 import type { CallContext } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
 import { createLocalChannel } from './local-channel.js';
-import { type RouterContext, routeCall } from './router.js';
+import { routeCall } from './router.js';
+import type { RouterContext } from './router-context.js';
 
 /** The settings of an in-process client. */
 interface InProcessSettings extends RouterContext {

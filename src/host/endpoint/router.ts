@@ -22,34 +22,17 @@ import { isConcurrency, openConcurrency } from '../api/concurrency.js';
 import { isHealth, openHealth } from '../api/health.js';
 import { openRangeStream } from '../api/range-stream.js';
 import { openSnapshot } from '../api/snapshot.js';
-import type { HostAuth } from '../auth/host-auth.js';
 import { isPasswordMethod, passwordCall } from '../auth/password-calls.js';
 import type { EncodedPrincipal } from '../auth/principals.js';
 import { PromisedCall } from '../auth/promised-call.js';
-import { type Call, type CallListener, formatPeerAddress, requiresLeader } from '../grpc/call.js';
-import type { Interceptor } from '../intercept/interceptor.js';
-import type { Origin } from '../intercept/registry.js';
+import { type Call, type CallListener, requiresLeader } from '../grpc/call.js';
 import { checkAdmission } from '../member/call.js';
 import type { MemberPort } from '../member/port.js';
-import type { SlowLog } from '../slow-log/slow-log.js';
-import { type SlowLogTarget, TimedRequest } from '../slow-log/timed-request.js';
+import { TimedRequest } from '../slow-log/timed-request.js';
 import { createLocalChannel } from './local-channel.js';
+import { findOrigin, type RouterContext } from './router-context.js';
 import { StreamCall } from './stream-call.js';
 import { sourceOf, UnaryCall } from './unary-call.js';
-
-export interface Interception {
-  readonly interceptor: Interceptor;
-  /** Absent in the simulator. */
-  readonly slowLog?: SlowLog;
-  readonly memberName: (port: MemberPort) => string;
-}
-
-/** What the router needs of the host. */
-export interface RouterContext {
-  readonly auth: HostAuth;
-  /** Makes rules, traces and the log of slow requests apply to the calls. kvorum's own clients have none. */
-  readonly interception?: Interception | undefined;
-}
 
 /** Opens `call` at the member of `port`, on behalf of `principal`. */
 export function routeCall(
@@ -57,22 +40,12 @@ export function routeCall(
   info: MethodInfo,
   port: MemberPort,
   principal: EncodedPrincipal,
-  { auth, interception }: RouterContext,
+  context: RouterContext,
 ): CallListener {
-  if (interception === undefined) return openCall(call, info, port, principal, auth);
-  const { interceptor, slowLog: log } = interception;
-  const { peer } = call;
-  const findOrigin = (): Origin => ({
-    member: interception.memberName(port),
-    client: peer.local === undefined ? formatPeerAddress(peer) : undefined,
-    proxy: peer.proxy?.name,
-    user: auth.users?.userOf(principal),
-  });
-  const slowLog = log && { log, findOrigin };
-  if (!interceptor.intercepts(info.method)) return openCall(call, info, port, principal, auth, slowLog);
-  return interceptor.intercept(call, info, findOrigin(), inner =>
-    openCall(inner, info, port, principal, auth, slowLog),
-  );
+  const interceptor = context.interception?.interceptor;
+  if (interceptor?.intercepts(info.method) !== true) return openCall(call, info, port, principal, context);
+  const origin = findOrigin(call, port, principal, context);
+  return interceptor.intercept(call, info, origin, inner => openCall(inner, info, port, principal, context));
 }
 
 function openCall(
@@ -80,15 +53,14 @@ function openCall(
   info: MethodInfo,
   port: MemberPort,
   principal: EncodedPrincipal,
-  auth: HostAuth,
-  slowLog?: SlowLogTarget,
+  context: RouterContext,
 ): CallListener {
   const { method } = info;
   const isInternal = call.peer.local?.isInternal === true;
   if (isHealth(info)) return openHealth(call, info, port);
   if (isConcurrency(info)) {
     const channel = createLocalChannel(port.clock, { isInternal }, (step, stepInfo) =>
-      openCall(step, stepInfo, port, principal, auth),
+      openCall(step, stepInfo, port, principal, { auth: context.auth }),
     );
     const check = (signal: AbortSignal) => checkAdmission(port, requiresLeader(call), { signal });
     return openConcurrency(call, info, createClient(channel), check);
@@ -106,12 +78,14 @@ function openCall(
     });
   }
   if (info.kind !== MethodKind.Unary) return new StreamCall(call, method, port, principal);
-  if (!isPasswordMethod(method)) return new UnaryCall(call, method, port, principal, slowLog);
+  if (!isPasswordMethod(method)) return new UnaryCall(call, method, port, principal, context);
   const { source = call.peer.port } = call.peer;
-  const context = { principal, isInternal, requireLeader: requiresLeader(call), source };
+  const caller = { principal, isInternal, requireLeader: requiresLeader(call), source };
+  const log = context.interception?.slowLog;
+  const requester = { findOrigin: () => findOrigin(call, port, principal, context) };
   return new PromisedCall(call, (request, signal) => {
-    const timed = slowLog && new TimedRequest(slowLog, call, method, EMPTY_BYTES, sharedClockMs());
-    const response = keepAliveUntil(passwordCall(auth, port, method, request, { signal }, context));
+    const timed = log && new TimedRequest(log, requester, call, method, EMPTY_BYTES, sharedClockMs());
+    const response = keepAliveUntil(passwordCall(context.auth, port, method, request, { signal }, caller));
     response.then(
       message => timed?.log(sharedClockMs(), [message]),
       error => timed?.log(sharedClockMs(), error instanceof EtcdError ? error.message : 'internal error'),

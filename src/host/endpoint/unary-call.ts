@@ -7,28 +7,34 @@ import type { Method } from '../../wire/methods.js';
 import type { EncodedPrincipal } from '../auth/principals.js';
 import { type Call, type CancelReason, failCall, type Peer, replyInParts, requiresLeader } from '../grpc/call.js';
 import { OneRequest } from '../grpc/one-request.js';
+import type { Origin } from '../intercept/registry.js';
 import type { MemberPort, Waiter } from '../member/port.js';
-import { type SlowLogTarget, TimedRequest } from '../slow-log/timed-request.js';
+import { type Requester, TimedRequest } from '../slow-log/timed-request.js';
+import { findOrigin, type RouterContext } from './router-context.js';
 
-export class UnaryCall extends OneRequest implements Waiter {
+export class UnaryCall extends OneRequest implements Waiter, Requester {
   readonly #method: Method;
   readonly #port: MemberPort;
   readonly #principal: EncodedPrincipal;
-  readonly #slowLog: SlowLogTarget | undefined;
+  readonly #context: RouterContext;
   #timed: TimedRequest | undefined = undefined;
   #requestId = -1;
   #ended = false;
 
-  constructor(call: Call, method: Method, port: MemberPort, principal: EncodedPrincipal, slowLog?: SlowLogTarget) {
+  constructor(call: Call, method: Method, port: MemberPort, principal: EncodedPrincipal, context: RouterContext) {
     super(call);
     this.#method = method;
     this.#port = port;
     this.#principal = principal;
-    this.#slowLog = slowLog;
+    this.#context = context;
   }
 
   get source(): number {
     return sourceOf(this.call.peer);
+  }
+
+  findOrigin(): Origin {
+    return findOrigin(this.call, this.#port, this.#principal, this.#context);
   }
 
   protected override request(bytes: Uint8Array): void {
@@ -36,8 +42,9 @@ export class UnaryCall extends OneRequest implements Waiter {
     const isInternal = call.peer.local?.isInternal;
     call.setAtMember?.(true);
     this.#requestId = this.#port.open(this.#method, bytes, requiresLeader(call), this, this.#principal, isInternal);
-    if (this.#slowLog === undefined || this.#ended) return;
-    this.#timed = new TimedRequest(this.#slowLog, call, this.#method, bytes, this.#port.sendingMs);
+    const log = this.#context.interception?.slowLog;
+    if (log === undefined || this.#ended) return;
+    this.#timed = new TimedRequest(log, this, call, this.#method, bytes, this.#port.sendingMs);
   }
 
   protected override abandon(): void {

@@ -15,24 +15,25 @@ const HEAD_BYTES_MAX = 8_192;
 /** V8 keeps an array up to this size in its heap. A longer one costs far more than a string. */
 const HEAP_ARRAY_BYTES_MAX = 64;
 
-/** Where the slow requests of one call go. */
-export interface SlowLogTarget {
-  readonly log: SlowLog;
+/** Identifies the client of a request. It is asked only once the request has been slow. */
+export interface Requester {
   findOrigin(): Origin;
 }
 
 export class TimedRequest {
   /** Set if the member has reported the request as slow. */
   slowApply: SlowApply | undefined = undefined;
-  readonly #target: SlowLogTarget;
+  readonly #log: SlowLog;
+  readonly #requester: Requester;
   readonly #call: Call;
   readonly #method: Method;
   readonly #head: Uint8Array | string;
   readonly #requestBytes: number;
   readonly #startMs: number;
 
-  constructor(target: SlowLogTarget, call: Call, method: Method, request: Uint8Array, startMs: number) {
-    this.#target = target;
+  constructor(log: SlowLog, requester: Requester, call: Call, method: Method, request: Uint8Array, startMs: number) {
+    this.#log = log;
+    this.#requester = requester;
     this.#call = call;
     this.#method = method;
     this.#head = copyHead(request);
@@ -42,18 +43,18 @@ export class TimedRequest {
 
   /** Returns whether `log` has anything to write, if the request ends at `endMs`. */
   isSlow(endMs: number): boolean {
-    return endMs - this.#startMs > this.#target.log.unaryThresholdMs || this.slowApply !== undefined;
+    return endMs - this.#startMs > this.#log.unaryThresholdMs || this.slowApply !== undefined;
   }
 
   /** Logs the request if it was slow. `outcome` is its response, or the text of its error. */
   log(endMs: number, outcome: readonly Uint8Array[] | string): void {
     if (!this.isSlow(endMs) || this.#call.metadata.get(INTERNAL_METADATA) === 'true') return;
-    const { log } = this.#target;
+    const log = this.#log;
     const request = {
       method: this.#method,
       head: typeof this.#head === 'string' ? Buffer.from(this.#head, 'latin1') : this.#head,
       requestBytes: this.#requestBytes,
-      origin: this.#target.findOrigin(),
+      origin: this.#requester.findOrigin(),
       ...(typeof outcome === 'string' ? { error: outcome } : { response: outcome }),
     };
     const tookMs = endMs - this.#startMs;
