@@ -12,10 +12,10 @@
  *     --checkout DIR     measures the build in another checkout
  *     --no-etcd          leaves out etcd and etcdctl
  *
- * The CPU time of a row is that of the servers for gRPC, the gateway and the lab; that of the client for the remote
- * client and the commands; and that of both for the in-process client and the library. A server's time ends when it is
- * idle again, so it includes the followers and the work that they defer. The servers are durable, and run for the whole
- * program, so V8 has optimized their common paths.
+ * The CPU time of a row is that of the servers for gRPC, the gateway and the lab; that of the calling thread for the
+ * remote client; that of their processes for the commands; and that of the whole process for the in-process client and
+ * the library. A server's time ends when it is idle again, so it includes the followers and the work that they defer.
+ * The servers are durable, and run for the whole program, so V8 has optimized their common paths.
  *
  * `growth` is the CPU time divided by that for a tenth of the size: 10 is linear. `stall` is the longest wait for a put of
  * another process, which sends one every 50 ms. `memory` is the largest growth of the anonymous RSS.

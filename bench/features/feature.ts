@@ -9,7 +9,7 @@ export type Interface = 'gRPC' | 'gateway' | 'in-process client' | 'command' | '
 export const BOTH_CLIENTS: readonly Interface[] = ['gRPC', 'in-process client'];
 export const ALL_CLIENTS: readonly Interface[] = ['gRPC', 'gateway', 'in-process client'];
 
-/** The user that a scenario must add before it enables authentication, because the other client logs in as that. */
+/** The user that a scenario must add before it enables authentication, because the observer logs in as that. */
 export const ROOT = { username: 'root', password: 'password' } as const;
 
 export interface Section {

@@ -29,6 +29,8 @@ const PATHS: ReadonlyMap<Method, string> = new Map([
 ]);
 
 export class GatewayChannel implements Channel {
+  /** Makes the watches of a client share a stream. */
+  readonly isRemote = true;
   readonly #endpoint: string;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #sockets: WebSocket[] = [];

@@ -2,84 +2,40 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { Server } from './servers.js';
-import { listChildren, readAnonymousBytes, readCpuMs, readEndedChildrenCpuMs, waitUntilIdle } from './usage.js';
+import type { Observation, Subject } from './observer.js';
+import { type Part, readCpuMs, readEndedChildrenCpuMs, readThreadCpuMs, waitUntilIdle } from './usage.js';
 
-const MEMORY_INTERVAL_MS = 20;
-
-export interface Usage {
-  readonly cpuMs: number;
-  /** The largest growth of the anonymous RSS. */
-  readonly memoryBytes: number;
-}
-
-export interface Sample {
-  /** For an embedded cluster, this includes the client. */
-  readonly server: Usage;
-  /** This process. */
-  readonly client: Usage;
-  /** The processes that the operation has started. */
-  readonly command: Usage;
+export interface Sample extends Observation {
+  readonly cpuMs: Record<Part, number>;
   readonly elapsedMs: number;
-  readonly stallMs: number;
 }
 
 export class Meter {
-  readonly #otherClient = fork(fileURLToPath(new URL('other-client.js', import.meta.url)));
+  readonly #observer = fork(fileURLToPath(new URL('observer.js', import.meta.url)));
 
-  async measure<Result>(server: Server, operation: () => Promise<Result>): Promise<{ result: Result; sample: Sample }> {
-    const { pids } = server;
+  async measure<Result>({ endpoints, pids }: Subject, operation: () => Promise<Result>): Promise<[Result, Sample]> {
     await waitUntilIdle(pids);
-    await this.#ask(server.endpoints);
-    const earlierChildren = listChildren();
-    const listCommands = (): number[] => listChildren().filter(pid => !earlierChildren.includes(pid));
-    const memories = [new PeakMemory(() => pids), new PeakMemory(() => [process.pid]), new PeakMemory(listCommands)];
-    const readMemories = (): number[] => memories.map(memory => memory.read());
-    const timer = setInterval(readMemories, MEMORY_INTERVAL_MS);
-    const before = { server: readCpuMs(pids), client: readCpuMs([process.pid]), command: readEndedChildrenCpuMs() };
+    await this.#ask({ endpoints, pids });
+    const before = { server: readCpuMs(pids), client: readThreadCpuMs(), command: readEndedChildrenCpuMs() };
     const startMs = performance.now();
-    try {
-      const result = await operation();
-      const elapsedMs = performance.now() - startMs;
-      const clientMs = readCpuMs([process.pid]) - before.client;
-      await waitUntilIdle(pids);
-      const [serverBytes = 0, clientBytes = 0, commandBytes = 0] = readMemories();
-      const sample = {
-        server: { cpuMs: readCpuMs(pids) - before.server, memoryBytes: serverBytes },
-        client: { cpuMs: clientMs, memoryBytes: clientBytes },
-        command: { cpuMs: readEndedChildrenCpuMs() - before.command, memoryBytes: commandBytes },
-        elapsedMs,
-        stallMs: await this.#ask([]),
-      };
-      return { result, sample };
-    } finally {
-      clearInterval(timer);
-    }
+    const result = await operation();
+    const elapsedMs = performance.now() - startMs;
+    const client = readThreadCpuMs() - before.client;
+    await waitUntilIdle(pids);
+    const cpuMs = {
+      server: readCpuMs(pids) - before.server,
+      client,
+      command: readEndedChildrenCpuMs() - before.command,
+    };
+    return [result, { cpuMs, elapsedMs, ...((await this.#ask('stop')) as Observation) }];
   }
 
   close(): void {
-    this.#otherClient.kill();
+    this.#observer.kill();
   }
 
-  async #ask(message: readonly string[]): Promise<number> {
-    this.#otherClient.send(message);
-    return (await once(this.#otherClient, 'message'))[0];
-  }
-}
-
-class PeakMemory {
-  readonly #listPids: () => readonly number[];
-  readonly #initialBytes: number;
-  #growthBytes = 0;
-
-  constructor(listPids: () => readonly number[]) {
-    this.#listPids = listPids;
-    this.#initialBytes = readAnonymousBytes(listPids());
-  }
-
-  /** Takes a reading, and returns the largest growth so far. */
-  read(): number {
-    this.#growthBytes = Math.max(this.#growthBytes, readAnonymousBytes(this.#listPids()) - this.#initialBytes);
-    return this.#growthBytes;
+  async #ask(message: Subject | 'stop'): Promise<unknown> {
+    this.#observer.send(message);
+    return (await once(this.#observer, 'message'))[0];
   }
 }

@@ -1,13 +1,12 @@
 /** Prints the rows. */
 import { formatSize } from '../../src/lab/space.js';
 import { printTable } from '../samples.js';
-import type { Sample, Usage } from './meter.js';
 
 const WORST_ROWS = 10;
 /** Rows with less CPU time are mostly noise, and are not ranked. */
 const RANKED_CPU_MS_MIN = 40;
 
-export type Figures = Usage & Pick<Sample, 'elapsedMs' | 'stallMs'>;
+export type Figures = Readonly<Record<'cpuMs' | 'elapsedMs' | 'stallMs' | 'memoryBytes', number>>;
 
 export interface Row {
   readonly name: string;

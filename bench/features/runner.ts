@@ -10,6 +10,7 @@ import { ALL_KEYS, type KeyShape, Keys } from './keys.js';
 import { Meter, type Sample } from './meter.js';
 import type { Figures, Row } from './report.js';
 import { openServer, type Server, type ServerKind, type ServerOptions } from './servers.js';
+import type { Part } from './usage.js';
 
 const SIZE_RATIO = 10;
 const VALUE_BYTES = 256;
@@ -25,8 +26,6 @@ const INTERFACES: Record<Interface, { kind: ServerKind; isInEtcd: boolean; rows:
   lab: { kind: 'kvorum', isInEtcd: false, rows: { lab: 'server' } },
   library: { kind: 'embedded', isInEtcd: false, rows: { library: 'server' } },
 };
-
-type Part = 'server' | 'client' | 'command';
 
 export interface RunnerOptions extends ServerOptions {
   readonly pattern: RegExp;
@@ -138,7 +137,7 @@ export class Runner {
   async #run({ feature, via }: Case, prepared: Pick<Context, 'server' | 'keys' | 'size'>): Promise<Sample> {
     const samples: Sample[] = [];
     const measure: Context['measure'] = async operation => {
-      const { result, sample } = await this.#meter.measure(prepared.server, operation);
+      const [result, sample] = await this.#meter.measure(prepared.server, operation);
       samples.push(sample);
       return result;
     };
@@ -183,8 +182,8 @@ async function clearStore(client: EtcdClient): Promise<void> {
 function summarize(samples: readonly Sample[], part: Part): Figures | undefined {
   if (samples.length === 0) return undefined;
   return {
-    cpuMs: Math.min(...samples.map(sample => sample[part].cpuMs)),
-    memoryBytes: Math.max(...samples.map(sample => sample[part].memoryBytes)),
+    cpuMs: Math.min(...samples.map(sample => sample.cpuMs[part])),
+    memoryBytes: Math.max(...samples.map(sample => sample.memoryBytes[part])),
     elapsedMs: Math.min(...samples.map(({ elapsedMs }) => elapsedMs)),
     stallMs: Math.max(...samples.map(({ stallMs }) => stallMs)),
   };

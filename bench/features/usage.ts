@@ -7,8 +7,12 @@ const libc = koffi.load(null);
 const getCpuClock = libc.func('int clock_getcpuclockid(int pid, _Out_ int *clock)');
 const getTime = libc.func('int clock_gettime(int clock, void *timespec)');
 const getUsage = libc.func('int getrusage(int who, void *rusage)');
+const CLOCK_THREAD_CPUTIME_ID = 3;
 const RUSAGE_CHILDREN = -1;
 const RUSAGE_WORDS = 18;
+
+/** Whose usage is meant: the servers', that of the scenario's own process, or that of the commands that it starts. */
+export type Part = 'server' | 'client' | 'command';
 
 /** Processes are idle once they use less than `cpuMs` in `intervalMs`. */
 const IDLE = { intervalMs: 20, cpuMs: 2, intervalsMax: 150 } as const;
@@ -18,11 +22,21 @@ export function readCpuMs(pids: readonly number[]): number {
   let totalMs = 0;
   for (const pid of pids) {
     const clock = [0];
-    const time = new BigInt64Array(2);
-    if (getCpuClock(pid, clock) !== 0 || getTime(clock[0], time) !== 0) throw new Error(`process ${pid} has ended`);
-    totalMs += Number(time[0]) * 1e3 + Number(time[1]) / 1e6;
+    if (getCpuClock(pid, clock) !== 0) throw new Error(`process ${pid} has ended`);
+    totalMs += readClockMs(clock[0] as number);
   }
   return totalMs;
+}
+
+/** Returns the CPU time of this thread. */
+export function readThreadCpuMs(): number {
+  return readClockMs(CLOCK_THREAD_CPUTIME_ID);
+}
+
+function readClockMs(clock: number): number {
+  const time = new BigInt64Array(2);
+  if (getTime(clock, time) !== 0) throw new Error(`cannot read clock ${clock}`);
+  return Number(time[0]) * 1e3 + Number(time[1]) / 1e6;
 }
 
 /** Returns the CPU time of the child processes that have ended. */
@@ -38,8 +52,8 @@ export function readAnonymousBytes(pids: readonly number[]): number {
   return 1024 * pids.reduce((total, pid) => total + read(pid), 0);
 }
 
-export function listChildren(): number[] {
-  return (readProcFile('self', `task/${process.pid}/children`)?.match(/\d+/g) ?? []).map(Number);
+export function listChildren(pid: number): number[] {
+  return (readProcFile(pid, `task/${pid}/children`)?.match(/\d+/g) ?? []).map(Number);
 }
 
 /** Resolves when the processes are idle, or after three seconds. */

@@ -2,11 +2,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readdirSync, statSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream';
 import type { TestContext } from 'node:test';
 import { type CommandOptions, readOutput, startCommand } from '../../../test/support/command.js';
 import { MemberProcesses } from '../../../test/support/member-processes.js';
+import { eventually } from '../../../test/support/wait.js';
 import { type Context, type Feature, repeat, type Section } from '../feature.js';
 import { countKeys, PREFIX, readRevision } from '../keys.js';
 import { grantLeases } from './leases.js';
@@ -56,20 +58,34 @@ async function saveSnapshot(context: Context): Promise<(verb: string, ...flags: 
   return (verb, ...flags) => readOutput(program as string, [...rest, 'snapshot', verb, file, ...flags]);
 }
 
-/** Restarts a member while the port of a dead peer accepts connections and stays silent, as a proxy's does. */
-async function restartNextToSilentPeer({ size, keys, server, measure }: Context): Promise<void> {
+/** Restarts a member behind a proxy that has accepted its peers' connections while it was down, and holds them open. */
+async function restartBehindProxy({ size, keys, server, measure }: Context): Promise<void> {
   const cleanups: (() => unknown)[] = [];
   const test = { after: (cleanup: () => unknown) => void cleanups.push(cleanup), signal: new AbortController().signal };
   const members = await MemberProcesses.create(test as TestContext, server.memberProgram);
-  const proxy = createServer(socket => socket.on('error', () => {}).resume());
+  const port = members.sparePorts[1] as number;
+  const flagsOf = (at: number): string[] => (at === 1 ? [`--listen-peer-urls=http://127.0.0.1:${port}`] : []);
+  let isHolding = false;
+  let heldConnections = 0;
+  const proxy = createServer(socket => {
+    cleanups.push(() => socket.destroy());
+    if (!isHolding) return void pipeline(socket, createConnection(port, '127.0.0.1'), socket, () => {});
+    socket.on('error', () => {});
+    heldConnections += 1;
+  });
   try {
-    await members.startAll([0, 1, 2]);
+    await once(proxy.listen(Number(new URL(members.peerUrls[1] as string).port), '127.0.0.1'), 'listening');
+    await members.startAll([0, 1, 2], flagsOf);
     await members.call(0, client => keys.fill(client, size));
-    await members.end([1, 2], 'SIGKILL');
-    await once(proxy.listen(Number(new URL(members.peerUrls[2] as string).port), '127.0.0.1'), 'listening');
+    isHolding = true;
+    await members.end([1], 'SIGKILL');
+    await eventually(() => heldConnections > 0);
+    await members.call(0, countKeys);
+    isHolding = false;
     await measure(async () => {
-      await members.startAll([1]);
+      await members.startAll([1], flagsOf);
       assert.equal(await members.call(1, countKeys), size);
+      // The CPU time of a process counts once it has ended.
       await members.end([1], 'SIGKILL');
     });
   } finally {
@@ -174,9 +190,9 @@ export const COMMANDS: Section = {
     },
     {
       ...COMMAND,
-      name: 'restart a member with N keys next to a silent peer',
+      name: 'restart a member with N keys behind a proxy',
       size: 10_000,
-      run: restartNextToSilentPeer,
+      run: restartBehindProxy,
     },
   ],
 };
