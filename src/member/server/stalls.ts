@@ -5,7 +5,7 @@
  *     a peer   is still in the same turn           Raft does not tick, and leases do not age
  *     host     has not consumed the last ping      leases do not age
  *
- * A turn that deletes a million keys takes a second. etcd applies entries next to its Raft loop, so it sends heartbeats
+ * A turn that deletes a million keys takes seconds. etcd applies entries next to its Raft loop, so it sends heartbeats
  * meanwhile, and keeps its leader. Injected faults are not stalls: a paused member is between two turns, and a member
  * whose fsync is delayed has ended its turn in the doorbell.
  *

@@ -87,7 +87,7 @@ export class CatchUp {
         hasChosen = true;
         work += this.#visitChosen(mvcc, waiting, recordsMax);
       } else if (needsWindow && this.#windows.find(waiting) === undefined) {
-        endTurn(waiting);
+        moveToEnd(waiting);
         work += SKIP_WORK;
       } else {
         work += this.#visit(mvcc, waiting, recordsMax);
@@ -123,7 +123,7 @@ export class CatchUp {
     } else {
       work += this.#readWindow(mvcc, watcher, group.to) * HIT_WORK;
     }
-    endTurn(watcher);
+    moveToEnd(watcher);
     return work + (creditBefore - stream.credit) * BYTE_WORK;
   }
 
@@ -250,7 +250,7 @@ export class CatchUp {
 }
 
 /** Moves a watcher and its stream to the ends of their queues. */
-function endTurn(watcher: Watcher): void {
+function moveToEnd(watcher: Watcher): void {
   watcher.queue?.rotate(watcher);
   watcher.stream.queue?.rotate(watcher.stream);
 }
