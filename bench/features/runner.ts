@@ -166,9 +166,9 @@ export class Runner {
   }
 }
 
-function openClient({ cluster, library, endpoints }: Server, via: Interface): EtcdClient {
+function openClient({ cluster, kvorum, endpoints }: Server, via: Interface): EtcdClient {
   if (via === 'gateway') return createClient(new GatewayChannel(endpoints[0] as string));
-  return cluster?.client() ?? library.connect({ endpoints: endpoints.slice(0, 1) });
+  return cluster?.client() ?? kvorum.connect({ endpoints: endpoints.slice(0, 1) });
 }
 
 /** Removes the keys, the leases and the history that a scenario has left. */

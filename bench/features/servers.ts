@@ -17,7 +17,7 @@ export interface ServerOptions {
 export interface Server extends Processes {
   readonly kind: ServerKind;
   /** The build that is measured. */
-  readonly library: typeof import('kvorum');
+  readonly kvorum: typeof import('kvorum');
   readonly simulator: typeof import('kvorum/simulator');
   /** A remote client, for the preparation and the checks. */
   readonly client: EtcdClient;
@@ -44,22 +44,22 @@ function builtFile(checkout: string, path: string): string {
 
 export async function openServer(kind: ServerKind, options: ServerOptions): Promise<Server> {
   const load = (path: string) => import(pathToFileURL(builtFile(options.checkout, path)).href);
-  const library: Server['library'] = await load('index.js');
-  const processes = await (kind === 'etcd' ? startEtcdProcesses(options) : startKvorum(kind, library, options));
+  const kvorum: Server['kvorum'] = await load('index.js');
+  const processes = await (kind === 'etcd' ? startEtcdProcesses(options) : startKvorum(kind, kvorum, options));
   const endpoints: string[] = [];
   for (const endpoint of processes.endpoints) {
-    using member = library.connect({ endpoints: [endpoint] });
+    using member = kvorum.connect({ endpoints: [endpoint] });
     await member.get('key');
     const { leader, memberId } = await member.status();
     if (leader === memberId) endpoints.unshift(endpoint);
     else endpoints.push(endpoint);
   }
-  const client = library.connect({ endpoints: endpoints.slice(0, 1) });
+  const client = kvorum.connect({ endpoints: endpoints.slice(0, 1) });
   const stop = (): Promise<void> => {
     client.close();
     return processes.stop();
   };
-  return { ...processes, kind, library, simulator: await load('simulator/index.js'), endpoints, client, stop };
+  return { ...processes, kind, kvorum, simulator: await load('simulator/index.js'), endpoints, client, stop };
 }
 
 async function startEtcdProcesses({ members }: ServerOptions): Promise<Processes> {
@@ -75,7 +75,7 @@ async function startEtcdProcesses({ members }: ServerOptions): Promise<Processes
 
 async function startKvorum(
   kind: ServerKind,
-  library: Server['library'],
+  kvorum: Server['kvorum'],
   { members, checkout }: ServerOptions,
 ): Promise<Processes> {
   const directory = temporaryDirectory();
@@ -86,7 +86,7 @@ async function startKvorum(
     memberProgram: builtFile(checkout, 'cli/kvorum-etcd.js'),
   };
   if (kind === 'embedded') {
-    const cluster = await library.startCluster({ members, dataDir, logLevel: 'silent' });
+    const cluster = await kvorum.startCluster({ members, dataDir, logLevel: 'silent' });
     const stop = (): Promise<void> => cluster.close().then(() => removeDirectory(directory));
     return { ...common, endpoints: cluster.endpoints, pids: [process.pid], cluster, stop };
   }

@@ -105,8 +105,8 @@ export const ADMINISTRATION: Section = {
       async run(context) {
         const { size, keys, server, measure } = context;
         await enableAuth(context);
-        using root = server.library.connect({ endpoints: server.endpoints, ...ROOT });
-        using user = server.library.connect({ endpoints: server.endpoints, ...USER });
+        using root = server.kvorum.connect({ endpoints: server.endpoints, ...ROOT });
+        using user = server.kvorum.connect({ endpoints: server.endpoints, ...USER });
         await Promise.all([root.get('other'), user.get('other')]);
         await measure(async () => {
           await repeat(size, 10, index => root.role.grantPermission(USER.username, keys.at(index), 'write'));

@@ -36,7 +36,7 @@ export const LIBRARY: Section = {
       name: 'addMember() with N keys',
       run: withCluster(async (cluster, { size, server, measure }) => {
         const member = await measure(() => cluster.addMember());
-        using client = server.library.connect({ endpoints: [member.endpoint] });
+        using client = server.kvorum.connect({ endpoints: [member.endpoint] });
         assert.equal(await countKeys(client), size);
         await cluster.removeMember(member);
       }),
@@ -71,7 +71,7 @@ export const LIBRARY: Section = {
       size: 5_000,
       run: withCluster(async (cluster, { size, keys, server, measure }) => {
         await using proxy = await cluster.proxy('proxy');
-        using client = server.library.connect({ endpoints: proxy.endpoints });
+        using client = server.kvorum.connect({ endpoints: proxy.endpoints });
         using trace = cluster.trace({ prefix: 'f/', limit: size });
         using _rule = cluster.inject({ prefix: 'absent/', error: 'timeout' });
         await measure(() => repeat(size, 50, index => client.put(keys.at(index), keys.value)));
