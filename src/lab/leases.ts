@@ -10,6 +10,9 @@ import type { QueryParams } from './queries.js';
 import type { Lease, LeasePage } from './responses.js';
 import { requireResponse } from './state.js';
 
+/** Concurrent reads share one confirmation of the leader. A page that fills up early wastes at most this many. */
+const CONCURRENT_READS = 100;
+
 /** Returns a page of the leases whose keys all lie within `readable`, by id. `keysFrom` applies to the lease `from`. */
 export async function listLeases(
   client: EtcdClient,
@@ -25,9 +28,15 @@ export async function listLeases(
   const limit = clampLimit(params.limit);
   const budget = new PageBudget();
   const leases: Lease[] = [];
-  for (const id of ids) {
+  const read = (id: bigint) =>
+    readLease(client, formatLeaseId(id), id === from ? (params.keysFrom ?? 0) : 0, params.keyLimit);
+  let batch: (Lease | undefined)[] = [];
+  for (const [at, id] of ids.entries()) {
     if (leases.length === limit) return { leases, count: unsigned.length, next: formatLeaseId(id) };
-    const lease = await readLease(client, formatLeaseId(id), id === from ? (params.keysFrom ?? 0) : 0, params.keyLimit);
+    if (batch.length === 0) {
+      batch = await Promise.all(ids.slice(at, at + Math.min(limit - leases.length, CONCURRENT_READS)).map(read));
+    }
+    const lease = batch.shift();
     if (lease === undefined) continue;
     if (!budget.take(lease)) return { leases, count: unsigned.length, next: formatLeaseId(id) };
     leases.push(lease);
