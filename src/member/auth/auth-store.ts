@@ -19,6 +19,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import type { RequestIdentity } from '../../wire/internal.js';
 import {
   compareNames,
+  copyPermission,
   decodeName,
   decodeRevision,
   decodeRole,
@@ -306,7 +307,7 @@ export class AuthStore {
     if (!isGrantable(granted.key, granted.range_end)) return EtcdErrorCode.InvalidAuthMgmt;
     const role = this.#roles.get(roleName);
     if (role === undefined) return EtcdErrorCode.RoleNotFound;
-    const changed = { ...role, keyPermission: withPermission(role.keyPermission, granted) };
+    const changed = { ...role, keyPermission: withPermission(role.keyPermission, copyPermission(granted)) };
     const value = encodeRole(changed);
     if (value.length > RECORD_BYTES_MAX) return EtcdErrorCode.RecordTooLarge;
     this.#putRole(roleName, changed, value);
@@ -368,7 +369,7 @@ export class AuthStore {
 
   #putRole(name: string, role: RoleRecord, value = encodeRole(role)): void {
     this.#storage.put('authRoles', role.name, value);
-    this.#roles.set(name, decodeRole(value));
+    this.#roles.set(name, role);
     this.#permissionCache.clear();
   }
 
@@ -411,10 +412,25 @@ function withoutRole(user: UserRecord, roleName: string): UserRecord {
 }
 
 function withPermission(permissions: readonly Permission[], granted: Permission): Permission[] {
-  if (permissions.some(permission => isSameRange(permission, granted))) {
-    return permissions.map(permission => (isSameRange(permission, granted) ? granted : permission));
+  const { start, end } = findPermissionsOfKey(permissions, granted.key);
+  const ofKey = permissions.slice(start, end);
+  const changed = ofKey.some(permission => isSameRange(permission, granted))
+    ? ofKey.map(permission => (isSameRange(permission, granted) ? granted : permission))
+    : [...ofKey, granted];
+  return permissions.slice(0, start).concat(changed, permissions.slice(end));
+}
+
+/** Returns the positions of the permissions that begin at `key`. If there are none, that is where they belong. */
+function findPermissionsOfKey(permissions: readonly Permission[], key: Uint8Array): { start: number; end: number } {
+  let start = 0;
+  for (let high = permissions.length; start < high; ) {
+    const middle = (start + high) >>> 1;
+    if (compareBytes((permissions[middle] as Permission).key, key) < 0) start = middle + 1;
+    else high = middle;
   }
-  return [...permissions, granted].sort((left, right) => compareBytes(left.key, right.key));
+  let end = start;
+  while (end < permissions.length && equalBytes((permissions[end] as Permission).key, key)) end += 1;
+  return { start, end };
 }
 
 /** Whether two permissions have exactly the same range, so that one replaces the other. */

@@ -6,6 +6,7 @@
  *   authRoles  name -> authpb.Role               permissions ascending by key
  */
 import { compareBytes, readUint64BE, utf8Decode, utf8Encode, writeUint64BE } from '../../base/bytes.js';
+import { ProtoWriter } from '../../base/proto.js';
 import { decode, encode, type Message } from '../../wire/schema.js';
 
 export type Permission = Message<'authpb.Permission'>;
@@ -19,6 +20,9 @@ export const REVISION_KEY = utf8Encode('authRevision');
 
 const REVISION_BYTES = 8;
 
+/** The encoding of each permission as a field of a role. */
+const permissionFields = new WeakMap<Permission, Uint8Array>();
+
 /** Encodes a user into a new array, because the store retains the value and must not share a request's memory. */
 export function encodeUser(user: UserRecord): Uint8Array {
   return encode('authpb.User', user).slice();
@@ -28,12 +32,32 @@ export function decodeUser(value: Uint8Array): UserRecord {
   return decode('authpb.User', value);
 }
 
-export function encodeRole(role: RoleRecord): Uint8Array {
-  return encode('authpb.Role', role).slice();
+/** Encodes a role. Each permission is encoded only once, because every grant stores the whole role again. */
+export function encodeRole({ name, keyPermission }: RoleRecord): Uint8Array {
+  const fields = [encode('authpb.Role', { name }), ...keyPermission.map(encodePermissionField)];
+  const writer = new ProtoWriter(fields.reduce((sum, { length }) => sum + length, 0));
+  for (const field of fields) writer.raw(field);
+  return writer.finish();
 }
 
+/** Returns a copy that does not share a request's memory. */
+export function copyPermission(permission: Permission): Permission {
+  return { ...permission, key: new Uint8Array(permission.key), range_end: new Uint8Array(permission.range_end) };
+}
+
+function encodePermissionField(permission: Permission): Uint8Array {
+  let field = permissionFields.get(permission);
+  if (field === undefined) {
+    field = encode('authpb.Role', { keyPermission: [permission] }).slice();
+    permissionFields.set(permission, field);
+  }
+  return field;
+}
+
+/** Decodes a role, and sorts its permissions, because an imported file may have any order. */
 export function decodeRole(value: Uint8Array): RoleRecord {
-  return decode('authpb.Role', value);
+  const role = decode('authpb.Role', value);
+  return { ...role, keyPermission: role.keyPermission.toSorted((left, right) => compareBytes(left.key, right.key)) };
 }
 
 export function encodeRevision(revision: number): Uint8Array {

@@ -8,7 +8,7 @@ import { AuthStore } from '../../../src/member/auth/auth-store.js';
 import { type Permission, PermissionType } from '../../../src/member/auth/records.js';
 import { parseLoginIndex } from '../../../src/member/auth/simple-tokens.js';
 import { type EtcdErrorCode, etcdErrorName } from '../../../src/wire/errors.js';
-import { decode } from '../../../src/wire/schema.js';
+import { decode, encode } from '../../../src/wire/schema.js';
 import { MemoryStateStore } from '../../support/memory-state-store.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
@@ -269,4 +269,27 @@ test("permission checks validate the identity and merge the user's roles", () =>
   assert.equal(read('bob', now + 1, 'a', 'f'), 'PermissionDenied', 'revocation must take effect immediately');
   assert.equal(fixture.auth.hasRole('bob', 'a'), true);
   assert.equal(fixture.auth.hasRole('bob', 'b'), false);
+});
+
+test("a grant neither compares nor encodes the role's other permissions, and stores etcd's encoding", () => {
+  const { auth, store } = new Fixture();
+  auth.addRole('role');
+  const keys = Array.from({ length: 256 }, (_, at) => `key${(at * 37) % 256}`);
+  const grant = (key: string) => auth.grantPermission('role', permission('READ', key));
+  keys.forEach(grant);
+  let reads = 0;
+  for (const granted of auth.permissionsOf('role') ?? []) {
+    const { key } = granted;
+    Object.defineProperty(granted, 'key', {
+      get: () => {
+        reads += 1;
+        return key;
+      },
+    });
+  }
+  grant('key1000');
+  assert.ok(reads < 20, `${reads} keys were read`);
+  const keyPermission = [...keys, 'key1000'].sort().map(key => permission('READ', key) as Permission);
+  const stored = store.list('authRoles').map(([, value]) => Buffer.from(value));
+  assert.deepEqual(stored, [Buffer.from(encode('authpb.Role', { name: bytes('role'), keyPermission }))]);
 });
