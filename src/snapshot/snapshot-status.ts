@@ -9,6 +9,7 @@
  * The file is validated while it is read. An invalid file has no status.
  */
 
+import { toByteString } from '../base/byte-string.js';
 import { utf8Decode } from '../base/bytes.js';
 import { crc32c } from '../base/crc32c.js';
 import { formatGoTable, humanSize } from '../base/go-format.js';
@@ -104,7 +105,7 @@ class LiveKeys implements CheckVisitor {
       if (revision === undefined || value.length === 0) continue;
       const key = decodeUserKey(value);
       const part = this.#keys[crc32c(key) % 64]!;
-      const name = latin1(key);
+      const name = toByteString(key);
       if (revision.tombstone) part.delete(name);
       else part.add(name);
     }
@@ -118,13 +119,6 @@ function decodeUserKey(value: Uint8Array): Uint8Array {
     if (error instanceof ProtoError) throw new SnapshotError(`cannot decode a record: ${error.message}`);
     throw error;
   }
-}
-
-/** Decodes each byte as one character. */
-function latin1(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += 1) text += String.fromCharCode(bytes[at]!);
-  return text;
 }
 
 export const STATUS_FORMATS = ['simple', 'json', 'fields', 'table'] as const;
