@@ -210,6 +210,8 @@ export interface ReadPermissions {
 
 /** The watchers that the lab asks for, and what only the host knows about them. */
 export interface WatcherQuery {
+  /** The position of the first watcher to describe, in the order of decreasing lag. */
+  readonly from: number;
   readonly limit: number;
   /** The revision of the cluster, which may be ahead of the member's. */
   readonly revision: number;
@@ -220,8 +222,8 @@ export interface WatcherQuery {
 }
 
 export interface WatcherList {
-  /** Number of watchers, including those beyond the limit. */
-  readonly count: number;
+  /** The `behind` of every watcher, including those outside the page, in decreasing order. */
+  readonly lags: Float64Array;
   /** Ordered by decreasing lag. */
   readonly views: readonly WatcherView[];
 }

@@ -87,3 +87,28 @@ test("watchers leaves out the lab's own watch", async t => {
   assert.deepEqual(await readPage(), { watchers: [] });
   await body?.cancel();
 });
+
+test('the pages of the watchers of several members have each watcher once, by decreasing lag', async t => {
+  const { cluster, write, waitForLags, readPage } = await start(t, 3);
+  const follower = followerOf(cluster);
+  const { revision } = await cluster.client().put('a', '');
+  const lags: Record<string, number> = {};
+  for (const member of cluster.members) {
+    const client = connectTo(t, [member.endpoint]);
+    await client.get('a');
+    for (const skipped of [WRITES, 0, 10, 5]) {
+      const key = `${member.name}/${skipped}`;
+      await client.watch(key, { startRevision: revision + 1 + skipped }).created;
+      lags[key] = member === follower ? WRITES - skipped : 0;
+    }
+  }
+  await cluster.partition([follower]);
+  await write('a');
+  await waitForLags(lags);
+  const { watchers } = await readPage();
+  assert.equal(watchers.length, 12);
+  for (let from = 0; from <= 13; from += 1) {
+    const page = await readPage(`from=${from}&limit=2`);
+    assert.deepEqual([page.watchers, page.next], [watchers.slice(from, from + 2), from < 10 ? from + 2 : undefined]);
+  }
+});

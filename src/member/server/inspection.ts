@@ -51,16 +51,26 @@ export function lastRevisions(index: KeyIndex, key: Uint8Array, before: number, 
 /** Returns the watchers that `query` asks for. `revision` is the member's own. */
 export function listWatchers(watchers: Iterable<Watcher>, revision: number, query: WatcherQuery): WatcherList {
   const readable = new KeyRanges(query.readable);
-  const views: WatcherView[] = [];
-  for (const { stream, id, group, start, next, state } of watchers) {
+  const { coversAll } = readable;
+  const found: { watcher: Watcher; delivered: number; behind: number }[] = [];
+  for (const watcher of watchers) {
+    const { stream, id, group, start, next, state } = watcher;
     const undelivered = query.streams.get(stream.id);
-    const { key, rangeEnd } = group.toRequestRange();
-    if (undelivered === undefined || !readable.covers(key, rangeEnd)) continue;
+    if (undelivered === undefined) continue;
+    if (!coversAll) {
+      const { key, rangeEnd } = group.toRequestRange();
+      if (!readable.covers(key, rangeEnd)) continue;
+    }
     const delivered = (undelivered.get(id) ?? (state === WatcherState.Synced ? revision + 1 : next)) - 1;
     const behind = Math.max(0, Math.max(revision, query.revision) - Math.max(delivered, start - 1));
-    views.push({ streamId: stream.id, key, rangeEnd, startRevision: start, revision: delivered, behind });
+    found.push({ watcher, delivered, behind });
   }
-  return { count: views.length, views: views.sort((left, right) => right.behind - left.behind).slice(0, query.limit) };
+  found.sort((left, right) => right.behind - left.behind);
+  const views = found.slice(query.from, query.from + query.limit).map(({ watcher, delivered, behind }): WatcherView => {
+    const { stream, group, start } = watcher;
+    return { streamId: stream.id, ...group.toRequestRange(), startRevision: start, revision: delivered, behind };
+  });
+  return { lags: new Float64Array(found.map(({ behind }) => behind)), views };
 }
 
 /** Returns the ids of the leases whose keys all lie within `spans`. */

@@ -133,7 +133,7 @@ export class MemberRun implements MemberControl {
   }
 
   watchers(query: WatcherQuery): WatcherList {
-    return this.#member?.watchers(query) ?? { count: 0, views: [] };
+    return this.#member?.watchers(query) ?? { lags: new Float64Array(), views: [] };
   }
 
   leases(readable: readonly KeySpan[]): bigint[] {
