@@ -1,5 +1,5 @@
 /** Escapes users' text and bytes for display, in the notation of Go's quoted strings, which etcdctl uses. */
-import { bytesToHex, utf8Decode, utf8Encode } from './bytes.js';
+import { bytesToHex, utf8Decode, utf8Encode, utf8EncodeInto } from './bytes.js';
 
 const ESCAPES = new Map([
   ['\x07', '\\a'],
@@ -53,26 +53,24 @@ export function escapeCodePoint(character: string): string {
   return code < 0x1_0000 ? `\\u${code.toString(16).padStart(4, '0')}` : `\\U${code.toString(16).padStart(8, '0')}`;
 }
 
+/** An escape of a Go string, a run of plain text, or else a character that is out of place. */
+const QUOTED_PART = /\\x([\da-fA-F]{2})|\\([0-3][0-7]{2})|\\u([\da-fA-F]{4})|\\U([\da-fA-F]{8})|(\\.)|([^\\"]+)|./gs;
+
 /** Decodes a Go quoted string. Returns undefined if `text` is not one. */
 export function unquote(text: string): Uint8Array | undefined {
-  const inner = /^"([^"\\]*(?:\\.[^"\\]*)*)"$/su.exec(text)?.[1];
-  if (inner === undefined) return undefined;
-  const bytes: number[] = [];
-  const append = (characters: string): void => {
-    for (const byte of utf8Encode(characters)) bytes.push(byte);
-  };
-  const hex = (digits: number): string => `([0-9a-fA-F]{${digits}})`;
-  const pattern = `\\\\x${hex(2)}|\\\\([0-3][0-7]{2})|\\\\u${hex(4)}|\\\\U${hex(8)}|(\\\\.)|([^\\\\]+)`;
-  for (const [, byte, octal, short, long, written, plain] of inner.matchAll(new RegExp(pattern, 'gsu'))) {
+  if (text.length < 2 || !text.startsWith('"') || !text.endsWith('"')) return undefined;
+  const bytes = new Uint8Array(3 * text.length);
+  let length = 0;
+  for (const [, byte, octal, short, long, written, plain] of text.slice(1, -1).matchAll(QUOTED_PART)) {
     const code = Number.parseInt(short ?? long ?? '', 16);
-    const character = plain ?? (written === undefined ? undefined : UNESCAPES.get(written));
-    if (byte !== undefined) bytes.push(Number.parseInt(byte, 16));
-    else if (octal !== undefined) bytes.push(Number.parseInt(octal, 8));
-    else if (code < 0xd800 || (code > 0xdfff && code <= 0x10_ffff)) append(String.fromCodePoint(code));
-    else if (character !== undefined) append(character);
+    const isCodePoint = code < 0xd800 || (code > 0xdfff && code <= 0x10_ffff);
+    const characters = isCodePoint ? String.fromCodePoint(code) : (plain ?? UNESCAPES.get(written ?? ''));
+    if (byte !== undefined) bytes[length++] = Number.parseInt(byte, 16);
+    else if (octal !== undefined) bytes[length++] = Number.parseInt(octal, 8);
+    else if (characters !== undefined) length += utf8EncodeInto(characters, bytes, length);
     else return undefined;
   }
-  return Uint8Array.from(bytes);
+  return bytes.slice(0, length);
 }
 
 /** Control characters, line separators, and the characters that reverse the direction of text. */

@@ -2,8 +2,12 @@
 import { open } from 'node:fs/promises';
 import { KvorumError } from '../base/errors.js';
 import { escapeLine } from '../base/escape.js';
+import { type InputLimit, readBoundedStream } from '../runtime/bounded-input.js';
 import { KEY_FILE_BYTES_MAX, type KeyFile, keyFileTooLarge } from './format/entries.js';
 import { parseKeyFile } from './format/parse.js';
+
+/** The limit for the size of a key file. */
+export const KEY_FILE: InputLimit = { bytesMax: KEY_FILE_BYTES_MAX, tooLarge: keyFileTooLarge };
 
 const CHUNK_BYTES = 256 * 1024;
 const PROBLEMS: Readonly<Record<string, string>> = {
@@ -14,29 +18,25 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 
 /** Reads and validates the key file at `path`. Rejects with `KVORUM_FILE_ACCESS` or `KVORUM_INVALID_KEY_FILE`. */
 export async function readKeyFile(path: string): Promise<KeyFile> {
-  const bytes = await readUpToLimit(path).catch(cause => {
+  const bytes = await readBoundedStream(readChunks(path), path, KEY_FILE).catch(cause => {
+    if (cause instanceof KvorumError) throw cause;
     const { code } = cause as NodeJS.ErrnoException;
     const message = `cannot read the key file ${path}: ${PROBLEMS[code ?? ''] ?? `${code}; check the path`}`;
     throw new KvorumError('KVORUM_FILE_ACCESS', escapeLine(message), { cause });
   });
-  if (bytes === undefined) throw keyFileTooLarge(path);
   return await parseKeyFile(bytes, path);
 }
 
-/** Returns undefined for a larger file. A read stream would stall under a test's fake timers. */
-async function readUpToLimit(path: string): Promise<Uint8Array | undefined> {
+/** A read stream would stall under a test's fake timers, and a synchronous read of a pipe would block the process. */
+async function* readChunks(path: string): AsyncGenerator<Uint8Array> {
   const file = await open(path);
   try {
-    if ((await file.stat()).size > KEY_FILE_BYTES_MAX) return undefined;
-    const chunks: Uint8Array[] = [];
     const buffer = new Uint8Array(CHUNK_BYTES);
-    for (let total = 0; total <= KEY_FILE_BYTES_MAX; ) {
+    for (;;) {
       const { bytesRead } = await file.read(buffer, 0, buffer.length, null);
-      if (bytesRead === 0) return Buffer.concat(chunks);
-      chunks.push(buffer.slice(0, bytesRead));
-      total += bytesRead;
+      if (bytesRead === 0) return;
+      yield buffer.slice(0, bytesRead);
     }
-    return undefined;
   } finally {
     await file.close();
   }

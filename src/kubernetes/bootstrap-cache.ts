@@ -11,7 +11,9 @@ import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } 
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { KVORUM_VERSION } from '../base/version.js';
+import { readBoundedFile } from '../runtime/bounded-input.js';
 import { attempt } from '../runtime/file-errors.js';
+import { TEXT_FILE } from '../runtime/input-limits.js';
 import { platform } from '../runtime/platform.js';
 import { realClock } from '../runtime/real-clock.js';
 import { replaceFile } from '../runtime/rename.js';
@@ -93,8 +95,9 @@ function identify(binary: string, flags: Flags): string {
   const settings = Object.keys(flags)
     .sort()
     .map(name => {
-      const file = INPUT_FILE_FLAG.test(name) ? attempt(() => readFileSync(String(flags[name]), 'base64')) : undefined;
-      return [name, String(flags[name]), file];
+      const value = String(flags[name]);
+      const file = INPUT_FILE_FLAG.test(name) ? attempt(() => readBoundedFile(value, TEXT_FILE)) : undefined;
+      return [name, value, file?.toString('base64')];
     });
   const variables = Object.entries(process.env).filter(([name]) => name.startsWith('KUBE_'));
   const identity = [KVORUM_VERSION, realpathSync(binary), size, mtimeMs, settings, variables.sort()];

@@ -1,6 +1,5 @@
 /** Gives the API server access to the cluster, or explains why it cannot have it. */
 
-import { readFileSync } from 'node:fs';
 import { isSecureUrl } from '../base/secure-url.js';
 import { invalidOption } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
@@ -9,7 +8,9 @@ import { bypassProxy } from '../client/grpc/proxy.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
 import { optionOrFlag } from '../host/config/option-names.js';
+import { readBoundedFile } from '../runtime/bounded-input.js';
 import { explainFileError } from '../runtime/file-errors.js';
+import { CREDENTIAL_FILE } from '../runtime/input-limits.js';
 import { GrpcCode } from '../wire/errors.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
@@ -58,13 +59,8 @@ export function isEtcdAccessFlag(name: string): boolean {
 async function checkPermission(flags: Flags): Promise<void> {
   if (flags['etcd-certfile'] === undefined)
     throw invalidOption(`the cluster has auth enabled; ${describeAuthRemedy()}`);
-  const read = (name: string): string => {
-    try {
-      return readFileSync(String(flags[name]), 'utf8');
-    } catch (error) {
-      throw explainFileError(error);
-    }
-  };
+  const read = (name: string): string =>
+    readBoundedFile(String(flags[name]), CREDENTIAL_FILE, explainFileError).toString();
   const tls = { ca: read('etcd-cafile'), cert: read('etcd-certfile'), key: read('etcd-keyfile') };
   const endpoints = String(flags['etcd-servers']).split(',');
   for (const url of endpoints) bypassProxy(url);

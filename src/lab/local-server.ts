@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import { utf8Decode } from '../base/bytes.js';
 import { listenAt } from '../host/endpoint/listening.js';
 import { restoreRequest, UPGRADE_OPTIONS } from '../host/gateway/http1.js';
+import { readBoundedStream } from '../runtime/bounded-input.js';
 import { attempt } from '../runtime/file-errors.js';
 import { toListenOptions } from '../runtime/listen-options.js';
 import { checkHost } from './access.js';
@@ -102,16 +103,19 @@ function parseTarget({ headers, url: target = '/' }: IncomingMessage, port: numb
   return url;
 }
 
+/** Returns the body of a request. Rejects with LabError if it is larger than `bytesMax`. */
 export async function readBytes(request: IncomingMessage, bytesMax: number, remedy = ''): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  // Keep the connection open, so that the client receives the error for an oversized body.
-  for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw new LabError(413, 'size', `request body must be at most ${bytesMax} bytes${remedy}`);
-    chunks.push(chunk);
+  const tooLarge = (name: string) => new LabError(413, 'size', `${name} must be at most ${bytesMax} bytes${remedy}`);
+  try {
+    // Keep the connection open, so that the client receives the error for an oversized body.
+    return await readBoundedStream(request.iterator({ destroyOnReturn: false }), 'request body', {
+      bytesMax,
+      tooLarge,
+    });
+  } finally {
+    // Discards the rest of such a body, which precedes the next request of the connection.
+    request.resume();
   }
-  return Buffer.concat(chunks);
 }
 
 export async function readText(request: IncomingMessage): Promise<string> {

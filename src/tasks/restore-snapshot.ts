@@ -44,7 +44,13 @@ export async function restoreSnapshot(task: RestoreTask): Promise<TaskOutcome<Re
     // The message is etcd's.
     if (!file.hasDigest && !task.skipHashCheck)
       throw new SnapshotError('snapshot missing hash but --skip-hash-check=false');
-    const imported = await restoreMembers(file, task);
+    // Rejects any other kind of file at once, however large it is.
+    Database.open(file);
+    const imported = await restoreMembers(file, task).catch(error => {
+      // A wrong digest explains whatever else has failed.
+      if (!task.skipHashCheck) file?.verifyDigest();
+      throw error;
+    });
     return { value: { records: imported.records, revision: imported.revision, bytes: file.length } };
   } catch (error) {
     return { failure: describeProblem(error, task.path) };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { KEY_FILE_BYTES_MAX } from '../../src/key-file/index.js';
+import { KEY_FILE_BYTES_MAX } from '../../src/key-file/format/entries.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runKvorum, startKvorum } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';

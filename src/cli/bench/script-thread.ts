@@ -1,7 +1,7 @@
 /** The thread that runs the script of `--script` against one cluster, as the command's main thread sees it. */
 import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
@@ -10,8 +10,10 @@ import nodeEndpoint from 'comlink/dist/esm/node-adapter.mjs';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { bundledPath } from '../../host/bundled.js';
 import type { ScriptRunner } from '../../load/script/runner.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { createDeferred } from '../../runtime/deferred.js';
 import { attempt } from '../../runtime/file-errors.js';
+import { SCRIPT_FILE } from '../../runtime/input-limits.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { withTimeout } from '../../runtime/retry.js';
 import { escapeLine } from '../terminal/escape.js';
@@ -21,7 +23,6 @@ type Runner = Comlink.Remote<ScriptRunner>;
 
 /** The time for the script's last calls, and then for its own cleanup. */
 const END_TIMEOUT_MS = 3_000;
-const SCRIPT_BYTES_MAX = 64 * 2 ** 20;
 
 export class ScriptThread {
   readonly path: string;
@@ -97,8 +98,7 @@ export function checkScriptFile(path: string): void {
   if (stats?.isFile() !== true) {
     throw invalidOption(`${name} ${stats ? 'is not a file' : 'does not exist'}; name a module, such as jobs.mjs`);
   }
-  if (stats.size > SCRIPT_BYTES_MAX) throw invalidOption(`${name} is larger than 64 MiB; let setup() read its data`);
-  if (!isUtf8(readFileSync(path))) throw invalidOption(`${name} is not valid UTF-8; save it as UTF-8`);
+  if (!isUtf8(readBoundedFile(path, SCRIPT_FILE))) throw invalidOption(`${name} is not valid UTF-8; save it as UTF-8`);
 }
 
 /** `import()` does not report the line of a syntax error, but `node --check` does. */

@@ -1,9 +1,10 @@
 /** The flags `--cacert`, `--cert`, `--key` and `--insecure-skip-tls-verify`, with etcdctl's variables. */
-import { readFileSync } from 'node:fs';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { decodePem } from '../../base/text-encoding.js';
 import type { ConnectOptions, TlsOptions } from '../../client/connect.js';
 import type { RecordedTls } from '../../host/data/running-record.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { CREDENTIAL_FILE } from '../../runtime/input-limits.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';
 
 export const tlsFlags = {
@@ -67,15 +68,11 @@ export function withRecordedTls<Options extends ConnectOptions>(options: Options
 
 function readPem(name: string, path: string): string {
   if (path === '') throw invalidOption(`empty string is passed to --${name} option`);
-  let bytes: Buffer;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    throw new StartError(
-      'KVORUM_FILE_ACCESS',
-      `--${name}: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`,
-    );
-  }
+  const bytes = readBoundedFile(
+    path,
+    CREDENTIAL_FILE,
+    ({ code }) => new StartError('KVORUM_FILE_ACCESS', `--${name}: cannot read ${path}: ${code}`),
+  );
   const pem = decodePem(bytes, `--${name}: ${path}`);
   const content = name === 'key' ? 'private key' : 'certificate';
   if (pem.includes(`${content.toUpperCase()}-----`)) return pem;

@@ -4,6 +4,7 @@
  */
 import { utf8Decode } from '../../base/bytes.js';
 import { escapeBytes, unquote } from '../../base/escape.js';
+import type { InputLimit } from '../../runtime/bounded-input.js';
 import { readInputLine } from '../terminal/input.js';
 import { ControlError, ExitCode } from './errors.js';
 
@@ -13,19 +14,26 @@ const SPACES =
 export const SPACE = `(?:${[...SPACES].map(character => Buffer.from(character).toString('latin1')).join('|')})`;
 export const DOUBLE_QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"`;
 
+const WORDS_MAX = 10_000;
+
 const SURROUNDING_SPACE = new RegExp(`^${SPACE}+|(?<!${SPACE})${SPACE}+$`, 'g');
 /** A quote is special only at the start of a word, and only ASCII white space ends a word. */
 const WORD = new RegExp(String.raw`${DOUBLE_QUOTED}|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*`, 'g');
 
 /** Returns the next line without the white space around it. Returns undefined if the input ends before a newline. */
-export async function readLine(): Promise<string | undefined> {
-  const line = (await readInputLine()).toString('latin1');
+export async function readLine(limit?: InputLimit): Promise<string | undefined> {
+  const line = (await readInputLine(limit)).toString('latin1');
   return line.endsWith('\n') ? line.replace(SURROUNDING_SPACE, '') : undefined;
 }
 
 /** Splits a line into words. Go's escapes apply within double quotes, and none within single ones. Throws ControlError. */
 export function splitWords(line: string): string[] {
-  return (line.match(WORD) ?? []).map(word => (/^["']/.test(word) ? unquoteWord(word) : word));
+  const words: string[] = [];
+  for (const [word] of line.matchAll(WORD)) {
+    if (words.push(/^["']/.test(word) ? unquoteWord(word) : word) <= WORDS_MAX) continue;
+    throw new ControlError(ExitCode.InvalidInput, 'stdin: a line is limited to 10,000 words; put a value in quotes');
+  }
+  return words;
 }
 
 /** Removes the quotes of a word in double quotes, single quotes or backquotes. Throws ControlError. */

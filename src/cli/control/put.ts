@@ -1,4 +1,6 @@
 /** `kvorum put KEY [VALUE]`: writes a key. Without a VALUE, reads it from stdin. */
+
+import { createRequestLimit } from '../../runtime/input-limits.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type MessageInput } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
@@ -23,7 +25,8 @@ export const putSubcommand: Subcommand<typeof putFlags> = {
     const request = toPutRequest(values, encodeWords(words));
     // A password precedes the value in the input.
     const client = await connect();
-    const complete = encode('etcdserverpb.PutRequest', await withValue(request, readInput));
+    const limit = createRequestLimit('a value', values['max-request-bytes']);
+    const complete = encode('etcdserverpb.PutRequest', await withValue(request, () => readInput(limit)));
     output.put(decode('etcdserverpb.PutResponse', await client.channel.unary(Method.KvPut, complete, callOptions)));
     return 0;
   },

@@ -1,4 +1,6 @@
 /** Reads the response of `kvorum get --snapshot FILE`. */
+
+import { Database } from '../../snapshot/bbolt/database.js';
 import { BboltError } from '../../snapshot/bbolt/format.js';
 import { SnapshotError } from '../../snapshot/buckets.js';
 import { SnapshotFile } from '../../snapshot/file.js';
@@ -12,6 +14,8 @@ export function readSnapshotRange(path: string, request: Uint8Array): Message<'e
   let file: SnapshotFile | undefined;
   try {
     file = SnapshotFile.open(path);
+    // Rejects any other kind of file at once, however large it is.
+    Database.open(file);
     file.verifyDigest();
     const { kvs, more, count, revision } = readRange(file, decodeRangeRequest(request));
     return {

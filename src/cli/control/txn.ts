@@ -9,6 +9,9 @@
  *     put key1 "created"
  *     get --prefix key
  */
+
+import type { InputLimit } from '../../runtime/bounded-input.js';
+import { createRequestLimit } from '../../runtime/input-limits.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, enums, type MessageInput } from '../../wire/schema.js';
 import type { FlagTable } from '../args/flag.js';
@@ -26,6 +29,9 @@ import { parseLeaseId } from './requests.js';
 const { EQUAL, NOT_EQUAL, LESS, GREATER } = enums['etcdserverpb.Compare.CompareResult'];
 const { VERSION, CREATE, MOD, VALUE, LEASE } = enums['etcdserverpb.Compare.CompareTarget'];
 const RESULTS: Readonly<Record<string, number>> = { '=': EQUAL, '!=': NOT_EQUAL, '<': LESS, '>': GREATER };
+
+/** A server accepts 128 operations by default. */
+const LINES_MAX = 100_000;
 
 const QUOTED = `(${DOUBLE_QUOTED}|\`[^\`]*\`)`;
 const COMPARISON = new RegExp(`^(\\w+)\\(${SPACE}*${QUOTED}\\)${SPACE}+(!?=|<|>)${SPACE}+${QUOTED}(.*)$`, 's');
@@ -49,13 +55,20 @@ export const txnSubcommand: Subcommand<typeof flags> = {
     if (words.length > 0) throw new ControlError(ExitCode.BadArguments, 'txn command does not accept argument');
     const client = await connect();
     const endWait = values.interactive ? undefined : beginInputWait();
-    const readNext = () => readLine().finally(endWait);
+    const readCounted = createLineReader(createRequestLimit('a transaction', values['max-request-bytes']));
+    const readNext = () => readCounted().finally(endWait);
     const readSection = async <Item>(title: string, parse: (line: string) => Item | Promise<Item>): Promise<Item[]> => {
       if (values.interactive) print.out(`${title}:\n`);
       const items: Item[] = [];
-      for (let line = await readNext(); line !== ''; line = await readNext()) {
-        if (line === undefined) throw invalidInput('EOF');
-        items.push(await parse(line));
+      try {
+        for (let line = await readNext(); line !== ''; line = await readNext()) {
+          if (line === undefined) throw invalidInput('EOF');
+          items.push(await parse(line));
+        }
+      } catch (error) {
+        // The stack of a regular expression overflows.
+        if (!(error instanceof RangeError)) throw error;
+        throw invalidInput('stdin: a line has millions of escapes or spaces; write such a value with kvorum put');
       }
       return items;
     };
@@ -68,6 +81,18 @@ export const txnSubcommand: Subcommand<typeof flags> = {
     return 0;
   },
 };
+
+/** Returns a function like `readLine`, whose lines together must stay within `limit` and {@link LINES_MAX}. */
+function createLineReader(limit: InputLimit): () => Promise<string | undefined> {
+  let { bytesMax } = limit;
+  let lines = 0;
+  return async () => {
+    if (++lines > LINES_MAX) throw invalidInput('stdin: a transaction is limited to 100,000 lines; split it');
+    const line = await readLine({ ...limit, bytesMax });
+    bytesMax -= line?.length ?? 0;
+    return line;
+  };
+}
 
 /** Parses a comparison such as `mod("key1") > "0"`. Throws ControlError. */
 function parseComparison(line: string): MessageInput<'etcdserverpb.Compare'> {

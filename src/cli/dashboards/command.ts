@@ -3,11 +3,12 @@
  * configuration for the user to run or to merge into an existing setup.
  */
 
-import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { decodeText } from '../../base/text-encoding.js';
 import { shellQuote } from '../../host/data/files.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
@@ -180,7 +181,7 @@ function readFilesToRun(directory: string | undefined): Texts {
     const names = [...listFiles(directory, 'grafana/dashboards'), ...listFiles(directory, 'prometheus/rules')];
     for (const name of names.filter(each => /\.(json|yml)$/.test(each))) {
       const path = join(directory, name);
-      texts.set(name, decodeText(readFileSync(path), path));
+      texts.set(name, decodeText(readBoundedFile(path, TEXT_FILE), path));
     }
   } catch (error) {
     throw new StartError('KVORUM_FILE_ACCESS', `cannot read ${directory}: ${(error as Error).message}`);

@@ -5,12 +5,14 @@
  * A manifest records the SHA-256 of each file, so that a later run, also of another release, detects edits.
  */
 import { createHash } from 'node:crypto';
-import { chmodSync, readFileSync, statSync } from 'node:fs';
+import { chmodSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { makeDirectories } from '../../host/data/files.js';
 import { type OutputFile, recognizeText, writeOutputFiles } from '../../host/output/files.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { attempt } from '../../runtime/file-errors.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { platform } from '../../runtime/platform.js';
 import { instanceOf, type ScrapedCluster } from './discovery.js';
 import {
@@ -72,7 +74,7 @@ export async function writeDashboardFiles(
 
 /** Returns the generated password in the Compose file of an earlier run. */
 function readPassword(path: string): string | undefined {
-  const text = attempt(() => statSync(path).isFile() && readFileSync(path, 'utf8')) || '';
+  const text = attempt(() => statSync(path).isFile() && readBoundedFile(path, TEXT_FILE).toString()) || '';
   return new RegExp(`${PASSWORD_VARIABLE}: "?([0-9a-f]{16})\\b`).exec(text)?.[1];
 }
 
@@ -109,7 +111,10 @@ function toOutputFiles(directory: string, texts: readonly (readonly [string, str
 function readManifest(path: string): Digests | undefined {
   try {
     if (!statSync(path).isFile()) return undefined;
-    const { generator, sha256 } = JSON.parse(readFileSync(path, 'utf8')) as { generator?: string; sha256?: Digests };
+    const { generator, sha256 } = JSON.parse(readBoundedFile(path, TEXT_FILE).toString()) as {
+      generator?: string;
+      sha256?: Digests;
+    };
     return generator === 'kvorum' ? (sha256 ?? undefined) : undefined;
   } catch {
     return undefined;

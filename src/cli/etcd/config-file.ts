@@ -8,12 +8,13 @@
  * Beyond what etcd accepts (yaml-mapping.ts), the parser takes tabs as indentation, any list as a sequence or
  * comma-separated, and durations as `5s`. etcd ignores an unknown key silently; kvorum warns about it with its line.
  */
-import { readFileSync } from 'node:fs';
 import { isCollection, isMap, isScalar, isSeq } from 'yaml';
 import { nearest } from '../../base/nearest.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { decodeText } from '../../base/text-encoding.js';
 import { INVISIBLE, nameInvisible } from '../../key-file/format/invisible.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { CONFIG_FILE } from '../../runtime/input-limits.js';
 import { CURRENT_FLAGS, type EtcdFlag, findFlag } from '../args/etcd-flags.js';
 import type { FlagTexts } from '../args/parse.js';
 import { findValueError, setFlag } from './command-line.js';
@@ -53,16 +54,15 @@ interface ConfigFile {
 
 /** Reads and parses the file. Throws StartError, with a line number if there is one. */
 export function readConfigFile(path: string): ConfigFile {
-  let bytes: Buffer;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    throw new StartError(
-      'KVORUM_FILE_ACCESS',
-      `open ${path}: ${isMissing ? 'no such file or directory' : (error as Error).message}`,
-    );
-  }
+  const bytes = readBoundedFile(
+    path,
+    CONFIG_FILE,
+    ({ code, message }) =>
+      new StartError(
+        'KVORUM_FILE_ACCESS',
+        `open ${path}: ${code === 'ENOENT' ? 'no such file or directory' : message}`,
+      ),
+  );
   return parseConfig(decodeText(bytes, path), path);
 }
 

@@ -9,7 +9,9 @@ import {
   isNode,
   isScalar,
   isSeq,
+  Lexer,
   LineCounter,
+  Parser,
   parseAllDocuments,
   type YAMLMap,
 } from 'yaml';
@@ -29,12 +31,25 @@ export interface YamlEntry {
 
 /** Stops merge keys that refer to themselves or multiply. */
 const MERGES_MAX = 100;
+/** The library parses nested values by recursion. etcd's settings have three levels. */
+const DEPTH_MAX = 100;
 
 const SHAPE = 'lines like "name: infra0"';
 
 /** Whether a value is absent, as in `key:` or `key: ~`. */
 export function isNull(node: unknown): boolean {
   return !isNode(node) || (isScalar(node) && node.value === null);
+}
+
+/** Throws StartError if the values of the file `name` are nested too deeply. */
+function checkDepth(text: string, name: string): void {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    Array.from(parser.next(lexeme));
+    if (parser.stack.length <= DEPTH_MAX) continue;
+    const line = text.slice(0, parser.offset).split('\n').length;
+    throw invalidOption(`${name}:${line}: more than ${DEPTH_MAX} levels of nesting; write ${SHAPE}`);
+  }
 }
 
 export class YamlFile {
@@ -51,6 +66,7 @@ export class YamlFile {
     const normalized = text
       .replace(/\r\n?|[\u0085\u2028\u2029]/g, '\n')
       .replace(/^[ \t]+/gm, indent => indent.replaceAll('\t', '  '));
+    checkDepth(normalized, name);
     const options = { version: '1.1', intAsBigInt: true, prettyErrors: false, uniqueKeys: false } as const;
     const [first, ...others] = parseAllDocuments(normalized, { ...options, lineCounter: this.#lines });
     const [error] = first?.errors ?? [];

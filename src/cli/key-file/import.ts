@@ -5,7 +5,7 @@ import type { EtcdClient } from '../../client/client.js';
 import {
   applyImport,
   type ImportPlan,
-  KEY_FILE_BYTES_MAX,
+  KEY_FILE,
   KEY_FILE_LIMITS,
   type KeyFile,
   parseKeyFile,
@@ -81,13 +81,16 @@ export async function importCommand(args: readonly string[], print: Printer): Pr
 }
 
 async function readFile(path: string): Promise<KeyFile> {
-  const input = path === STDIN ? await readInput(KEY_FILE_BYTES_MAX) : undefined;
-  showProgress('reading the file');
-  const reading = input === undefined ? readKeyFile(path) : parseKeyFile(input, 'stdin');
-  // A password prompt may follow.
-  return await reading.finally(clearProgress).catch(error => {
+  try {
+    const input = path === STDIN ? await readInput(KEY_FILE) : undefined;
+    showProgress('reading the file');
+    return await (input === undefined ? readKeyFile(path) : parseKeyFile(input, 'stdin'));
+  } catch (error) {
     throw explainError(error, 'cannot read the file');
-  });
+  } finally {
+    // A password prompt may follow.
+    clearProgress();
+  }
 }
 
 async function compare(

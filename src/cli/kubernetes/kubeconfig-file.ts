@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { parse } from 'yaml';
 import { writePrivateFile } from '../../host/data/running-record.js';
 import { checkOutputPath, recognizeText } from '../../host/output/files.js';
+import { CONFIG_FILE } from '../../runtime/input-limits.js';
 
 export function kubeconfigPath(dataDir: string): string {
   return resolve(dataDir, 'kubeconfig');
@@ -23,6 +24,7 @@ export async function copyKubeconfig(source: string, path: string): Promise<void
 
 /** `kubectl config` rewrites the file, for example to select a namespace, so only its clusters identify it. */
 function isOwn(text: string): boolean {
+  if (text.length > CONFIG_FILE.bytesMax) return false;
   try {
     const [{ name, cluster }, ...others] = parse(text, { logLevel: 'error' }).clusters;
     return others.length === 0 && name === 'kvorum' && cluster.server.startsWith('https://127.0.0.1:');

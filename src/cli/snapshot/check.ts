@@ -22,7 +22,8 @@ export function checkFile(path: string): CheckedFile {
     const { problems, ...counts } = checkSnapshot(file);
     const lines = [...problems];
     try {
-      file.verifyDigest();
+      // A file without pages is not a database, and may be of any size.
+      if (counts.pages > 0) file.verifyDigest();
     } catch (error) {
       if (!(error instanceof SnapshotError)) throw error;
       lines.push(error.message);

@@ -1,11 +1,13 @@
 /** The summary that `kvorum start` prints on a terminal. It fits 80 columns, unless a single path is longer. */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import which from 'which';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { shellQuote } from '../../host/data/files.js';
 import type { LabServer } from '../../lab/server.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { platform } from '../../runtime/platform.js';
 import { wrapped } from '../args/help.js';
 import { DEFAULT_DATA_DIR } from '../connect/running-cluster.js';
@@ -140,7 +142,7 @@ function findProgram(folder: string): string {
 
 function readPackageName(folder: string): unknown {
   try {
-    return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).name;
+    return JSON.parse(readBoundedFile(join(folder, 'package.json'), TEXT_FILE).toString()).name;
   } catch {
     return undefined;
   }

@@ -7,10 +7,13 @@
 import type { Readable } from 'node:stream';
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import { createTextDecoder } from '../../base/text-encoding.js';
+import { type InputLimit, readBoundedStream } from '../../runtime/bounded-input.js';
+import { INPUT_LINE } from '../../runtime/input-limits.js';
 import { beginWait } from './waiting.js';
 
 type Input = Readable & { ref?(): void; unref?(): void };
 
+const NAME = 'stdin';
 const NEWLINE = 0x0a;
 
 interface InputState {
@@ -24,26 +27,29 @@ const states = new WeakMap<Input, InputState>();
 
 /**
  * Returns the next line with its newline. The last line may lack one, and is empty at the end of the input. Rejects with
- * StartError if the bytes contradict a byte order mark.
+ * StartError if the bytes contradict a byte order mark, and with the limit's error for a longer line.
  */
-export async function readInputLine(): Promise<Buffer> {
-  const line = await readUntil(chunk => chunk.indexOf(NEWLINE) + 1);
+export async function readInputLine(limit = INPUT_LINE): Promise<Buffer> {
+  const line = await readBoundedStream(
+    readUntil(chunk => chunk.indexOf(NEWLINE) + 1),
+    NAME,
+    limit,
+  );
   const state = stateOf(process.stdin);
   if (state.isText || getBOMEncoding(line) === null) return line;
   const chunks = convertToUtf8(Buffer.concat([line, state.rest]), state.chunks);
   states.set(process.stdin, { chunks, rest: Buffer.alloc(0), isText: true });
-  return await readInputLine();
+  return await readInputLine(limit);
 }
 
-/** Returns the rest of the input. Stops once it has more than `bytesMax`, which the length of the result then shows. */
-export function readInput(bytesMax = Number.POSITIVE_INFINITY): Promise<Buffer> {
-  let bytes = 0;
+/** Returns the rest of the input. Rejects with the limit's error if it is larger. */
+export function readInput(limit: InputLimit): Promise<Buffer> {
   const endWait = beginInputWait();
-  return readUntil(({ length }) => {
+  const chunks = readUntil(({ length }) => {
     if (length > 0) endWait();
-    bytes += length;
-    return bytes > bytesMax ? length : 0;
-  }).finally(endWait);
+    return 0;
+  });
+  return readBoundedStream(chunks, NAME, limit).finally(endWait);
 }
 
 /** Starts a wait for input that has no prompt. A user who types is told at once, before there is text to overwrite. */
@@ -52,23 +58,21 @@ export function beginInputWait(): () => void {
 }
 
 /** `findEnd` returns the number of bytes of a chunk that complete the result, or 0 if more must follow. */
-async function readUntil(findEnd: (chunk: Buffer) => number): Promise<Buffer> {
+async function* readUntil(findEnd: (chunk: Buffer) => number): AsyncGenerator<Buffer> {
   const input: Input = process.stdin;
   const state = stateOf(input);
-  const parts: Buffer[] = [];
   input.ref?.();
   try {
     for (let chunk: Buffer | undefined = state.rest; chunk !== undefined; chunk = (await state.chunks.next()).value) {
       const end = findEnd(chunk);
-      parts.push(chunk.subarray(0, end || chunk.length));
       state.rest = chunk.subarray(end || chunk.length);
+      yield chunk.subarray(0, end || chunk.length);
       if (end > 0) break;
     }
   } finally {
     // An open pipe must not keep the process alive.
     input.unref?.();
   }
-  return Buffer.concat(parts);
 }
 
 function stateOf(input: Input): InputState {

@@ -1,6 +1,7 @@
 /** Translates the client's TLS options into those of node:tls. */
-import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { CREDENTIAL_FILE } from '../../runtime/input-limits.js';
 import { invalidOption } from '../arguments.js';
 import type { TlsOptions } from '../connect-options.js';
 import type { Address } from './address.js';
@@ -27,7 +28,7 @@ function createSecureContext({ ca, cert, key }: TlsOptions): ConnectionOptions['
   const { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: rootsFile, GRPC_SSL_CIPHER_SUITES: ciphers } = process.env;
   try {
     return loadTls().createSecureContext({
-      ca: toBuffer(ca) ?? (rootsFile ? readFileSync(rootsFile) : undefined),
+      ca: toBuffer(ca) ?? (rootsFile ? readBoundedFile(rootsFile, CREDENTIAL_FILE) : undefined),
       cert: toBuffer(cert),
       key: toBuffer(key),
       ciphers,

@@ -10,10 +10,11 @@
  */
 
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { jwtVerify, SignJWT } from 'jose';
 import type { StartError } from '../../base/start-error.js';
 import { decodePem } from '../../base/text-encoding.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { CREDENTIAL_FILE } from '../../runtime/input-limits.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { invalidTokenOption, type JwtOptions, SIGN_METHODS, type SignMethod } from './token-options.js';
 
@@ -108,12 +109,9 @@ export class JwtTokens {
 }
 
 function readKey(path: string): Buffer {
-  let bytes: Buffer;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    throw invalidTokenOption(`invalid auth options: cannot read ${path}: ${(error as NodeJS.ErrnoException).code}`);
-  }
+  const bytes = readBoundedFile(path, CREDENTIAL_FILE, ({ code }) =>
+    invalidTokenOption(`invalid auth options: cannot read ${path}: ${code}`),
+  );
   if (bytes.length === 0) throw invalidTokenOption(`missing key data: ${path} is empty`);
   return bytes;
 }

@@ -1,10 +1,12 @@
 /** The files of a cluster's description: `cluster.json`, and a copy with a checksum that replaces a damaged one. */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32cInJavaScript } from '../../base/crc32c.js';
 import { FORMAT_VERSION } from '../../base/format.js';
+import { StartError } from '../../base/start-error.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { isMissingPath } from '../../runtime/file-errors.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { replaceFile } from '../../runtime/rename.js';
 import { describeFileError } from './files.js';
 
@@ -84,9 +86,10 @@ type DescriptionFile =
 export function readDescriptionFile(dataDir: string): DescriptionFile {
   let value: unknown;
   try {
-    value = JSON.parse(readFileSync(join(dataDir, DESCRIPTION_FILE), 'utf8'));
+    value = JSON.parse(readBoundedFile(join(dataDir, DESCRIPTION_FILE), TEXT_FILE).toString());
   } catch (error) {
     if (error instanceof SyntaxError) return { problem: 'is not valid JSON', isMissing: false };
+    if (error instanceof StartError) return { problem: 'is too large', isMissing: false };
     const isMissing = isMissingPath(error);
     return { problem: isMissing ? 'is missing' : `cannot be read (${describeFileError(error)})`, isMissing };
   }
@@ -98,7 +101,7 @@ export function readDescriptionFile(dataDir: string): DescriptionFile {
 /** Returns the description in the copy; undefined if the copy is missing or damaged. */
 export function readCopy(dataDir: string): ClusterDescription | undefined {
   try {
-    const { checksum, description } = JSON.parse(readFileSync(join(dataDir, COPY_FILE), 'utf8'));
+    const { checksum, description } = JSON.parse(readBoundedFile(join(dataDir, COPY_FILE), TEXT_FILE).toString());
     return checksum === checksumOf(description) && isDescription(description) ? description : undefined;
   } catch {
     return undefined;

@@ -1,11 +1,13 @@
 /** `cluster.json`, which describes the cluster of a data directory, and the check that the members' files match it. */
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { decodeStamp, FORMAT_VERSION, isStateFolder, STAMP_FILE, type Stamp, stampFault } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { isMissingPath, pathExists } from '../../runtime/file-errors.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
 import { nameOf } from '../config/option-names.js';
 import {
@@ -91,20 +93,25 @@ export function checkReadable(dataDir: string): void {
   checkRead(dataDir, readdirSync);
   for (const folder of listFolders(dataDir)) {
     checkRead(join(dataDir, folder), readdirSync);
-    checkRead(findMemberFile(join(dataDir, folder), STAMP_FILE), readFileSync);
+    checkRead(findMemberFile(join(dataDir, folder), STAMP_FILE), readFile);
   }
 }
 
 /** Like {@link checkReadable}, for only the description. */
 export function checkDescriptionReadable(dataDir: string): void {
-  for (const name of [DESCRIPTION_FILE, COPY_FILE]) checkRead(join(dataDir, name), readFileSync);
+  for (const name of [DESCRIPTION_FILE, COPY_FILE]) checkRead(join(dataDir, name), readFile);
+}
+
+function readFile(path: string): Buffer {
+  return readBoundedFile(path, TEXT_FILE);
 }
 
 function checkRead(path: string, read: (path: string) => unknown): void {
   try {
     read(path);
   } catch (cause) {
-    if (isMissingPath(cause) || describeFileError(cause) === 'EISDIR') return;
+    // A file that exceeds its limit is damaged, but readable.
+    if (cause instanceof StartError || isMissingPath(cause) || describeFileError(cause) === 'EISDIR') return;
     const message = `cannot read ${path}: ${describeOwnership(cause, path)}; ${ACCESS_REMEDY}`;
     throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
   }
@@ -308,7 +315,7 @@ export function memberFolderName(name: string): string {
 export function readMemberStamp(directory: string): Stamp | undefined {
   try {
     const file = findMemberFile(directory, STAMP_FILE);
-    const stamp = decodeStamp(readFileSync(file), file);
+    const stamp = decodeStamp(readFile(file), file);
     return 'fault' in stamp ? undefined : stamp;
   } catch {
     return undefined;

@@ -1,8 +1,10 @@
 /** Keeps a data directory out of the user's repository: it holds data, the lab's token, and may hold private keys. */
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { STAMP_FILE } from '../../base/format.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { attempt } from '../../runtime/file-errors.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { describeFileError } from './files.js';
 import { findMemberFile } from './member-directory.js';
 
@@ -52,7 +54,7 @@ export function removeGitIgnore(dataDir: string): void {
 }
 
 function hasPatterns(path: string, patterns: readonly string[]): boolean {
-  return readFileSync(path, 'utf8') === format(patterns);
+  return readBoundedFile(path, TEXT_FILE).toString() === format(patterns);
 }
 
 function format(patterns: readonly string[]): string {

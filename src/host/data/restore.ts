@@ -176,12 +176,13 @@ async function createStores(
 async function runRestore(task: RestoreTask): Promise<RestoredSnapshot> {
   const restoring = runTask('restoreSnapshot', task);
   if (task.skipHashCheck) return await restoring;
-  const [restored, digest] = await Promise.allSettled([restoring, compareDigest(task.path)]);
-  // A wrong digest explains whatever else the task has found.
-  const isDifferent = digest.status === 'fulfilled' && digest.value === 'different';
-  if (restored.status === 'rejected' && !isDifferent) throw restored.reason;
+  // A task that fails checks the digest itself, unless the file is not a database at all.
+  const failed = new AbortController();
+  restoring.catch(() => failed.abort());
+  const [restored, digest] = await Promise.allSettled([restoring, compareDigest(task.path, failed.signal)]);
+  if (restored.status === 'rejected') throw restored.reason;
   if (digest.status === 'rejected') throw digest.reason;
-  if (restored.status === 'fulfilled' && digest.value === 'equal') return restored.value;
+  if (digest.value === 'equal') return restored.value;
   throw new StartError(
     'KVORUM_SNAPSHOT_FAILED',
     `${task.path}: SHA-256 digest mismatch: the file is corrupted or was modified`,

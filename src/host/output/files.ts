@@ -12,7 +12,6 @@ import {
   lstatSync,
   mkdirSync,
   openSync,
-  readFileSync,
   type Stats,
   statSync,
   unlinkSync,
@@ -21,7 +20,9 @@ import {
 import { join } from 'node:path';
 import { StartError } from '../../base/start-error.js';
 import { decodeText } from '../../base/text-encoding.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { attempt } from '../../runtime/file-errors.js';
+import { TEXT_FILE } from '../../runtime/input-limits.js';
 
 /** Returns true if the regular file at `path` is unchanged output of an earlier run. */
 export type Recognizer = (path: string) => boolean | Promise<boolean>;
@@ -42,16 +43,15 @@ interface OutputOptions {
   readonly overwrite?: boolean;
 }
 
-/** A larger file is not a text file of kvorum, and is not read. */
-const TEXT_BYTES_MAX = 64 * 1024 * 1024;
 /** Containers that mount the output run as other users. */
 const DIRECTORY_MODE = 0o755;
 
 /** Returns a recognizer that applies `isOwn` to the text of a file. */
 export function recognizeText(isOwn: (text: string) => boolean): Recognizer {
   return path => {
-    if (statSync(path).size > TEXT_BYTES_MAX) return false;
-    const bytes = readFileSync(path);
+    // A larger file is not a text file of kvorum.
+    if (statSync(path).size > TEXT_FILE.bytesMax) return false;
+    const bytes = readBoundedFile(path, TEXT_FILE);
     const text = attempt(() => decodeText(bytes, path));
     return text !== undefined && isOwn(text);
   };

@@ -11,10 +11,12 @@
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { explainFileError, isMissingPath, readWholeFile } from '../../runtime/file-errors.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { explainFileError, isMissingPath, withPath } from '../../runtime/file-errors.js';
+import { CREDENTIAL_FILE } from '../../runtime/input-limits.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { CredentialsPem } from '../../transport/tasks.js';
 import { nameOf } from '../config/option-names.js';
@@ -93,7 +95,7 @@ export async function autoTls(
   const generated = PARTS.filter(part => isGenerated(folder, part, false));
   const ownFiles = generated.flatMap(part => [pathOf(folder, part), keyPathOf(folder, part)]);
   const [ca, cert, key] = [pathOf(folder, 'ca'), pathOf(folder, 'client'), keyPathOf(folder, 'client')];
-  const [caPem, certPem, keyPem] = [ca, cert, key].map(path => readFileSync(path, 'utf8')) as [string, string, string];
+  const [caPem, certPem, keyPem] = [ca, cert, key].map(readPem) as [string, string, string];
   return {
     server: { certFile: pathOf(folder, 'server'), keyFile: keyPathOf(folder, 'server') },
     caFile: ca,
@@ -113,11 +115,15 @@ function keyPathOf(folder: string, part: Part): string {
   return join(folder, `${part}-key.pem`);
 }
 
+function readPem(path: string): string {
+  return readBoundedFile(path, CREDENTIAL_FILE, cause => withPath(cause, path)).toString();
+}
+
 /** Reads a certificate and its key. Returns undefined if they must be issued again. */
 function readIfUsable(folder: string, part: Part, now: number, authority?: CredentialsPem): CredentialsPem | undefined {
   try {
-    const cert = readWholeFile(pathOf(folder, part)).toString();
-    const key = readWholeFile(keyPathOf(folder, part)).toString();
+    const cert = readPem(pathOf(folder, part));
+    const key = readPem(keyPathOf(folder, part));
     const certificate = new X509Certificate(cert);
     const signer = new X509Certificate(authority?.cert ?? cert);
     const isOurs = certificate.checkIssued(signer) && certificate.verify(signer.publicKey);
@@ -137,7 +143,7 @@ function readIfUsable(folder: string, part: Part, now: number, authority?: Crede
  */
 function isGenerated(folder: string, part: Part, hasCluster: boolean): boolean {
   try {
-    return new X509Certificate(readFileSync(pathOf(folder, part))).subject.startsWith('O=kvorum\nCN=kvorum');
+    return new X509Certificate(readPem(pathOf(folder, part))).subject.startsWith('O=kvorum\nCN=kvorum');
   } catch {
     return hasCluster;
   }

@@ -17,12 +17,14 @@
  */
 
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { decodePem } from '../../base/text-encoding.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { CREDENTIAL_FILE } from '../../runtime/input-limits.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { nameOf } from '../config/option-names.js';
 import type { ClientRules } from './peer-certificate.js';
@@ -192,12 +194,11 @@ function readPem(flag: string, path: string): string {
 }
 
 function read(flag: string, path: string): Buffer {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    throw new StartError('KVORUM_FILE_ACCESS', `${flag}: open ${path}: ${ERROR_TEXTS[code] ?? code}`);
-  }
+  return readBoundedFile(
+    path,
+    CREDENTIAL_FILE,
+    ({ code = '' }) => new StartError('KVORUM_FILE_ACCESS', `${flag}: open ${path}: ${ERROR_TEXTS[code] ?? code}`),
+  );
 }
 
 function parseCertificate(flag: string, path: string, pem: string): X509Certificate {

@@ -1,6 +1,7 @@
 /** What kvorum can do without `kubectl kustomize`: follow a kustomization that only lists local resources. */
 import { dirname, isAbsolute, join } from 'node:path';
 import { parse } from 'yaml';
+import { CONFIG_FILE } from '../../runtime/input-limits.js';
 import { groupOf } from '../controllers/objects.js';
 import { isJsonObject } from './json.js';
 import { GET_KUBECTL, invalidManifest, type Manifest } from './manifest.js';
@@ -46,6 +47,8 @@ export function checkAnnotations({ source, object }: Manifest): void {
 }
 
 function parseFields(text: string): unknown {
+  // The library parses the text in one piece.
+  if (text.length > CONFIG_FILE.bytesMax) return undefined;
   try {
     return parse(text, { logLevel: 'error' }) ?? {};
   } catch {

@@ -26,6 +26,8 @@ export interface Manifest {
 export const GET_KUBECTL = 'put kubectl on the PATH';
 /** The API server's limit for a request, and so for one object. */
 export const REQUEST_BYTES_MAX = 3 * 1024 * 1024;
+/** The problem of a manifest with too many levels. */
+export const NESTED_TOO_DEEPLY = 'a value is nested too deeply; flatten it';
 
 /** Returns the error for the manifest at `source`. */
 export function invalidManifest(source: string, problem: string, cause?: unknown): StartError {
@@ -34,9 +36,7 @@ export function invalidManifest(source: string, problem: string, cause?: unknown
 
 /** Returns the error for a manifest whose nesting has overflowed the stack, and any other error as it is. */
 export function explainOverflow(source: string, error: unknown): unknown {
-  return error instanceof RangeError
-    ? invalidManifest(source, 'a value is nested too deeply; flatten it', error)
-    : error;
+  return error instanceof RangeError ? invalidManifest(source, NESTED_TOO_DEEPLY, error) : error;
 }
 
 /** Returns the object that a document describes, or the items of a list. Throws StartError. */

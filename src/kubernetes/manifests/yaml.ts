@@ -7,7 +7,7 @@ import { Composer, CST, isAlias, isMap, isScalar, isSeq, Lexer, type ParsedNode,
 import { escapeCodePoint } from '../../base/escape.js';
 import type { Document } from './documents.js';
 import { isJsonObject } from './json.js';
-import { GET_KUBECTL, invalidManifest } from './manifest.js';
+import { GET_KUBECTL, invalidManifest, NESTED_TOO_DEEPLY } from './manifest.js';
 
 type Fail = (offset: number, problem: string) => never;
 
@@ -20,6 +20,8 @@ const SEPARATOR_IN_WORD = /(?<=\S)[\u2028\u2029](?=\S)/g;
 const ESCAPE = /\\(?:\n(?:[ \t]*\n)*|.)/g;
 /** A stack overflow in the library can abort the process. */
 const DEPTH_MAX = 500;
+/** About 300,000 lines with one field each. The syntax tree takes some hundred bytes for each lexeme. */
+const LEXEMES_MAX = 2_000_000;
 /** The characters to which the aliases of a document may expand it. */
 const EXPANSION_MAX = 32 * 1024 * 1024;
 
@@ -64,7 +66,11 @@ export function parseYaml({ file, line, lines }: Document, isKustomized = false)
 /** Parses the text, and corrects the lexemes that go-yaml delimits or unescapes in another way. */
 function* parseTokens(text: string, fail: Fail): Generator<CST.Token> {
   const parser = new Parser();
-  const lexemes = [...createLexer().lex(text)];
+  const lexemes: string[] = [];
+  for (const lexeme of createLexer().lex(text)) {
+    if (lexemes.push(lexeme) > LEXEMES_MAX)
+      fail(0, 'an object has too many values for YAML; split it, or write it as JSON');
+  }
   for (let at = 0; at < lexemes.length; at += 1) {
     let lexeme = lexemes[at] as string;
     const isScalarText = lexemes[at - 1] === CST.SCALAR;
@@ -81,7 +87,7 @@ function* parseTokens(text: string, fail: Fail): Generator<CST.Token> {
     }
     if (!isScalarText && lexeme.startsWith('"')) lexeme = lexeme.replace(ESCAPE, correctEscape);
     yield* parser.next(lexeme);
-    if (parser.stack.length > DEPTH_MAX) fail(parser.offset, 'a value is nested too deeply; flatten it');
+    if (parser.stack.length > DEPTH_MAX) fail(parser.offset, NESTED_TOO_DEEPLY);
   }
   yield* parser.end();
 }

@@ -8,6 +8,8 @@ import type { KubernetesOptions } from 'kvorum/kubernetes';
 import { isManifestFile, KUSTOMIZATION_FILES } from '../../base/manifest-files.js';
 import { decodeText } from '../../base/text-encoding.js';
 import { findBaseDirectory, resolvePath } from '../../runtime/base-directory.js';
+import { readBoundedFile } from '../../runtime/bounded-input.js';
+import { MANIFEST_FILE } from '../../runtime/input-limits.js';
 
 /** A larger file is compared by its size and modification time, because every reset would have to read it. */
 const HASHED_BYTES_MAX = 1 << 20;
@@ -68,7 +70,7 @@ function addManifests(path: string, found: Map<string, string>): void {
 function listChildren(path: string): string[] {
   if (KUSTOMIZATION_FILES.includes(basename(path))) {
     // Many fields can name a file, so every word that does counts.
-    const words = decodeText(readFileSync(path), path).split(/[\s"',=[\]{}]+/);
+    const words = decodeText(readBoundedFile(path, MANIFEST_FILE), path).split(/[\s"',=[\]{}]+/);
     const paths = words.map(word => resolve(dirname(path), word));
     return paths.filter(each => statsOf(each)?.isFile() || findKustomization(each) !== undefined);
   }

@@ -1,9 +1,12 @@
 /** Reads the file of `--baseline`: the `--json` report of the check or of an operation, from this or an earlier release. */
-import { readFileSync } from 'node:fs';
+
+import { exceedsDepth } from '../../../base/json-text.js';
 import { invalidOption, StartError } from '../../../base/start-error.js';
 import { decodeText } from '../../../base/text-encoding.js';
 import { describeFileError } from '../../../host/data/files.js';
+import { readBoundedFile } from '../../../runtime/bounded-input.js';
 import { attempt } from '../../../runtime/file-errors.js';
+import { TEXT_FILE } from '../../../runtime/input-limits.js';
 import { isObject } from '../../../runtime/value-rules.js';
 import type { BenchPlan, RunPlan } from '../flags.js';
 import type { Machine } from '../machine.js';
@@ -20,13 +23,15 @@ export interface ComparedReport extends Pick<Results, 'cells'>, Partial<Omit<Res
   readonly goal?: Goal;
 }
 
+/** A report has about ten levels. */
+const DEPTH_MAX = 100;
 const REMEDY = 'use a file that kvorum bench or kvorum bench OPERATION has written with --json';
 const REWRITE = 'repeat the earlier run with --json FILE';
 
 /** Throws StartError if the file cannot be read, or is no such report. */
 export function readEarlierReport(path: string): ComparedReport {
   const text = decodeText(readBytes(path), `--baseline: ${path}`);
-  const report = attempt((): unknown => JSON.parse(text));
+  const report = exceedsDepth(text, DEPTH_MAX) ? null : attempt((): unknown => JSON.parse(text));
   if (isReport(report)) return withValueSizes(report);
   const isComparison = isObject(report) && 'kvorum' in report && 'cells' in report && !('plan' in report);
   if (isComparison) throw invalidOption(`--baseline: ${path} is a report of bench compare or bench matrix; ${REMEDY}`);
@@ -59,14 +64,12 @@ function explainInvalidJson(text: string): string | undefined {
 
 function readBytes(path: string): Buffer {
   if (path === '') throw invalidOption('--baseline must not be empty');
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw new StartError(
-      'KVORUM_FILE_ACCESS',
-      `--baseline: cannot read ${path}: ${describeFileError(error)}; ${REMEDY}`,
-    );
-  }
+  return readBoundedFile(
+    path,
+    TEXT_FILE,
+    cause =>
+      new StartError('KVORUM_FILE_ACCESS', `--baseline: cannot read ${path}: ${describeFileError(cause)}; ${REMEDY}`),
+  );
 }
 
 function isReport(report: unknown): report is ComparedReport {
