@@ -1,5 +1,5 @@
 /** Escapes users' text and bytes for display, in the notation of Go's quoted strings, which etcdctl uses. */
-import { bytesToHex, utf8Decode, utf8Encode, utf8EncodeInto } from './bytes.js';
+import { utf8Decode, utf8Encode, utf8EncodeInto } from './bytes.js';
 
 const ESCAPES = new Map([
   ['\x07', '\\a'],
@@ -15,18 +15,45 @@ const ESCAPES = new Map([
 const UNESCAPES = new Map([...ESCAPES].map(([character, written]) => [written, character]));
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u;
 const QUOTED_KEY_BYTES_MAX = 100;
+/** For each byte, the character that follows the backslash in {@link ESCAPES}, or 0. */
+const ESCAPE_LETTERS = new Uint8Array(256);
+for (const [character, written] of ESCAPES) ESCAPE_LETTERS[character.charCodeAt(0)] = written.charCodeAt(1);
+const BACKSLASH = 0x5c;
+const LETTER_X = 0x78;
+const HEX_DIGITS = '0123456789abcdef';
+const HEX_ESCAPE_BYTES = 4;
+
+const scratch = new Uint8Array(8192);
 
 /** Quotes `bytes` like Go's `%q`. Unprintable characters are escaped, and invalid UTF-8 is escaped byte by byte. */
 export function quote(bytes: Uint8Array): string {
-  let text = '';
+  const target = reserveEscapes(bytes);
+  let length = 0;
   for (let at = 0; at < bytes.length; ) {
-    const length = characterLength(bytes, at);
-    const character = length === 0 ? undefined : utf8Decode(bytes, at, at + length);
-    if (character === undefined) text += `\\x${bytesToHex(bytes.subarray(at, at + 1))}`;
-    else text += ESCAPES.get(character) ?? (PRINTABLE.test(character) ? character : escapeCharacter(character));
-    at += character === undefined ? 1 : length;
+    const byte = bytes[at] as number;
+    const code = byte < 0x80 ? byte : readCodePoint(bytes, at);
+    if (code < 0x80) {
+      const letter = ESCAPE_LETTERS[byte] as number;
+      if (letter !== 0) target[length++] = BACKSLASH;
+      if (letter !== 0 || (byte >= 0x20 && byte < 0x7f)) target[length++] = letter || byte;
+      else length = writeHexEscape(target, length, byte);
+      at++;
+      continue;
+    }
+    const character = String.fromCodePoint(code);
+    const end = at + (code < 0x800 ? 2 : code < 0x1_0000 ? 3 : 4);
+    if (PRINTABLE.test(character)) while (at < end) target[length++] = bytes[at++] as number;
+    else length += utf8EncodeInto(escapeCodePoint(character), target, length);
+    at = end;
   }
-  return `"${text}"`;
+  return `"${utf8Decode(target, 0, length)}"`;
+}
+
+/** Returns every byte as an escape such as `\x66`. */
+export function escapeAllBytes(bytes: Uint8Array): string {
+  const target = reserveEscapes(bytes);
+  for (let at = 0; at < bytes.length; at++) writeHexEscape(target, HEX_ESCAPE_BYTES * at, bytes[at] as number);
+  return utf8Decode(target, 0, HEX_ESCAPE_BYTES * bytes.length) as string;
 }
 
 /** Quotes a key for a message, and shortens a long one. */
@@ -34,17 +61,36 @@ export function quoteKey(key: Uint8Array): string {
   return quote(key.subarray(0, QUOTED_KEY_BYTES_MAX)) + (key.length > QUOTED_KEY_BYTES_MAX ? '...' : '');
 }
 
-/** Returns the length of the UTF-8 sequence at `at` from its first byte, or 0 if it is invalid or truncated. */
-function characterLength(bytes: Uint8Array, at: number): number {
-  const first = bytes[at] as number;
-  if (first < 0x80) return 1;
-  const length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : first >= 0xc2 ? 2 : 0;
-  return at + length <= bytes.length ? length : 0;
+/** Returns memory for the escaped form of `bytes`. No escape takes more for one byte than the hexadecimal one. */
+function reserveEscapes({ length }: Uint8Array): Uint8Array {
+  return HEX_ESCAPE_BYTES * length <= scratch.length ? scratch : new Uint8Array(HEX_ESCAPE_BYTES * length);
 }
 
-function escapeCharacter(character: string): string {
-  const code = character.codePointAt(0) as number;
-  return code < 0x80 ? `\\x${code.toString(16).padStart(2, '0')}` : escapeCodePoint(character);
+/** Writes an escape such as `\xff` at `at`, and returns its end. */
+function writeHexEscape(target: Uint8Array, at: number, byte: number): number {
+  target[at] = BACKSLASH;
+  target[at + 1] = LETTER_X;
+  target[at + 2] = HEX_DIGITS.charCodeAt(byte >> 4);
+  target[at + 3] = HEX_DIGITS.charCodeAt(byte & 0xf);
+  return at + HEX_ESCAPE_BYTES;
+}
+
+/**
+ * Returns the code point of the multi-byte UTF-8 sequence at `at`, or -1 if it is invalid or truncated. A decoder would
+ * throw for most bytes of a binary value, which is slow.
+ */
+function readCodePoint(bytes: Uint8Array, at: number): number {
+  const first = bytes[at] as number;
+  const length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+  if (first < 0xc2 || first > 0xf4 || at + length > bytes.length) return -1;
+  let code = first & (0x7f >> length);
+  for (let next = at + 1; next < at + length; next++) {
+    const byte = bytes[next] as number;
+    if (byte >> 6 !== 0b10) return -1;
+    code = (code << 6) | (byte & 0x3f);
+  }
+  const isOverlong = length > 2 && code < (length === 3 ? 0x800 : 0x1_0000);
+  return isOverlong || (code >= 0xd800 && code <= 0xdfff) || code > 0x10_ffff ? -1 : code;
 }
 
 /** Returns a character as `\u` with four digits, or beyond U+FFFF as `\U` with eight, which JSON lacks. */

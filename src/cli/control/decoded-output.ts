@@ -7,26 +7,49 @@ import { escapeBytes } from '../../base/escape.js';
 import type { Data } from '../../kubernetes/values/data.js';
 import { decodeValue, toTextOrBytes } from '../../kubernetes/values/load.js';
 import { formatYaml } from '../../kubernetes/values/yaml.js';
-import type { Message } from '../../wire/schema.js';
+import { encode, type Message } from '../../wire/schema.js';
+import { type BatchingPrinter, batchOutput } from '../terminal/batching-printer.js';
 import type { Invocation } from './command.js';
-import type { WatchResponse } from './output.js';
+import { Output, type WatchResponse } from './output.js';
+import { decodePage, type PagedRange } from './paged-range.js';
 
 type KeyValue = Message<'mvccpb.KeyValue'>;
 
-/** In YAML, each value is a document, and its key is a comment. With --keys-only, the one document lists the keys. */
-export async function printRange(
-  invocation: Invocation,
-  response: Message<'etcdserverpb.RangeResponse'>,
-): Promise<void> {
-  const { output, print, values } = invocation;
-  if (output.style.format !== 'yaml') {
-    if (!output.style.decodesObjects) return output.range(response);
-    return output.range({ ...response, kvs: await Promise.all(response.kvs.map(kv => replaceObject(invocation, kv))) });
+/** Prints a range page by page, and no faster than standard output takes it. */
+export async function printRange(invocation: Invocation, range: PagedRange): Promise<void> {
+  const { style } = invocation.output;
+  const print = batchOutput(invocation.print);
+  if (style.format === 'yaml') await printYamlRange(invocation, range, print);
+  else {
+    const output = new Output(print, style);
+    output.startRange(range);
+    for (const [at, page] of range.pages.entries()) {
+      output.rangePage(style.decodesObjects ? await replaceObjects(invocation, page) : page, at === 0);
+      await print.drain();
+    }
+    output.endRange(range);
   }
-  if (values['keys-only'] === true) return print.out(formatYaml(response.kvs.map(({ key }) => toTextOrBytes(key))));
-  for (const [at, kv] of response.kvs.entries()) {
-    print.out(`${at === 0 ? '' : '---\n'}# ${escapeBytes(kv.key)}\n${formatYaml(await decodeKv(invocation, kv))}`);
+  await print.drain();
+}
+
+/** Each value is a document, and its key is a comment. With --keys-only, the one document lists the keys. */
+async function printYamlRange(invocation: Invocation, { pages }: PagedRange, print: BatchingPrinter): Promise<void> {
+  const isKeysOnly = invocation.values['keys-only'] === true;
+  if (isKeysOnly && pages.length === 0) print.out(formatYaml([]));
+  let separator = '';
+  for (const page of pages) {
+    for (const kv of decodePage(page)) {
+      if (isKeysOnly) print.out(formatYaml([toTextOrBytes(kv.key)]));
+      else print.out(`${separator}# ${escapeBytes(kv.key)}\n${formatYaml(await decodeKv(invocation, kv))}`);
+      separator = '---\n';
+    }
+    await print.drain();
   }
+}
+
+async function replaceObjects(invocation: Invocation, page: Uint8Array): Promise<Uint8Array> {
+  const kvs = await Promise.all(decodePage(page).map(kv => replaceObject(invocation, kv)));
+  return encode('etcdserverpb.RangeResponse', { kvs });
 }
 
 /** In YAML, each event is a document with `type`, `key`, `revision`, `value` and `previous`. */

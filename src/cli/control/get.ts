@@ -1,16 +1,17 @@
 /** `kvorum get KEY [RANGE_END]`: reads a key or a range of keys. */
+
+import { ProtoReader } from '../../base/proto.js';
 import { readRangeChunks } from '../../client/kv/range-chunks.js';
 import { Method } from '../../wire/methods.js';
-import { decode, encode, enums, type Message } from '../../wire/schema.js';
+import { encode, enums } from '../../wire/schema.js';
 import type { FlagTable, FlagValues } from '../args/flag.js';
 import { targetFlags } from '../connect/running-cluster.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import type { Invocation, Subcommand } from './command.js';
 import { printRange } from './decoded-output.js';
 import { ControlError, ExitCode } from './errors.js';
+import { type PagedRange, toPagedRange } from './paged-range.js';
 import { conflictError, encodeWords, isSerializable, toRange } from './requests.js';
-
-type RangeResponse = Message<'etcdserverpb.RangeResponse'>;
 
 const { NONE, ...ORDERS } = enums['etcdserverpb.RangeRequest.SortOrder'];
 const { MOD, ...TARGETS } = enums['etcdserverpb.RangeRequest.SortTarget'];
@@ -57,16 +58,14 @@ export const getSubcommand: Subcommand<typeof flags> = {
     const { values, words } = invocation;
     const request = encode('etcdserverpb.RangeRequest', toRangeRequest(values, encodeWords(words)));
     const path = values.snapshot;
-    await show(
-      invocation,
-      await (path === undefined ? read(invocation, request) : readFile(invocation, path, request)),
-    );
+    const responses = await (path === undefined ? read(invocation, request) : readFile(invocation, path, request));
+    await show(invocation, toPagedRange(responses));
     return 0;
   },
 };
 
 /** As in etcdctl, the errors of the output flags follow the request. */
-async function show(invocation: GetInvocation, response: RangeResponse): Promise<void> {
+async function show(invocation: GetInvocation, range: PagedRange): Promise<void> {
   const { format, isValueOnly } = invocation.output.style;
   if (invocation.values['count-only'] && format !== 'fields') {
     throw new ControlError(ExitCode.BadArguments, '--count-only is only for `--write-out=fields`');
@@ -75,25 +74,27 @@ async function show(invocation: GetInvocation, response: RangeResponse): Promise
     throw new ControlError(ExitCode.BadArguments, 'print-value-only is only for `--write-out=simple`');
   }
   exitWhenOutputCloses();
-  await printRange(invocation, response);
+  await printRange(invocation, range);
 }
 
-/** Returns the response. With --stream, merges the chunks; the last one has the fields other than the keys. */
-async function read({ connect, callOptions, values }: GetInvocation, request: Uint8Array): Promise<RangeResponse> {
+/** Returns the encoded response, or with --stream its chunks. */
+async function read({ connect, callOptions, values }: GetInvocation, request: Uint8Array): Promise<Uint8Array[]> {
   const client = await connect();
-  if (!values.stream) {
-    return decode('etcdserverpb.RangeResponse', await client.channel.unary(Method.KvRange, request, callOptions));
-  }
-  const parts: RangeResponse[] = [];
+  if (!values.stream) return [await client.channel.unary(Method.KvRange, request, callOptions)];
+  const chunks: Uint8Array[] = [];
   for await (const message of readRangeChunks(client.channel, request, callOptions)) {
-    const part = decode('etcdserverpb.RangeStreamResponse', message).range_response;
-    if (part !== undefined) parts.push(part);
+    // The one field of a RangeStreamResponse is a RangeResponse.
+    const reader = new ProtoReader(message);
+    while (reader.more()) {
+      const tag = reader.tag();
+      if (tag >>> 3 === 1) chunks.push(reader.bytes());
+      else reader.skip(tag);
+    }
   }
-  const last = parts.at(-1) ?? decode('etcdserverpb.RangeResponse', new Uint8Array(0));
-  return { ...last, kvs: parts.flatMap(({ kvs }) => kvs) };
+  return chunks;
 }
 
-async function readFile({ given }: GetInvocation, path: string, request: Uint8Array): Promise<RangeResponse> {
+async function readFile({ given }: GetInvocation, path: string, request: Uint8Array): Promise<Uint8Array[]> {
   const other = Object.keys(targetFlags).find(flag => given.has(flag));
   if (other !== undefined) {
     throw new ControlError(
@@ -102,7 +103,8 @@ async function readFile({ given }: GetInvocation, path: string, request: Uint8Ar
     );
   }
   if (path === '') throw new ControlError(ExitCode.BadArguments, '--snapshot needs the path of a file');
-  return (await import('./snapshot-range.js')).readSnapshotRange(path, request);
+  const { readSnapshotRange } = await import('./snapshot-range.js');
+  return [encode('etcdserverpb.RangeResponse', readSnapshotRange(path, request))];
 }
 
 /** Converts the arguments to a request. Throws ControlError. */

@@ -5,13 +5,16 @@
 import { escapeCodePoint } from '../../base/escape.js';
 import { type Message, type MessageName, messageTable } from '../../wire/schema.js';
 
-/** Encodes a value as JSON. A Map becomes an object with its fields in insertion order. */
+/** Encodes a value as JSON. A Map becomes an object with its fields in insertion order; their names need no escapes. */
 export function toGoJson(value: unknown): string {
   if (typeof value === 'bigint') return String(value);
-  if (value instanceof Uint8Array) return `"${Buffer.from(value).toString('base64')}"`;
+  if (value instanceof Uint8Array)
+    return `"${Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64')}"`;
   if (Array.isArray(value)) return `[${value.map(toGoJson).join(',')}]`;
   if (value instanceof Map) {
-    return `{${[...value].map(([name, part]) => `${JSON.stringify(name)}:${toGoJson(part)}`).join(',')}}`;
+    let members = '';
+    for (const [name, part] of value) members += `${members && ','}"${name}":${toGoJson(part)}`;
+    return `{${members}}`;
   }
   return JSON.stringify(value).replaceAll(/[<>&\u2028\u2029]/g, escapeCodePoint);
 }

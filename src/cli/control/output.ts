@@ -3,12 +3,13 @@
  * `protobuf` (the raw message). None of these subcommands supports `table`; as in etcdctl, that error follows the
  * request.
  */
-import { bytesToHex, utf8Decode } from '../../base/bytes.js';
-import { quote } from '../../base/escape.js';
-import { encode, enums, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
+import { utf8Decode } from '../../base/bytes.js';
+import { escapeAllBytes, quote } from '../../base/escape.js';
+import { decode, encode, enums, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
 import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
 import { toGoFields, toGoJson } from './go-json.js';
+import { decodePage, type PagedRange } from './paged-range.js';
 
 export const OUTPUT_FORMATS = ['simple', 'fields', 'json', 'protobuf', 'table'] as const;
 /** `yaml` is kvorum's own; decoded-output.ts prints it. */
@@ -55,29 +56,46 @@ export class Output {
 
   range(response: Range): void {
     if (this.#printEncoded('etcdserverpb.RangeResponse', response)) return;
-    const isSimple = this.style.format === 'simple';
-    if (!isSimple) this.#header(response.header);
-    for (const kv of response.kvs) {
-      if (isSimple) this.#pair(kv);
-      else this.#fields('', kv);
-    }
-    if (isSimple) return;
-    this.#line(`"More" : ${response.more}`);
-    this.#line(`"Count" : ${response.count}`);
+    const range = { ...response, pages: [] };
+    this.startRange(range);
+    this.#keyValues('', response.kvs);
+    this.endRange(range);
+  }
+
+  /** Prints what precedes the keys of a range. `rangePage` for each page and `endRange` must follow. */
+  startRange(range: PagedRange): void {
+    const { header } = range;
+    if (this.#printProtobuf('etcdserverpb.RangeResponse', header === undefined ? {} : { header })) return;
+    if (this.style.format === 'json') this.#print.out(splitRangeJson(range)[0]);
+    else if (this.style.format === 'fields') this.#header(header);
+  }
+
+  rangePage(page: Uint8Array, isFirst: boolean): void {
+    if (this.style.format === 'protobuf') return this.#print.outBytes?.(page);
+    const kvs = decodePage(page);
+    if (this.style.format !== 'json') return this.#keyValues('', kvs);
+    this.#print.out((isFirst ? '' : ',') + kvs.map(kv => toGoJson(toGoFields('mvccpb.KeyValue', kv))).join(','));
+  }
+
+  endRange(range: PagedRange): void {
+    const { more, count } = range;
+    if (this.#printProtobuf('etcdserverpb.RangeResponse', { more, count })) return;
+    if (this.style.format === 'json') this.#line(splitRangeJson(range)[1]);
+    else if (this.style.format === 'fields') this.#line(`"More" : ${more}\n"Count" : ${count}`);
   }
 
   put(response: Put): void {
     if (this.#printEncoded('etcdserverpb.PutResponse', response)) return;
     if (this.style.format === 'simple') this.#line('OK');
     else this.#header(response.header);
-    this.#previous(response.prev_kv === undefined ? [] : [response.prev_kv]);
+    this.#keyValues('Prev', response.prev_kv === undefined ? [] : [response.prev_kv]);
   }
 
   delete(response: Delete): void {
     if (this.#printEncoded('etcdserverpb.DeleteRangeResponse', response)) return;
     if (this.style.format === 'fields') this.#header(response.header);
     this.#line(this.style.format === 'simple' ? String(response.deleted) : `"Deleted" : ${response.deleted}`);
-    this.#previous(response.prev_kvs);
+    this.#keyValues('Prev', response.prev_kvs);
   }
 
   txn(response: Message<'etcdserverpb.TxnResponse'>): void {
@@ -112,9 +130,8 @@ export class Output {
     for (const { isDelete, kv, previous } of events) {
       const type = isDelete ? 'DELETE' : 'PUT';
       this.#line(isSimple ? type : `"Type" : ${type}`);
-      this.#previous(previous === undefined ? [] : [previous]);
-      if (isSimple) this.#pair(kv);
-      else this.#fields('', kv);
+      this.#keyValues('Prev', previous === undefined ? [] : [previous]);
+      this.#keyValues('', [kv]);
     }
   }
 
@@ -221,10 +238,11 @@ export class Output {
     return format === 'protobuf';
   }
 
-  #previous(kvs: readonly KeyValue[]): void {
+  /** `prefix` precedes the name of each field. */
+  #keyValues(prefix: '' | 'Prev', kvs: readonly KeyValue[]): void {
     for (const kv of kvs) {
       if (this.style.format === 'simple') this.#pair(kv);
-      else this.#fields('Prev', kv);
+      else this.#fields(prefix, kv);
     }
   }
 
@@ -235,8 +253,9 @@ export class Output {
 
   /** Prints bytes unchanged, because a value may not be valid UTF-8. */
   #bytes(bytes: Uint8Array): void {
-    if (this.style.isHex) return this.#line(bytesToHex(bytes).replaceAll(/../g, '\\x$&'));
-    const text = utf8Decode(bytes);
+    if (this.style.isHex) return this.#line(escapeAllBytes(bytes));
+    // A terminal shows the line breaks of text, but not those of binary data.
+    const text = this.#print.isTerminal ? utf8Decode(bytes) : undefined;
     if (text !== undefined) return this.#line(text);
     this.#print.outBytes?.(bytes);
     this.#line('');
@@ -250,15 +269,26 @@ export class Output {
   }
 
   #fields(prefix: string, kv: KeyValue): void {
-    this.#line(`"${prefix}Key" : ${quote(kv.key)}`);
-    this.#line(`"${prefix}CreateRevision" : ${kv.create_revision}`);
-    this.#line(`"${prefix}ModRevision" : ${kv.mod_revision}`);
-    this.#line(`"${prefix}Version" : ${kv.version}`);
-    this.#line(`"${prefix}Value" : ${quote(kv.value)}`);
-    this.#line(`"${prefix}Lease" : ${kv.lease}`);
+    this.#line(
+      `"${prefix}Key" : ${quote(kv.key)}\n` +
+        `"${prefix}CreateRevision" : ${kv.create_revision}\n` +
+        `"${prefix}ModRevision" : ${kv.mod_revision}\n` +
+        `"${prefix}Version" : ${kv.version}\n` +
+        `"${prefix}Value" : ${quote(kv.value)}\n` +
+        `"${prefix}Lease" : ${kv.lease}`,
+    );
   }
 
   #line(text: string): void {
     this.#print.out(`${text}\n`);
   }
+}
+
+/** Returns the JSON of a range before its first key and after its last one. */
+function splitRangeJson({ pages, ...rest }: PagedRange): readonly [start: string, end: string] {
+  // A key without fields marks the place in the only list.
+  const kvs = pages.length === 0 ? [] : [decode('mvccpb.KeyValue', new Uint8Array(0))];
+  const json = toGoJson(toGoFields('etcdserverpb.RangeResponse', { ...rest, kvs }));
+  const [start = '', end = ''] = json.split(/(?<=\[)\{\}/);
+  return [start, end];
 }

@@ -7,6 +7,8 @@ export interface Printer {
   out(text: string): void;
   /** Writes binary data to standard output. If absent, the caller does not need such output. */
   outBytes?(bytes: Uint8Array): void;
+  /** Resolves when standard output can take more. Until then, further output would wait in memory. */
+  drain?(): Promise<void>;
   error(text: string): void;
 }
 
