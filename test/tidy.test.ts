@@ -62,6 +62,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/tasks',
     'src/host/config/defaults.ts',
     ...PLATFORM,
+    'src/key-file/format',
     'src/snapshot',
     'src/member',
     'src/transport',
@@ -133,7 +134,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/runtime',
     'src/base',
   ],
-  workers: ['src/member', 'src/tasks', 'src/load/script', 'src/transport', 'src/base'],
+  workers: ['src/member', 'src/tasks', 'src/key-file/format/packed.ts', 'src/load/script', 'src/transport', 'src/base'],
 };
 
 /** Folders that use no built-in modules, timers, clocks, randomness or promises. */

@@ -2,6 +2,8 @@
  * Entry point of a task thread. Every export is a job that the pool runs by name. A job's module is loaded on first
  * use, not when the pool starts.
  */
+
+import type { FormatKeyFileTask, PackedKeyFile, ParseKeyFileTask } from '../src/key-file/format/packed.js';
 import { conserveAddressSpace } from '../src/transport/address-space.js';
 import { classifySystemError, type Failure } from '../src/transport/failure.js';
 import { StoreGate } from '../src/transport/store-gate.js';
@@ -69,6 +71,14 @@ export function commitMigration(task: StoredMember): Promise<TaskOutcome<undefin
 
 export async function issueCertificates(task: CertificateTask): Promise<TaskOutcome<IssuedCertificates>> {
   return { value: await (await import('../src/tasks/certificates.js')).issueCertificates(task) };
+}
+
+export async function parseKeyFile(task: ParseKeyFileTask): Promise<TaskOutcome<PackedKeyFile>> {
+  return (await import('../src/tasks/key-files.js')).parseContents(task);
+}
+
+export async function formatKeyFile(task: FormatKeyFileTask): Promise<TaskOutcome<Uint8Array>> {
+  return { value: (await import('../src/tasks/key-files.js')).formatEntries(task) };
 }
 
 export async function hashPassword(task: HashPasswordTask): Promise<string> {

@@ -9,7 +9,7 @@ import { writeFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { build } from 'rolldown';
 import { writeLicenses } from './licenses.js';
-import { builtInsWithoutRequire, emptyPackages, realRandomInComlink } from './plugins.js';
+import { builtInsWithoutRequire, emptyPackages, realRandomInComlink, yamlWithoutDebugOutput } from './plugins.js';
 import { isPinned, LIB, MANIFEST, ROOT, toProjectPath, WITH_SOURCE_MAPS } from './project.js';
 
 /** @import { BuildOptions, OutputChunk } from 'rolldown' */
@@ -123,6 +123,7 @@ async function bundle({ plugins, transform, output, ...options }) {
     transform: { target: 'node20.19', ...transform },
     plugins: [
       plugins,
+      yamlWithoutDebugOutput,
       // Code that never runs: lmdb's encoder, since the stores hold raw bytes, and the streams of pino-pretty.
       emptyPackages('msgpackr', 'pino-abstract-transport', 'sonic-boom', 'on-exit-leak-free', 'pump'),
     ],

@@ -53,3 +53,20 @@ export const realRandomInComlink = {
     },
   },
 };
+
+/**
+ * Removes the debug output of the YAML library. It reads a variable of the environment for each token, which takes an
+ * eighth of its time, and would print the tokens to standard output.
+ * @type {Plugin}
+ */
+export const yamlWithoutDebugOutput = {
+  name: 'yaml-without-debug-output',
+  transform: {
+    filter: { id: /node_modules[\\/]yaml[\\/]dist[\\/](parse[\\/]parser|compose[\\/]composer)\.js$/ },
+    // The replacement has the same length, so the source map stays valid.
+    handler: source => ({
+      code: source.replace(/node_process\.env\.LOG_\w+/g, ({ length }) => 'false'.padEnd(length)),
+      map: null,
+    }),
+  },
+};

@@ -10,6 +10,7 @@ import type { Piscina } from 'piscina';
 import type { KvorumErrorCode } from '../base/errors.js';
 import { StartError } from '../base/start-error.js';
 import type { JobMessage } from '../guard/boot.js';
+import type { FormatKeyFileTask, PackedKeyFile, ParseKeyFileTask } from '../key-file/format/packed.js';
 import { inheritedOptions } from '../runtime/exec-argv.js';
 import { lazyImport } from '../runtime/lazy-import.js';
 import { type Failure, FailureError } from '../transport/failure.js';
@@ -52,6 +53,8 @@ interface Tasks {
   readonly exportMember: readonly [ExportTask, ExportedMember | DamagedMember];
   readonly prepareMigration: readonly [StoredMember, Failure | undefined];
   readonly commitMigration: readonly [StoredMember, undefined];
+  readonly parseKeyFile: readonly [ParseKeyFileTask, PackedKeyFile];
+  readonly formatKeyFile: readonly [FormatKeyFileTask, Uint8Array];
 }
 
 const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
@@ -66,6 +69,8 @@ const FAILURE_CODES: Readonly<Record<keyof Tasks, KvorumErrorCode>> = {
   exportMember: 'KVORUM_SNAPSHOT_FAILED',
   prepareMigration: 'KVORUM_FILE_ACCESS',
   commitMigration: 'KVORUM_FILE_ACCESS',
+  parseKeyFile: 'KVORUM_INVALID_KEY_FILE',
+  formatKeyFile: 'KVORUM_KEY_FILE_TOO_LARGE',
 };
 
 /** The jobs that open a store. */

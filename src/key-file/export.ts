@@ -15,6 +15,8 @@ interface ExportOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called with the number of keys that have been read. */
   readonly onProgress?: ((done: number) => void) | undefined;
+  /** Returns the file for the entries. By default it is formatted on this thread. */
+  readonly encode?: (entries: readonly KeyEntry[], format: KeyFileFormat) => Promise<Uint8Array>;
 }
 
 interface ExportResult {
@@ -32,7 +34,7 @@ interface ExportResult {
  * @throws `KVORUM_KEY_FILE_TOO_LARGE` if an import would reject the file, and the errors of the client.
  */
 export async function exportKeys(client: EtcdClient, options: ExportOptions = {}): Promise<ExportResult> {
-  const { prefix = '', format = 'yaml', signal, onProgress } = options;
+  const { prefix = '', format = 'yaml', signal, onProgress, encode } = options;
   const entries: KeyEntry[] = [];
   let [leased, bytes] = [0, 0];
   const pairs = client.streamWithRetries({ prefix }, createRetryPolicy(signal));
@@ -43,7 +45,7 @@ export async function exportKeys(client: EtcdClient, options: ExportOptions = {}
     } else leased++;
     onProgress?.(entries.length + leased);
   }
-  const contents = utf8Encode(formatKeyFile(entries, format));
+  const contents = encode ? await encode(entries, format) : utf8Encode(formatKeyFile(entries, format));
   if (contents.length > KEY_FILE_BYTES_MAX) throw tooLarge();
   return { contents, exported: entries.length, leased };
 }

@@ -1,17 +1,25 @@
-/** Exports and imports key files for the console, with the code of `kvorum export` and `kvorum import`. */
+/**
+ * Exports and imports key files for the console, with the code of `kvorum export` and `kvorum import`.
+ *
+ * This thread serves all clients. A task thread therefore parses and formats the files, and loops over all keys pause.
+ */
 import { createHash } from 'node:crypto';
 import type { EtcdClient } from '../client/client.js';
 import { hasEtcdMessage } from '../client/errors.js';
 import { classify } from '../client/retry/failure.js';
+import { runTask } from '../host/tasks.js';
+import type { KeyEntry, KeyFile } from '../key-file/format/entries.js';
+import { packEntries, unpackEntries } from '../key-file/format/packed.js';
 import {
   applyImport,
   exportKeys,
   type ImportPlan,
   type ImportResult,
   type KeyChange,
-  parseKeyFile,
   planImport,
 } from '../key-file/index.js';
+import { nextRound } from '../runtime/clock.js';
+import { realClock } from '../runtime/real-clock.js';
 import { EtcdErrorCode } from '../wire/errors.js';
 import { decodeField, encodeField } from './encoding.js';
 import { LabError, toLabError } from './error.js';
@@ -22,6 +30,8 @@ import type { ImportReport } from './responses.js';
 
 /** Maximum number of changes of each kind in a report. */
 const LISTED_MAX = 100;
+/** Hashing this many changes takes a few milliseconds. */
+const ITEMS_PER_PAUSE = 2_000;
 
 export interface ExportedFile {
   readonly contentType: string;
@@ -43,7 +53,8 @@ export async function exportKeyFile(
     throw new LabError(400, 'query', `export: format must be yaml or json, got ${format}`);
   }
   const prefix = decodeField('prefix', params.prefix, params.prefix64);
-  return { contentType: `application/${format}`, ...(await exportKeys(client, { prefix, format, signal })) };
+  const encode = (entries: readonly KeyEntry[]) => runTask('formatKeyFile', { entries: packEntries(entries), format });
+  return { contentType: `application/${format}`, ...(await exportKeys(client, { prefix, format, signal, encode })) };
 }
 
 /** Returns the response to `POST /lab/import`. */
@@ -59,11 +70,11 @@ export async function importKeyFile(
   if (prefix !== undefined && params.replace !== true) {
     throw new LabError(400, 'query', 'import: a prefix only limits what replace deletes; add replace=true, or omit it');
   }
-  const file = await parseKeyFile(contents, params.name ?? 'file');
+  const file = await parseOnTaskThread(contents, params.name ?? 'file');
   const replacePrefix = params.replace === true ? (prefix ?? '') : undefined;
   const compare = (): Promise<ImportPlan> => planImport(client, file, { replacePrefix, signal });
   const plan = await compare();
-  const digest = hashChanges(plan);
+  const digest = await hashChanges(plan);
   if (params.plan !== undefined && params.plan !== digest) {
     throw new LabError(
       409,
@@ -95,6 +106,13 @@ export async function importKeyFile(
   };
 }
 
+async function parseOnTaskThread(contents: Uint8Array, name: string): Promise<KeyFile> {
+  const file = await runTask('parseKeyFile', { contents, name });
+  const entries: KeyEntry[] = [];
+  await forEachWithPauses(unpackEntries(file.entries), entry => entries.push(entry));
+  return { ...file, entries };
+}
+
 /**
  * Applies a plan. An error has the code `partial` if changes may have been written. After any other error, none were.
  * `compare` makes the plan again.
@@ -113,7 +131,7 @@ async function writePlan(
   const isUnwritten = async (): Promise<boolean> => {
     if (done > 0 || !uncertain.every(error => hasEtcdMessage(error, EtcdErrorCode.NoSpace))) return false;
     // etcd may apply the write that exceeds its quota, but does so before it responds.
-    return uncertain.length === 0 || hashChanges(await compare()) === hashChanges(plan);
+    return uncertain.length === 0 || (await hashChanges(await compare())) === (await hashChanges(plan));
   };
   try {
     return await applyImport(client, plan, { signal, onWriteError, onProgress: count => (done = count) });
@@ -126,10 +144,19 @@ async function writePlan(
 }
 
 /** Covers the revisions, which the writes compare, so that an import overwrites only the values that the dry run saw. */
-function hashChanges({ changes }: ImportPlan): string {
+async function hashChanges({ changes }: ImportPlan): Promise<string> {
   const hash = createHash('sha256');
-  for (const { kind, key, value, modRevision } of changes) {
+  await forEachWithPauses(changes, ({ kind, key, value, modRevision }) => {
     hash.update(`${kind} ${modRevision} ${key.length} ${value.length} `).update(key).update(value);
-  }
+  });
   return hash.digest('hex');
+}
+
+/** Calls `visit` for each item, and lets the event loop run in between. */
+async function forEachWithPauses<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
+  let count = 0;
+  for (const item of items) {
+    visit(item);
+    if (++count % ITEMS_PER_PAUSE === 0) await nextRound(realClock);
+  }
 }

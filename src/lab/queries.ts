@@ -64,7 +64,7 @@ export const IMPORT_FIELDS = {
   plan: { kind: 'text', description: 'write only if the changes are those of this dry run', isOptional: true },
 } as const;
 
-/** Maximum size of an imported file. It is parsed on the main thread, which serves no client meanwhile. */
+/** Maximum size of an imported file. Parsing it takes the server's memory, and one of its two task threads for seconds. */
 export const IMPORT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Number of samples, one per second, that the query `metrics` returns at most. */
