@@ -34,3 +34,10 @@ export function reservePort(port: number): Promise<PortReservation | undefined> 
     socket.bind({ address: '127.0.0.1', port, exclusive: true }, () => resolve(reservation));
   });
 }
+
+/** Whether `port` is known not to be reserved. */
+export async function isPortFree(port: number): Promise<boolean> {
+  const reservation = await reservePort(port);
+  reservation?.release();
+  return reservation?.isBound === true;
+}

@@ -18,7 +18,7 @@ import { describeFileError, shellQuote } from '../../host/data/files.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { isSuspended } from '../../host/data/process-identity.js';
 import { type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
-import { isPortFree } from '../../host/endpoint/ports.js';
+import { isPortFree } from '../../runtime/port-reservation.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
 import type { FlagTable, SomeFlagValues } from '../args/flag.js';

@@ -15,13 +15,6 @@ const CHOSEN_PORTS = { from: 10_240, to: 32_768 } as const;
 /** Windows reports a ban on UDP like an excluded port. */
 const RESERVE_ATTEMPTS_MAX = 100;
 
-/** Whether `port` is known not to be reserved. */
-export async function isPortFree(port: number): Promise<boolean> {
-  const reservation = await reservePort(port);
-  reservation?.release();
-  return reservation?.isBound === true;
-}
-
 /** Reserves a random port. Resolves with undefined where UDP is forbidden. */
 export async function reserveAnyPort(): Promise<PortReservation | undefined> {
   for (let attempt = 0; attempt < RESERVE_ATTEMPTS_MAX; attempt += 1) {
