@@ -83,6 +83,7 @@ const BUNDLES = [
   singleFile('src/testing/vitest', 'src/testing/vitest.mts', { format: 'esm', entryFileNames: '[name].mjs' }),
   singleFile('src/cli/main', 'src/cli/entry.ts'),
   singleFile('src/cli/kvorum-etcd', 'src/cli/entry.ts'),
+  singleFile('src/cli/worker.bundle', 'src/host/member/worker.ts'),
   singleFile('src/pino-pretty.bundle', 'pino-pretty'),
   singleFile('workers/member', 'src/loader/member-entry.ts'),
   // These globals are getters. Fake timers cannot replace them in a member's thread.

@@ -7,7 +7,7 @@ import { connectInternally } from '../client/connect.js';
 import { bypassProxy } from '../client/grpc/proxy.js';
 import { orAborted } from '../client/scope.js';
 import type { Cluster } from '../host/cluster/cluster.js';
-import { optionOrFlag } from '../host/config/option-names.js';
+import { optionOrFlag } from '../host/config/spelling.js';
 import { readBoundedFile } from '../runtime/bounded-input.js';
 import { explainFileError } from '../runtime/file-errors.js';
 import { CREDENTIAL_FILE } from '../runtime/input-limits.js';

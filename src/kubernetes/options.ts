@@ -2,7 +2,7 @@
 
 import { invalidOption } from '../base/start-error.js';
 import { checkOptionsArgument, nullableRules } from '../host/arguments.js';
-import { optionOrFlag } from '../host/config/option-names.js';
+import { optionOrFlag } from '../host/config/spelling.js';
 import { TIMER_MS_MAX } from '../runtime/clock.js';
 import { anyOf, BOOLEAN, mustBe, NUMBER, OBJECT, SIGNAL, STRING, STRINGS } from '../runtime/value-rules.js';
 import type { KubernetesOptions } from './types.js';

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { StartError } from '../../src/base/start-error.js';
-import { enableFlagNames, nameOf } from '../../src/host/config/option-names.js';
+import { nameOf } from '../../src/host/config/option-names.js';
 import type { ClusterOptions } from '../../src/host/config/options.js';
+import { enableFlagNames } from '../../src/host/config/spelling.js';
 import { resolveOptions } from '../../src/host/resolve-options.js';
 
 function rejectionMessage(options: ClusterOptions): string {

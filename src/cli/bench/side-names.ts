@@ -1,7 +1,7 @@
 /** Tells apart the values of --target and --vs, and gives each side a short name for tables and charts. */
 import { statSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { hasCluster } from '../connect/running-cluster.js';
+import { hasCluster } from '../connect/cluster-directory.js';
 import { escapeLine } from '../terminal/escape.js';
 import { KVORUM_SIDES } from './start-cluster.js';
 

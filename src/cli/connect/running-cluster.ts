@@ -7,15 +7,14 @@
  * If the directory's cluster is not running, that is an error: the default endpoints may belong to another cluster.
  */
 
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { DEFAULT_DATA_DIR } from '../../base/default-data-dir.js';
 import { isSecureUrl } from '../../base/secure-url.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { bypassProxy } from '../../client/grpc/proxy.js';
-import { OPTIONS } from '../../host/config/schema.js';
-import { hasRemoteMembers } from '../../host/data/description.js';
 import { readDescriptionFile } from '../../host/data/description-file.js';
-import { describeFileError, shellQuote } from '../../host/data/files.js';
-import { DirectoryLock } from '../../host/data/lock.js';
+import { describeFileError } from '../../host/data/files.js';
 import { isSuspended } from '../../host/data/process-identity.js';
 import { type RunningRecord, readRunningRecord } from '../../host/data/running-record.js';
 import { isPortFree } from '../../runtime/port-reservation.js';
@@ -27,14 +26,14 @@ import { reportWait } from '../terminal/waiting.js';
 import { accessFlags, endpointsFlag, isSameEndpoint, readServer, type Server } from './server.js';
 import { withRecordedTls } from './tls.js';
 
-export const DEFAULT_DATA_DIR = OPTIONS.dataDir.commandDefault;
-
 /** The endpoints to use if none are given: the ports of etcd's Procfile. */
 export const DEFAULT_ENDPOINTS = '127.0.0.1:2379,127.0.0.1:22379,127.0.0.1:32379';
 
 /** As long as etcdctl tries to connect, so that `kvorum start & kvorum put …` works. */
 const START_WAIT_MS = 2_000;
 const POLL_INTERVAL_MS = 50;
+
+const loadInspection = () => import('./cluster-directory.js');
 
 export const dataDirFlag = {
   'data-dir': {
@@ -120,16 +119,24 @@ export async function requireRunningCluster(
   if (awake !== undefined) return awake;
   const message =
     cluster === undefined
-      ? await describeMissingCluster(dataDir, addressFlag)
+      ? await (await loadInspection()).describeMissingCluster(dataDir, dataDir === defaultDataDir(), addressFlag)
       : `the process of the cluster in ${dataDir} is stopped; resume it with fg or kill -CONT ${cluster.pid}`;
   throw new StartError('KVORUM_CLUSTER_NOT_RUNNING', message);
 }
 
 /** Returns the data directory that selects a command's cluster; undefined if endpoints do. */
-export function selectDataDir(given: ConnectionValues, environment: NodeJS.ProcessEnv): string | undefined {
+export async function selectDataDir(
+  given: ConnectionValues,
+  environment: NodeJS.ProcessEnv,
+): Promise<string | undefined> {
   if (hasEndpoints(given, environment)) return undefined;
   if (given['data-dir'] !== undefined) return given['data-dir'];
-  return hasCluster(defaultDataDir(environment)) ? defaultDataDir(environment) : undefined;
+  const dataDir = defaultDataDir(environment);
+  // The two usual cases need no inspection: the directory of a whole cluster, and no directory.
+  const file = readDescriptionFile(dataDir);
+  if ('description' in file && file.description.standsFor === undefined) return dataDir;
+  if ('isMissing' in file && file.isMissing && !existsSync(dataDir)) return undefined;
+  return (await loadInspection()).hasCluster(dataDir) ? dataDir : undefined;
 }
 
 /** Reads the connection flags and etcdctl's variables, and finds the cluster. Rejects with StartError. */
@@ -152,7 +159,7 @@ export async function findTarget(
     const isSecure = server.endpoints.every(each => urls.some(url => isSecureUrl(url) && isSameEndpoint(url, each)));
     return { server: isSecure ? withRecordedTls(server, local?.tls) : server, cluster: undefined };
   }
-  if (!requiresCluster && selectDataDir(given, environment) === undefined) {
+  if (!requiresCluster && (await selectDataDir(given, environment)) === undefined) {
     if (defaultEndpoints !== undefined) return { server, cluster: undefined };
     // Loaded on demand, because it needs node:https, which the commands for keys do not.
     const { keepKvorumEndpoints } = await import('./default-endpoints.js');
@@ -187,29 +194,4 @@ function readRecord(dataDir: string): RunningRecord | undefined {
 export function hasEndpoints(given: ConnectionValues, environment: NodeJS.ProcessEnv): boolean {
   if (given.endpoints !== undefined) return true;
   return given['data-dir'] === undefined && readVariable(environment, 'ETCDCTL_ENDPOINTS') !== undefined;
-}
-
-/** Whether a directory has, or is about to have, a whole cluster, and not one member of several processes. */
-export function hasCluster(dataDir: string): boolean {
-  const file = readDescriptionFile(dataDir);
-  if ('description' in file) return !hasRemoteMembers(file.description);
-  return !('isMissing' in file && file.isMissing) || DirectoryLock.findHolder(dataDir) !== undefined;
-}
-
-async function describeMissingCluster(dataDir: string, addressFlag: string): Promise<string> {
-  const holder = DirectoryLock.findHolder(dataDir);
-  if (holder !== undefined) {
-    const cause = `the directory ${dataDir} is locked by ${holder.description}, which has recorded no addresses`;
-    return `${cause}; retry, or use ${addressFlag}`;
-  }
-  const start = `kvorum start${dataDir === defaultDataDir() ? '' : ` --data-dir ${shellQuote(dataDir)}`}`;
-  if (hasCluster(dataDir))
-    return `the cluster in ${dataDir} is not running; start it with ${start}, or use ${addressFlag}`;
-  const { describeNearbyCluster } = await import('./nearby-clusters.js');
-  const nearby = describeNearbyCluster(dataDir);
-  const remedy =
-    nearby === undefined
-      ? `start one with ${start}, or use --data-dir or ${addressFlag}`
-      : `${nearby}, or start one with ${start}`;
-  return `no cluster is running in ${dataDir}; ${remedy}`;
 }

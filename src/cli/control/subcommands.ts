@@ -1,33 +1,25 @@
-/** The etcdctl-compatible subcommands by name. */
+/** The etcdctl-compatible subcommands by name. Only the one that runs is loaded. */
 
 import { trapNothing } from '../interruption.js';
 import type { Printer } from '../terminal/printer.js';
 import { runSubcommand, type Subcommand } from './command.js';
-import { delSubcommand } from './del.js';
-import { getSubcommand } from './get.js';
-import { leaseSubcommand } from './lease.js';
-import { lockSubcommand } from './lock.js';
-import { alarmSubcommand, compactionSubcommand, defragSubcommand } from './maintenance.js';
-import { putSubcommand } from './put.js';
-import { txnSubcommand } from './txn.js';
-import { watchSubcommand } from './watch.js';
 
 const SUBCOMMANDS = {
-  get: getSubcommand,
-  put: putSubcommand,
-  del: delSubcommand,
-  txn: txnSubcommand,
-  watch: watchSubcommand,
-  lease: leaseSubcommand,
-  lock: lockSubcommand,
-  compact: compactionSubcommand,
-  defrag: defragSubcommand,
-  alarm: alarmSubcommand,
-} as const satisfies Readonly<Record<string, Subcommand>>;
+  get: async () => (await import('./get.js')).getSubcommand,
+  put: async () => (await import('./put.js')).putSubcommand,
+  del: async () => (await import('./del.js')).delSubcommand,
+  txn: async () => (await import('./txn.js')).txnSubcommand,
+  watch: async () => (await import('./watch.js')).watchSubcommand,
+  lease: async () => (await import('./lease.js')).leaseSubcommand,
+  lock: async () => (await import('./lock.js')).lockSubcommand,
+  compact: async () => (await import('./maintenance.js')).compactionSubcommand,
+  defrag: async () => (await import('./maintenance.js')).defragSubcommand,
+  alarm: async () => (await import('./maintenance.js')).alarmSubcommand,
+} as const satisfies Readonly<Record<string, () => Promise<Subcommand>>>;
 
 export type ControlName = keyof typeof SUBCOMMANDS;
 
 export function controlCommand(name: ControlName) {
-  return (args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> =>
-    runSubcommand(SUBCOMMANDS[name], args, print, trapSignals);
+  return async (args: readonly string[], print: Printer, trapSignals = trapNothing): Promise<number> =>
+    await runSubcommand(await SUBCOMMANDS[name](), args, print, trapSignals);
 }

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { DEFAULT_DATA_DIR } from '../../base/default-data-dir.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError, GrpcCode, type Member } from '../../client/client.js';
 import type { TlsOptions } from '../../client/connect.js';
@@ -13,12 +14,7 @@ import { connectInternally } from '../../client/connect.js';
 import { type ListenAddress, parseClientUrl, urlOf } from '../../host/config/listen-address.js';
 import { realClock } from '../../runtime/real-clock.js';
 import { poll } from '../../runtime/retry.js';
-import {
-  type ConnectionValues,
-  DEFAULT_DATA_DIR,
-  findRunningCluster,
-  type RunningCluster,
-} from '../connect/running-cluster.js';
+import { type ConnectionValues, findRunningCluster, type RunningCluster } from '../connect/running-cluster.js';
 import type { Server } from '../connect/server.js';
 import { readTlsOptions, withRecordedTls } from '../connect/tls.js';
 import type { Printer } from '../terminal/printer.js';

@@ -16,17 +16,6 @@ import { readArguments, UsageError } from './command-line.js';
 import { resolveSettings, type Settings } from './settings.js';
 import { resolveWithVariables } from './variables.js';
 
-/**
- * Returns the arguments if the command line is meant for etcd, and otherwise undefined. It is if the program is named
- * like `etcd` or `kvorum-etcd`, or if it has `--name`, which `kvorum start` lacks.
- */
-export function argumentsForEtcd(program: string, args: readonly string[]): readonly string[] | undefined {
-  if (/(^|[\\/])(kvorum-)?etcd(\.[cm]?js|\.exe)?$/i.test(program)) return args;
-  const flags = args[0] === 'start' ? args.slice(1) : args;
-  const isNamed = flags[0]?.startsWith('-') === true && flags.some(flag => /^--?name(=|$)/.test(flag));
-  return isNamed ? flags : undefined;
-}
-
 /** Runs a member until it receives a signal. On failure, sets the exit code. */
 export async function etcdCommand(args: readonly string[], trapSignals = trapNothing): Promise<void> {
   const program = basename(process.argv[1] ?? '', '.js');

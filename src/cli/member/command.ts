@@ -11,6 +11,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { DEFAULT_DATA_DIR } from '../../base/default-data-dir.js';
 import { invalidOption } from '../../base/start-error.js';
 import { EtcdError } from '../../client/client.js';
 import { Method } from '../../wire/methods.js';
@@ -20,7 +21,7 @@ import type { FlagTable, FlagValues } from '../args/flag.js';
 import { helpFlags, printHelp } from '../args/help.js';
 import { oneOf, parseArguments, readVariable } from '../args/parse.js';
 import { etcdctlConnectionFlags, findEtcdctlServer } from '../connect/etcdctl-server.js';
-import { DEFAULT_DATA_DIR, DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
+import { DEFAULT_ENDPOINTS, defaultDataDir } from '../connect/running-cluster.js';
 import { accessFlags, connectTo, endpointsFlag, type Server } from '../connect/server.js';
 import { parseFormat, reportError } from '../control/command.js';
 import { ControlError, ExitCode } from '../control/errors.js';

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import which from 'which';
+import { DEFAULT_DATA_DIR } from '../../base/default-data-dir.js';
 import type { Cluster } from '../../host/cluster/cluster.js';
 import { shellQuote } from '../../host/data/files.js';
 import type { LabServer } from '../../lab/server.js';
@@ -10,7 +11,6 @@ import { readBoundedFile } from '../../runtime/bounded-input.js';
 import { TEXT_FILE } from '../../runtime/input-limits.js';
 import { platform } from '../../runtime/platform.js';
 import { wrapped } from '../args/help.js';
-import { DEFAULT_DATA_DIR } from '../connect/running-cluster.js';
 import type { RunningKubernetes } from '../kubernetes/control-plane.js';
 import { shortenEndpoint } from '../terminal/members.js';
 import type { Paint } from '../terminal/style.js';

@@ -58,7 +58,7 @@ export async function statusCommand(args: readonly string[], print: Printer): Pr
 }
 
 async function collect(values: ConnectionValues, timeoutMs: number): Promise<StatusReport> {
-  const dataDir = selectDataDir(values, process.env);
+  const dataDir = await selectDataDir(values, process.env);
   // Unlike other commands, this one has a result if the cluster is not running or all of its members are down.
   try {
     if (dataDir === undefined)

@@ -51,7 +51,7 @@ export async function openTrace(
 
 /** Returns the lab of the data directory's cluster, or `fallback` if no directory selects a cluster. */
 async function findLocalLab(values: ConnectionValues, fallback: string | undefined): Promise<string | undefined> {
-  const dataDir = selectDataDir(values, process.env);
+  const dataDir = await selectDataDir(values, process.env);
   return dataDir === undefined ? fallback : (await requireRunningCluster(dataDir)).labUrl;
 }
 

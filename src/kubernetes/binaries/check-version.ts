@@ -2,7 +2,7 @@
 import { escapeLine } from '../../base/escape.js';
 import { StartError } from '../../base/start-error.js';
 import { orAborted } from '../../client/scope.js';
-import { optionOrFlag } from '../../host/config/option-names.js';
+import { optionOrFlag } from '../../host/config/spelling.js';
 import type { Workspace } from '../../host/workspace/workspace.js';
 
 /** Rejects with StartError unless the program's version matches `pattern`, a result of `parseVersionPattern`. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CURRENT_FLAGS } from '../../../src/cli/args/etcd-flags.js';
-import { argumentsForEtcd } from '../../../src/cli/etcd/command.js';
+import { argumentsForEtcd } from '../../../src/cli/etcd/arguments.js';
 import { readArguments } from '../../../src/cli/etcd/command-line.js';
 import { parseInitialCluster, resolveSettings } from '../../../src/cli/etcd/settings.js';
 import { resolveWithVariables } from '../../../src/cli/etcd/variables.js';
