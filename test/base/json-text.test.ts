@@ -1,7 +1,7 @@
 /** The check for a value that replaces JSON. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { breaksJson } from '../../src/base/json-text.js';
+import { breaksJson, exceedsDepth } from '../../src/base/json-text.js';
 
 test('breaksJson is true only if valid JSON of any type is replaced with something else', () => {
   const valid = ['{"a":1}', ' [1]\n', '"a"', '-1', '0', 'true', 'false', 'null'];
@@ -12,4 +12,9 @@ test('breaksJson is true only if valid JSON of any type is replaced with somethi
       assert.equal(breaksJson(before, after), expected, `${before} -> ${after}`);
     }
   }
+});
+
+test('exceedsDepth counts the open brackets outside of strings', () => {
+  assert.equal(exceedsDepth('[{"a":"[[\\"[["},{}]', 2), false);
+  assert.equal(exceedsDepth('[{"a\\\\":[]}]', 2), true);
 });

@@ -50,6 +50,37 @@ test('get -w yaml prints a document for each key, and decodes only Kubernetes ob
   assert.equal((await get('missing', '-w', 'yaml')).out, '');
 });
 
+test('get prints a large range in few writes, waits for its output between them, and loses no key', async () => {
+  const keys = Array.from({ length: 512 }, (_, at) => `large/${1000 + at}`);
+  const value = 'v'.repeat(1000);
+  for (let at = 0; at < keys.length; at += 128) {
+    await etcd.client.txn({ success: keys.slice(at, at + 128).map(key => ({ put: key, value })) });
+  }
+  const listKeys = {
+    simple: (out: string) => out.match(/^large.*/gm),
+    fields: (out: string) => out.match(/(?<=^"Key" : ")[^"]*/gm),
+    json: (out: string) => JSON.parse(out).kvs.map(({ key }: { key: string }) => atob(key)),
+    protobuf: (out: string) => out.match(/large\/\d{4}/g),
+    yaml: (out: string) => out.match(/(?<=^# ).*/gm),
+  };
+  for (const [format, list] of Object.entries(listKeys)) {
+    let events = '';
+    const { out } = await runSubcommand((_, print) => {
+      const outBytes = (bytes: Uint8Array): void => {
+        events += 'w';
+        print.outBytes?.(bytes);
+      };
+      const drain = async (): Promise<void> => {
+        events += 'd';
+      };
+      return controlCommand('get')(['--prefix', 'large/', '-w', format, ...target()], { ...print, outBytes, drain });
+    });
+    assert.deepEqual(list(out), keys, format);
+    assert.match(events, /^(w{0,2}d){5,12}$/, format);
+  }
+  await etcd.client.delete({ prefix: 'large/' });
+});
+
 test('get decodes an object without -w only on a terminal', async () => {
   assert.deepEqual(
     (await get(KEY, '--print-value-only')).bytes,

@@ -1,14 +1,18 @@
 /** The lab's previews and search, and its import and export of key files. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { Agent, type IncomingMessage, request } from 'node:http';
 import { after, afterEach, test } from 'node:test';
 import type { RuleOptions } from 'kvorum';
 import { Cluster } from '../../src/host/cluster/cluster.js';
+import { KeyFileBuilder } from '../../src/key-file/format/entries.js';
 import { toLabError } from '../../src/lab/error.js';
 import { importKeyFile } from '../../src/lab/key-files.js';
 import { IMPORT_BYTES_MAX } from '../../src/lab/queries.js';
 import type { ImportReport, KeyItem, KeyPage } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { withTestDefaults } from '../support/cluster.js';
+import { withDeadline } from '../support/wait.js';
 
 const cluster = await Cluster.start(withTestDefaults({ members: 1, logLevel: 'silent', bcryptCost: 4 }));
 const lab = await openLab(cluster);
@@ -192,6 +196,29 @@ test('an invalid file or parameter is rejected, and nothing is written', async (
   assert.equal(await fail('import', new Uint8Array(IMPORT_BYTES_MAX + 1)), '413 size');
   assert.equal(await fail('export?format=xml'), '400 query');
   assert.deepEqual(await readAll(), []);
+});
+
+test('the connection of an oversized import serves the next request', async t => {
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  t.after(() => agent.destroy());
+  const post = async (body: string | Uint8Array) => {
+    const sent = request(`${lab.variable}/lab/import?dryRun=true`, { method: 'POST', agent }).end(body);
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    return { status: response.resume().statusCode, port: sent.socket?.localPort };
+  };
+  const refused = await post(new Uint8Array(2 * IMPORT_BYTES_MAX));
+  assert.equal(refused.status, 413);
+  assert.deepEqual(await withDeadline(post('a: 1'), 'the next response'), { ...refused, status: 200 });
+});
+
+test('the thread that serves clients neither parses nor formats a key file', async t => {
+  // The parser adds every entry to the builder, and the writer of JSON quotes every value.
+  const add = t.mock.method(KeyFileBuilder.prototype, 'add');
+  const stringify = t.mock.method(JSON, 'stringify');
+  assert.equal((await read<ImportReport>('import', 'a: text of the value')).created, 1);
+  assert.deepEqual(await read('export?format=json'), { a: 'text of the value' });
+  assert.equal(add.mock.callCount(), 0);
+  assert.ok(!stringify.mock.calls.some(call => call.arguments[0] === 'text of the value'));
 });
 
 test("with auth enabled, a search, an export and an import have only the permissions of the request's user", async t => {

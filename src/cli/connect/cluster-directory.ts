@@ -1,4 +1,4 @@
-/** Inspects a data directory in which no cluster may be running. It needs parts of the server, so it is loaded on demand. */
+/** Inspects a data directory whose cluster may not run. It needs parts of the server, so it is loaded on demand. */
 import { hasRemoteMembers } from '../../host/data/description.js';
 import { readDescriptionFile } from '../../host/data/description-file.js';
 import { shellQuote } from '../../host/data/files.js';

@@ -1,6 +1,6 @@
 /** What needs no API server: finding files, splitting them, and parsing. */
 import assert from 'node:assert/strict';
-import { symlinkSync } from 'node:fs';
+import { symlinkSync, truncateSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { formatJson, parseJson } from '../../../src/kubernetes/manifests/json.js';
@@ -109,6 +109,8 @@ const INVALID: Readonly<Record<string, readonly [Files, RegExp]>> = {
     /no Kubernetes objects/,
   ],
   'a value that is nested too deeply': [{ 'a.json': `${'['.repeat(1e5)}${']'.repeat(1e5)}` }, /a\.json:1: .*nested/],
+  'too many lines': [{ 'a.yaml': '\n'.repeat(3_000_001) }, /a\.yaml: .*3,000,000 lines/],
+  'too many values': [{ 'a.yaml': `a: [${'1,'.repeat(700_000)}]` }, /a\.yaml:1: .*too many values/],
 };
 
 for (const [problem, [files, message]] of Object.entries(INVALID)) {
@@ -129,6 +131,12 @@ test('without kubectl, a kustomization that needs it is rejected with the reason
       message: new RegExp(`kustomization\\.yaml: .*${reason} without kubectl; .*kubectl kustomize`),
     });
   }
+});
+
+test('loading manifests rejects a file above 64 MiB', async t => {
+  const root = writeFiles(t, { 'a.yaml': '' });
+  truncateSync(join(root, 'a.yaml'), 64 * 2 ** 20 + 1);
+  await assert.rejects(read(t, root, '.'), { code: 'KVORUM_INVALID_MANIFEST', message: /a\.yaml: .*64 MiB/ });
 });
 
 test('loading manifests rejects a path that does not exist', async t => {
