@@ -105,7 +105,7 @@ export class ProtoReader {
   /** Reads a signed 64-bit varint without loss of precision. */
   bigint64(): bigint {
     this.varint();
-    return (BigInt(this.high) << 32n) | BigInt(this.low);
+    return this.high === 0 ? BigInt(this.low) : (BigInt(this.high) << 32n) | BigInt(this.low);
   }
 
   /** Reads an unsigned 64-bit varint without loss of precision. */
