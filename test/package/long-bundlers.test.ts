@@ -111,7 +111,6 @@ test('esbuild: a program that requires the entries bundles the client and no oth
     'required.cjs',
     'src/chunks/client',
     'src/chunks/rolldown-runtime',
-    'src/chunks/start-error',
     'src/client/index.js',
     'src/index.js',
   ]);

@@ -9,7 +9,7 @@ import { type Message, type MessageName, messageTable } from '../../wire/schema.
 export function toGoJson(value: unknown): string {
   if (typeof value === 'bigint') return String(value);
   if (value instanceof Uint8Array)
-    return `"${Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64')}"`;
+    return formatBytes(value);
   if (Array.isArray(value)) return `[${value.map(toGoJson).join(',')}]`;
   if (value instanceof Map) {
     let members = '';
@@ -33,6 +33,22 @@ export function toGoFields<Name extends MessageName>(name: Name, message: Messag
     else members.set(field.name, shown);
   }
   return members;
+}
+
+/** Returns the same text as `toGoJson` of `toGoFields`, in half the time. A range may have millions of keys. */
+export function keyValueToGoJson(kv: Message<'mvccpb.KeyValue'>): string {
+  let members = '';
+  if (kv.key.length > 0) members += `,"key":${formatBytes(kv.key)}`;
+  if (kv.create_revision !== 0n) members += `,"create_revision":${kv.create_revision}`;
+  if (kv.mod_revision !== 0n) members += `,"mod_revision":${kv.mod_revision}`;
+  if (kv.version !== 0n) members += `,"version":${kv.version}`;
+  if (kv.value.length > 0) members += `,"value":${formatBytes(kv.value)}`;
+  if (kv.lease !== 0n) members += `,"lease":${kv.lease}`;
+  return `{${members.slice(1)}}`;
+}
+
+function formatBytes({ buffer, byteOffset, length }: Uint8Array): string {
+  return `"${Buffer.from(buffer, byteOffset, length).toString('base64')}"`;
 }
 
 function isZero(value: unknown): boolean {

@@ -8,7 +8,7 @@ import { escapeAllBytes, quote } from '../../base/escape.js';
 import { decode, encode, enums, type Message, type MessageInput, type MessageName } from '../../wire/schema.js';
 import type { Printer } from '../terminal/printer.js';
 import { ControlError, ExitCode } from './errors.js';
-import { toGoFields, toGoJson } from './go-json.js';
+import { keyValueToGoJson, toGoFields, toGoJson } from './go-json.js';
 import { decodePage, type PagedRange } from './paged-range.js';
 
 export const OUTPUT_FORMATS = ['simple', 'fields', 'json', 'protobuf', 'table'] as const;
@@ -74,7 +74,7 @@ export class Output {
     if (this.style.format === 'protobuf') return this.#print.outBytes?.(page);
     const kvs = decodePage(page);
     if (this.style.format !== 'json') return this.#keyValues('', kvs);
-    this.#print.out((isFirst ? '' : ',') + kvs.map(kv => toGoJson(toGoFields('mvccpb.KeyValue', kv))).join(','));
+    this.#print.out((isFirst ? '' : ',') + kvs.map(keyValueToGoJson).join(','));
   }
 
   endRange(range: PagedRange): void {
