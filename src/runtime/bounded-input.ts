@@ -23,20 +23,21 @@ export function readBoundedFile(
   explain: (cause: NodeJS.ErrnoException) => unknown = cause => cause,
 ): Buffer {
   const input = new BoundedInput(path, limit);
-  let descriptor: number | undefined;
   try {
-    descriptor = openSync(path, 'r');
-    input.check(fstatSync(descriptor).size);
-    const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-    for (let count = readSync(descriptor, chunk); count > 0; count = readSync(descriptor, chunk)) {
-      input.add(Buffer.from(chunk.subarray(0, count)));
+    const descriptor = openSync(path, 'r');
+    try {
+      input.check(fstatSync(descriptor).size);
+      const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+      for (let count = readSync(descriptor, chunk); count > 0; count = readSync(descriptor, chunk)) {
+        input.add(Buffer.from(chunk.subarray(0, count)));
+      }
+    } finally {
+      closeSync(descriptor);
     }
-    return input.join();
   } catch (error) {
     throw input.isTooLarge ? error : explain(error as NodeJS.ErrnoException);
-  } finally {
-    if (descriptor !== undefined) closeSync(descriptor);
   }
+  return input.join();
 }
 
 /** Returns the joined chunks. Rejects with the limit's error for `name` as soon as they exceed it, or with their own. */

@@ -17,7 +17,7 @@ const LIST_FILES = `process.on('exit', () => {
   require('node:fs').writeFileSync('files', Object.keys(require.cache).join('\\n'));
 });`;
 
-test('the commands for keys load no module of the server, however they find the cluster', async t => {
+test('the client commands load no module of the server, however they find the cluster', async t => {
   const cwd = temporaryDirectory(t);
   const cluster = await startCluster(withTestDefaults({ members: 1, dataDir: join(cwd, 'kvorum.data') }));
   t.after(() => cluster.close());
@@ -29,6 +29,7 @@ test('the commands for keys load no module of the server, however they find the 
     ['del', 'a', endpoints],
     ['lease', 'list'],
     ['txn'],
+    ['member', 'list'],
   ]) {
     const command = ['--require=./list-files.cjs', KVORUM, ...args, ...ETCDCTL_TIMEOUT_FLAGS];
     const { code, stderr } = await runCommand(process.execPath, command, { cwd, input: '\n\n\n' });
@@ -37,7 +38,7 @@ test('the commands for keys load no module of the server, however they find the 
     const modules = readFileSync(join(cwd, 'files'), 'utf8')
       .split('\n')
       .flatMap(file => readFileSync(file, 'utf8').match(/(?<=^\/\/ )src\/\S+\.ts$/gm) ?? []);
-    assert.ok(modules.includes('src/cli/control/command.ts'));
+    assert.ok(modules.includes('src/cli/connect/server.ts'));
     assert.deepEqual(
       modules.filter(path => SERVER_MODULE.test(path) && !SHARED_MODULE.test(path)),
       [],

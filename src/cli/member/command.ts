@@ -28,9 +28,7 @@ import { ControlError, ExitCode } from '../control/errors.js';
 import { isSerializable } from '../control/requests.js';
 import { escapeOnTerminal } from '../terminal/escape.js';
 import type { Printer } from '../terminal/printer.js';
-import { addUnnamedMember } from './add.js';
 import { createEtcdctlPrinter, createShortPrinter, formatStartVariables, type MemberPrinter } from './output.js';
-import { recover, replaceAtServer, replaceInDirectory } from './rebuild.js';
 
 const flags = {
   learner: { kind: 'boolean', help: 'add: add a non-voting member, to be promoted later' },
@@ -73,6 +71,10 @@ const help = {
   rest: { Connection: etcdctlConnectionFlags, 'TLS and authentication': accessFlags },
 };
 
+/** These modules need parts of the server. */
+const loadAdd = () => import('./add.js');
+const loadRebuild = () => import('./rebuild.js');
+
 const SUBCOMMANDS = ['list', 'add', 'promote', 'remove', 'update', 'replace', 'recover'] as const;
 
 const ALL_FLAGS = { ...flags, ...accessFlags, ...etcdctlConnectionFlags };
@@ -111,12 +113,12 @@ async function run(invocation: Invocation): Promise<void> {
   const output = createPrinter(invocation);
   const { name, ID, peerUrls, linearizable } = parseRequest(invocation);
   const dataDirs = resolveDataDirs(invocation);
-  if (subcommand === 'recover') return await recover(dataDirs as readonly string[], words, print);
-  if (dataDirs !== undefined) return await replaceInDirectory(dataDirs, name, print);
+  if (subcommand === 'recover') return await (await loadRebuild()).recover(dataDirs as readonly string[], words, print);
+  if (dataDirs !== undefined) return await (await loadRebuild()).replaceInDirectory(dataDirs, name, print);
   const { server, timeoutMs } = await findServer(invocation);
   using client = connectTo(server);
   const send = (method: Method, request: Uint8Array) => client.channel.unary(method, request, { timeoutMs });
-  if (subcommand === 'replace') return await replaceAtServer(client, server, name, print);
+  if (subcommand === 'replace') return await (await loadRebuild()).replaceAtServer(client, server, name, print);
   if (subcommand === 'list') {
     const response = await send(Method.MemberList, encode('etcdserverpb.MemberListRequest', { linearizable }));
     return output.list(decode('etcdserverpb.MemberListResponse', response));
@@ -131,7 +133,8 @@ async function run(invocation: Invocation): Promise<void> {
     const request = encode('etcdserverpb.MemberAddRequest', { peerURLs, isLearner: learner });
     return decode('etcdserverpb.MemberAddResponse', await send(Method.MemberAdd, request));
   };
-  if (words.length === 0) return await addUnnamedMember(server, { peerUrls, learner }, add, output, print);
+  if (words.length === 0)
+    return await (await loadAdd()).addUnnamedMember(server, { peerUrls, learner }, add, output, print);
   const response = await add(peerUrls as string[]);
   output.add(response);
   const id = response.member?.ID;
