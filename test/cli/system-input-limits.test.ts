@@ -1,6 +1,6 @@
 /** Every command refuses an input that is huge, endless or deeply nested with one line, within a cap on its memory. */
 import assert from 'node:assert/strict';
-import { truncateSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { useTestCluster } from '../support/cluster.js';
@@ -8,7 +8,12 @@ import { KVORUM, runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsPosix } from '../support/platform.js';
 
-const MEMORY_KIB_MAX = 1024 * 1024;
+const RESIDENT_KIB_MAX = 512 * 1024;
+/** Ends a command that reads without a limit. It also counts what V8 only reserves for the code of each thread. */
+const DATA_KIB_MAX = 6 * 1024 * 1024;
+const RECORD_PEAK = `process.on('exit', () => {
+  require('node:fs').writeFileSync('peak', String(process.resourceUsage().maxRSS));
+});`;
 /** Hashing this much would take several times the deadline of a command. The file is sparse. */
 const HUGE_BYTES = 2 ** 40;
 const DIGEST_BYTES = 32;
@@ -45,7 +50,8 @@ test('a command refuses an input beyond its limit with one line', needsPosix('a 
   writeFileSync(join(cwd, 'words'), `\nput ${'a '.repeat(10_000)}\n\n\n`);
   writeFileSync(join(cwd, 'nested.yaml'), `name:\n  ${'- '.repeat(DEPTH)}a\nb: 1\n`);
   writeFileSync(join(cwd, 'nested.json'), '['.repeat(30_000_000));
-  const prelude = `ulimit -d ${MEMORY_KIB_MAX}; kvorum() { exec "$NODE" "$KVORUM" "$@"; }
+  writeFileSync(join(cwd, 'record-peak.cjs'), RECORD_PEAK);
+  const prelude = `ulimit -d ${DATA_KIB_MAX}; kvorum() { exec "$NODE" --require=./record-peak.cjs "$KVORUM" "$@"; }
     client() { kvorum "$@" --endpoints ${etcd.endpoints.join()}; }`;
   const env = { NODE: process.execPath, KVORUM };
   for (const [command, error] of REFUSALS) {
@@ -54,6 +60,9 @@ test('a command refuses an input beyond its limit with one line', needsPosix('a 
       assert.match(stderr, /^.*\n$/);
       assert.match(stderr, error);
       assert.notEqual(code, 0);
+      const peakKib = Number(readFileSync(join(cwd, 'peak'), 'utf8'));
+      rmSync(join(cwd, 'peak'));
+      assert.ok(peakKib < RESIDENT_KIB_MAX, `${peakKib} KiB`);
     });
   }
 });

@@ -8,8 +8,7 @@ import { type Message, type MessageName, messageTable } from '../../wire/schema.
 /** Encodes a value as JSON. A Map becomes an object with its fields in insertion order; their names need no escapes. */
 export function toGoJson(value: unknown): string {
   if (typeof value === 'bigint') return String(value);
-  if (value instanceof Uint8Array)
-    return formatBytes(value);
+  if (value instanceof Uint8Array) return formatBytes(value);
   if (Array.isArray(value)) return `[${value.map(toGoJson).join(',')}]`;
   if (value instanceof Map) {
     let members = '';
