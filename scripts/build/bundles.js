@@ -9,7 +9,7 @@ import { writeFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { build } from 'rolldown';
 import { writeLicenses } from './licenses.js';
-import { builtInsWithoutRequire, emptyPackages, realRandomInComlink } from './plugins.js';
+import { builtInsWithoutRequire, emptyPackages, realRandomInComlink, yamlWithoutDebugOutput } from './plugins.js';
 import { isPinned, LIB, MANIFEST, ROOT, toProjectPath, WITH_SOURCE_MAPS } from './project.js';
 
 /** @import { BuildOptions, OutputChunk } from 'rolldown' */
@@ -83,6 +83,7 @@ const BUNDLES = [
   singleFile('src/testing/vitest', 'src/testing/vitest.mts', { format: 'esm', entryFileNames: '[name].mjs' }),
   singleFile('src/cli/main', 'src/cli/entry.ts'),
   singleFile('src/cli/kvorum-etcd', 'src/cli/entry.ts'),
+  singleFile('src/cli/worker.bundle', 'src/host/member/worker.ts'),
   singleFile('src/pino-pretty.bundle', 'pino-pretty'),
   singleFile('workers/member', 'src/loader/member-entry.ts'),
   // These globals are getters. Fake timers cannot replace them in a member's thread.
@@ -123,6 +124,7 @@ async function bundle({ plugins, transform, output, ...options }) {
     transform: { target: 'node20.19', ...transform },
     plugins: [
       plugins,
+      yamlWithoutDebugOutput,
       // Code that never runs: lmdb's encoder, since the stores hold raw bytes, and the streams of pino-pretty.
       emptyPackages('msgpackr', 'pino-abstract-transport', 'sonic-boom', 'on-exit-leak-free', 'pump'),
     ],
