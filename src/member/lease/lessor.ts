@@ -17,10 +17,10 @@
  * V10: nothing is due on a member that is not the primary. A lease is only removed after all its keys.
  */
 import { assert } from '../../base/assert.js';
+import { DueHeap, type HeapItem } from '../../base/due-heap.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import { decodeLeaseRecord, encodeLeaseRecord, type LeaseRecord, leaseKey } from '../../wire/lease-record.js';
 import { Attachments } from './attachments.js';
-import { type HeapItem, LeaseHeap } from './lease-heap.js';
 
 /** The part of the state store that leases use. */
 export interface LeaseStorage {
@@ -104,7 +104,7 @@ export class Lessor {
   readonly attachments: Attachments;
   readonly #leases = new Map<bigint, Lease>();
   /** On the primary: all leases. */
-  readonly #expiries = new LeaseHeap<Lease>();
+  readonly #expiries = new DueHeap<Lease>();
   /** On the primary: the leases with enough time left for a checkpoint, in the order of `checkpointMs`. */
   readonly #checkpoints = new Set<Lease>();
   #nowMs = 0;

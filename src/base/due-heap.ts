@@ -1,17 +1,19 @@
 /**
- * A binary min-heap of a leader's leases, ordered by due time. Each lease stores its position, so that it can be moved
- * or removed without a search.
+ * A binary min-heap, ordered by due time. Each item stores its position, so that it can be moved or removed without a
+ * search.
  *
- * Invariants: no lease is due before its parent. items[lease.heapIndex] is the lease; heapIndex is -1 outside the heap.
+ * Invariants: no item is due before its parent. items[item.heapIndex] is the item; heapIndex is -1 outside the heap.
  */
-import { assert } from '../../base/assert.js';
+import { assert } from './assert.js';
 
 export interface HeapItem {
   dueMs: number;
   heapIndex: number;
+  /** Orders the items that are due at the same time. */
+  readonly order?: number;
 }
 
-export class LeaseHeap<Item extends HeapItem> {
+export class DueHeap<Item extends HeapItem> {
   readonly #items: Item[] = [];
 
   get size(): number {
@@ -55,7 +57,7 @@ export class LeaseHeap<Item extends HeapItem> {
   check(): void {
     this.#items.forEach((item, at) => {
       assert(item.heapIndex === at, 'heapIndex must match the position', { at, heapIndex: item.heapIndex });
-      assert(at === 0 || this.#items[(at - 1) >> 1]!.dueMs <= item.dueMs, 'parent must not be due after its child', {
+      assert(at === 0 || !isBefore(item, this.#items[(at - 1) >> 1]!), 'parent must not be due after its child', {
         at,
       });
     });
@@ -65,7 +67,7 @@ export class LeaseHeap<Item extends HeapItem> {
     let at = item.heapIndex;
     while (at > 0) {
       const parent = this.#items[(at - 1) >> 1]!;
-      if (parent.dueMs <= item.dueMs) break;
+      if (!isBefore(item, parent)) break;
       this.#setAt(parent, at);
       at = (at - 1) >> 1;
     }
@@ -76,9 +78,9 @@ export class LeaseHeap<Item extends HeapItem> {
     const { length } = this.#items;
     let at = item.heapIndex;
     for (let child = at * 2 + 1; child < length; child = at * 2 + 1) {
-      if (child + 1 < length && this.#items[child + 1]!.dueMs < this.#items[child]!.dueMs) child += 1;
+      if (child + 1 < length && isBefore(this.#items[child + 1]!, this.#items[child]!)) child += 1;
       const least = this.#items[child]!;
-      if (item.dueMs <= least.dueMs) break;
+      if (!isBefore(least, item)) break;
       this.#setAt(least, at);
       at = child;
     }
@@ -89,4 +91,8 @@ export class LeaseHeap<Item extends HeapItem> {
     this.#items[at] = item;
     item.heapIndex = at;
   }
+}
+
+function isBefore(a: HeapItem, b: HeapItem): boolean {
+  return a.dueMs === b.dueMs ? (a.order ?? 0) < (b.order ?? 0) : a.dueMs < b.dueMs;
 }
