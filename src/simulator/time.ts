@@ -3,16 +3,15 @@
  *
  *     after(ms, action) ──> queue ──next()──> actions run by due time, and in order of creation at equal times
  */
+import { DueHeap, type HeapItem } from '../base/due-heap.js';
 import { Prng } from '../base/prng.js';
 import type { Clock } from '../runtime/clock.js';
 
 /** The wall clock at virtual time 0. */
 export const EPOCH_MS = 1_700_000_000_000;
 
-interface Scheduled {
-  readonly atMs: number;
+interface Scheduled extends HeapItem {
   readonly action: () => void;
-  canceled: boolean;
 }
 
 export class VirtualTime {
@@ -20,8 +19,8 @@ export class VirtualTime {
   /** The error of the wall clock. */
   wallErrorMs = 0;
   readonly #prng: Prng;
-  /** Latest first: the next one is popped. */
-  readonly #queue: Scheduled[] = [];
+  readonly #queue = new DueHeap<Scheduled>();
+  #created = 0;
   /** Called after each action. */
   onAction: () => void = () => {};
 
@@ -47,28 +46,21 @@ export class VirtualTime {
 
   /** Runs `action` after `delayMs`. Returns a function that cancels it. */
   after(delayMs: number, action: () => void): () => void {
-    const scheduled: Scheduled = { atMs: this.nowMs + Math.max(0, delayMs), action, canceled: false };
-    let [low, high] = [0, this.#queue.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#queue[middle]!.atMs > scheduled.atMs) low = middle + 1;
-      else high = middle;
-    }
-    this.#queue.splice(low, 0, scheduled);
-    return () => {
-      scheduled.canceled = true;
-    };
+    const scheduled: Scheduled = { dueMs: 0, heapIndex: -1, order: this.#created++, action };
+    this.#queue.set(scheduled, this.nowMs + Math.max(0, delayMs));
+    return () => this.#queue.delete(scheduled);
   }
 
   /** When the next action is due; Infinity if there is none. */
   get dueMs(): number {
-    while (this.#queue.at(-1)?.canceled === true) this.#queue.pop();
-    return this.#queue.at(-1)?.atMs ?? Number.POSITIVE_INFINITY;
+    return this.#queue.peek()?.dueMs ?? Number.POSITIVE_INFINITY;
   }
 
   /** Runs the next action. */
   next(): void {
-    this.#queue.pop()?.action();
+    const scheduled = this.#queue.peek();
+    if (scheduled !== undefined) this.#queue.delete(scheduled);
+    scheduled?.action();
     this.onAction();
   }
 }
