@@ -58,11 +58,11 @@ export class Dialer {
     this.#connectTls = connectTls;
   }
 
-  /** Greets the member at `url`. Returns the paused connection if it is accepted. */
-  async greet(url: string, greeting: Greeting): Promise<Socket | DialFailure> {
+  /** Greets the member at `url`. Returns the paused connection if it is accepted. `signal` ends the wait early. */
+  async greet(url: string, greeting: Greeting, signal: AbortSignal): Promise<Socket | DialFailure> {
     const headers = { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL, [GREETING_HEADER]: encodeGreeting(greeting) };
     try {
-      const response = await this.#get(url, PEER_PATH, headers);
+      const response = await this.#get(url, PEER_PATH, headers, signal);
       if (response.socket !== undefined && response.version !== undefined) return response.socket;
       return await this.#explain(url, response);
     } catch (error) {
@@ -84,7 +84,7 @@ export class Dialer {
   tick(): void {
     for (const [socket, ticks] of this.#inFlight) {
       if (ticks < TIMEOUT_TICKS) this.#inFlight.set(socket, ticks + 1);
-      else socket.destroy(new Error('no response'));
+      else timeOut(socket);
     }
   }
 
@@ -109,7 +109,12 @@ export class Dialer {
     return { failure: 'rejected', reason };
   }
 
-  async #get(url: string, path: string, headers: Readonly<Record<string, string>> = {}): Promise<Response> {
+  async #get(
+    url: string,
+    path: string,
+    headers: Readonly<Record<string, string>> = {},
+    signal?: AbortSignal,
+  ): Promise<Response> {
     const address = parsePeerUrl(url);
     const open: ConnectTls = address.secure ? await this.#connectTls() : connectPlain;
     if (this.#isClosed) throw new Error('the peer port is closed');
@@ -117,6 +122,7 @@ export class Dialer {
     let onReady: (rejection: string | undefined) => void = ignore;
     const socket = open(address, rejection => onReady(rejection)).setNoDelay();
     this.#inFlight.set(socket, 0);
+    signal?.addEventListener('abort', () => this.#inFlight.has(socket) && timeOut(socket));
     try {
       const rejection = await new Promise<string | undefined>((resolve, reject) => {
         onReady = resolve;
@@ -147,6 +153,10 @@ function exchange(socket: Socket, path: string, headers: Readonly<Record<string,
       })
       .end();
   });
+}
+
+function timeOut(socket: Socket): void {
+  socket.destroy(new Error('no response'));
 }
 
 function connectPlain({ host, port, path }: ListenAddress, onConnect: () => void): Socket {

@@ -42,6 +42,11 @@ interface Connections {
 /** The delay before the next dial doubles between these limits. A peer that starts is dialed as soon as it calls. */
 const REDIAL_MS_MIN = 25;
 const REDIAL_MS_MAX = 1_000;
+/**
+ * How long a dial may still take after the peer has called. A proxy may hold a dial open that it has accepted while the
+ * peer was down, and never forward it.
+ */
+const STALE_DIAL_MS = 250;
 /** How long a closing link may take to send what it has buffered. */
 const LINGER_MS = 1_000;
 
@@ -57,7 +62,10 @@ export class Link implements PeerLink {
   #dialed: Socket | undefined;
   #accepted: Socket | undefined;
   #connections: Connections | undefined;
-  #isDialing = false;
+  /** Aborts the dial in progress. */
+  #dialing: AbortController | undefined;
+  /** Whether the last dial was aborted. The next one gets the whole timeout, or a slow link might never connect. */
+  #wasDialAborted = false;
   #urlIndex = 0;
   #redialMs = REDIAL_MS_MIN;
   #redialTimer: Timer | undefined;
@@ -130,6 +138,8 @@ export class Link implements PeerLink {
     this.#accepted = socket;
     this.#greeting = greeting;
     this.#adopt(socket);
+    const dialing = this.#wasDialAborted ? undefined : this.#dialing;
+    if (dialing !== undefined) realClock.setTimeout(() => dialing.abort(), STALE_DIAL_MS).unref();
     void this.#dial();
   }
 
@@ -156,17 +166,20 @@ export class Link implements PeerLink {
   }
 
   async #dial(): Promise<void> {
-    if (this.#isClosed || this.#isDialing || this.#dialed !== undefined) return;
+    if (this.#isClosed || this.#dialing !== undefined || this.#dialed !== undefined) return;
     this.#redialTimer?.close();
     this.#redialTimer = undefined;
     const { local, dialer, warn, onRemoved } = this.#context;
     const urls = [...new Set([...(this.#listedUrls ?? []), ...(this.#greeting?.peerUrls ?? [])])];
     const { clusterId, id: from, peerUrls, origin } = local;
     const acceptedBefore = this.#accepted;
-    this.#isDialing = true;
+    this.#dialing = new AbortController();
+    const { signal } = this.#dialing;
     const url = urls[this.#urlIndex % urls.length] ?? '';
-    const result = await dialer.greet(url, { clusterId, from, to: this.id, peerUrls, origin, splitsDirections: true });
-    this.#isDialing = false;
+    const greeting = { clusterId, from, to: this.id, peerUrls, origin, splitsDirections: true };
+    const result = await dialer.greet(url, greeting, signal);
+    this.#dialing = undefined;
+    this.#wasDialAborted = signal.aborted;
     if (!('failure' in result)) {
       if (this.#isClosed) return void result.destroy();
       this.#dialed = result;

@@ -120,6 +120,19 @@ test('a link reconnects after a reset, and after the peer has restarted', async 
   await connected(a, restarted);
 });
 
+test('a link gives up a dial that a proxy holds open when the peer calls, without a tick', async t => {
+  const a = await openPort(t, 'a');
+  let isHeld = false;
+  const proxy = await serveHttp(t, () => {
+    isHeld = true;
+  });
+  a.port.setPeers([{ id: 'b', peerUrls: [proxy] }]);
+  await eventually(() => isHeld);
+  const b = await openPort(t, 'b');
+  b.port.setPeers([a]);
+  await connected(a, b);
+});
+
 test('close delivers the frames that are still buffered', async t => {
   const { a, b, toB } = await openPair(t);
   toB.send(Raft, 0, 0, Buffer.alloc(10));
