@@ -172,6 +172,27 @@ test('a power cut keeps synced data and only some sectors of unsynced data', () 
   assert.deepEqual([...fates].sort(), ['ss 1', 'ss 2', 'su 1', 'su 2', 'us 1', 'us 2', 'uu 1', 'uu 2']);
 });
 
+test('a power cut may lose a batched sync, unless a full sync or a commit has followed it', () => {
+  const file = normalize('/d/a');
+  const listFates = (follow: (disk: SimulatedDisk) => void) => {
+    const fates = new Set<string | undefined>();
+    for (let seed = 0; seed < 30; seed += 1) {
+      const disk = new SimulatedDisk(new Prng(seed));
+      const handle = disk.files.open(file, true);
+      disk.files.write(handle, bytes('new'), 3, 0);
+      disk.files.datasync(handle, 'batched');
+      disk.files.syncDirectory(normalize('/d'), 'batched');
+      follow(disk);
+      disk.cutPower();
+      fates.add(textOf(disk.files.read(file)));
+    }
+    return [...fates].sort();
+  };
+  const syncOther = ({ files }: Disk) => files.datasync(files.open(normalize('/e/b'), true));
+  const commit = (disk: Disk) => open({ disk, directory: normalize('/e') }).commit(0, () => {});
+  assert.deepEqual([() => {}, syncOther, commit].map(listFates), [['', 'new', undefined], ['new'], ['new']]);
+});
+
 test('a power cut loses the data of a failed sync unless its page was rewritten', () => {
   for (const again of [false, true]) {
     const disk = new SimulatedDisk(new Prng(1));

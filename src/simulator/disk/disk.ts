@@ -5,6 +5,8 @@
  *     create, rename, remove ──> visible ──directory sync──> survives; otherwise only a prefix of the changes does
  *     commit of an environment ──> visible and synced atomically
  *
+ * As on macOS, a `batched` sync only reaches the drive's cache. The next full sync or commit flushes that cache.
+ *
  * Faults can be injected in any call: a power cut before, during or after a write, an I/O error, ignored syncs, a full
  * disk, a flipped bit, or a damaged page of an environment (page-damage.ts).
  */
@@ -17,6 +19,7 @@ import type { Disk, Environment, EnvironmentOptions } from '../../member/store/d
 import type { Files } from '../../member/store/files.js';
 import { viewOf } from '../../member/store/numbers.js';
 import { StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
+import type { SyncMode } from '../../runtime/file-sync.js';
 import { SimulatedEnvironment, SimulatedTree } from './environment.js';
 import { PAGE_BYTES, SimulatedFile } from './file.js';
 import { damagePage, type PageDamage, validate } from './page-damage.js';
@@ -56,6 +59,8 @@ export class SimulatedDisk implements Disk {
   readonly #names = new Map<string, Content>();
   readonly #durableNames = new Map<string, Content>();
   #changes: NameChange[] = [];
+  /** The syncs in the drive's cache. Each function makes one of them durable. */
+  readonly #cache = new Set<() => void>();
   readonly #handles = new Map<number, { readonly name: string; readonly file: SimulatedFile }>();
   #nextHandle = 1;
   /** Total number of calls that modified the disk. */
@@ -115,7 +120,7 @@ export class SimulatedDisk implements Disk {
       this.#call();
       file.truncate(length);
     },
-    datasync: handle => {
+    datasync: (handle, mode) => {
       const file = this.#fileOf(handle);
       try {
         this.#call();
@@ -123,7 +128,7 @@ export class SimulatedDisk implements Disk {
         if (!(error instanceof PowerCut)) file.failSync();
         throw error;
       }
-      if (!this.ignoresSyncs) file.sync();
+      this.#sync(file.prepareSync(), mode);
       this.onSync(this.#handles.get(handle)!.name);
     },
     close: handle => {
@@ -151,13 +156,15 @@ export class SimulatedDisk implements Disk {
         this.#change({ directory: path.dirname(to), remove: name, set: [to + name.slice(from.length), moved] });
       }
     },
-    syncDirectory: directory => {
+    syncDirectory: (directory, mode) => {
       this.#call();
       this.onSync(directory);
-      if (this.ignoresSyncs) return;
-      // The journal is ordered, so all changes before this directory's last one are persisted too.
-      const last = this.#changes.findLastIndex(change => change.directory === directory);
-      for (const change of this.#changes.splice(0, last + 1)) apply(this.#durableNames, change);
+      const last = this.#changes.findLast(change => change.directory === directory);
+      this.#sync(() => {
+        // The journal is ordered, so all changes before this directory's last one are persisted too.
+        const count = last === undefined ? 0 : this.#changes.lastIndexOf(last) + 1;
+        for (const change of this.#changes.splice(0, count)) apply(this.#durableNames, change);
+      }, mode);
     },
     makeDirectory: () => {},
     list: directory => {
@@ -211,12 +218,21 @@ export class SimulatedDisk implements Disk {
   commit(tree: SimulatedTree, root: TreeRoot): void {
     const isCut = this.#countCall();
     if (isCut && this.#prng.nextBelow(2) === 0) throw new PowerCut('before a commit');
+    this.beginFlush()();
     tree.previousRoot = tree.root;
     tree.root = root;
     if (isCut) throw new PowerCut('after a commit');
     // LMDB syncs the data pages, and then the meta page.
     this.onSync('data.mdb');
     this.onSync('data.mdb');
+  }
+
+  /** Begins a flush of the drive's cache. Returns a function that ends it. Syncs in between stay in the cache. */
+  beginFlush(): () => void {
+    const syncs = [...this.#cache];
+    return () => {
+      for (const persist of syncs) if (this.#cache.delete(persist)) persist();
+    };
   }
 
   /** Lets `calls` more calls succeed and cuts the power during the next one. */
@@ -263,6 +279,7 @@ export class SimulatedDisk implements Disk {
   cutPower(): void {
     this.#cutAtCall = Number.POSITIVE_INFINITY;
     this.#tearsNextRecord = false;
+    this.#cache.clear();
     const through = this.#prng.nextBelow(this.#changes.length + 1);
     for (const change of this.#changes.splice(0).slice(0, through)) apply(this.#durableNames, change);
     this.#names.clear();
@@ -326,6 +343,12 @@ export class SimulatedDisk implements Disk {
     const [name, tree] = trees[this.#prng.nextBelow(trees.length)]!;
     damagePage(tree, damage, this.#prng);
     return name;
+  }
+
+  #sync(persist: () => void, mode: SyncMode = 'full'): void {
+    if (this.ignoresSyncs) return;
+    this.#cache.add(persist);
+    if (mode === 'full') this.beginFlush()();
   }
 
   #write(handle: number, bytes: Uint8Array, length: number, position: number): void {

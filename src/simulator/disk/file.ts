@@ -54,9 +54,14 @@ export class SimulatedFile {
     this.#length = length;
   }
 
-  sync(): void {
-    if (this.#dropped.size > 0) for (const page of this.#dirtyPages()) this.#dropped.delete(page);
-    this.#unsynced = [];
+  /** Returns a function that makes the writes so far durable, unless they have been lost by then. */
+  prepareSync(): () => void {
+    const last = this.#unsynced.at(-1);
+    if (last === undefined) return () => {};
+    return () => {
+      const synced = this.#unsynced.splice(0, this.#unsynced.lastIndexOf(last) + 1);
+      if (this.#dropped.size > 0) for (const page of listPages(synced)) this.#dropped.delete(page);
+    };
   }
 
   /** Syncs the `length` bytes at `position`, and undoes all other unsynced writes. */
@@ -65,11 +70,11 @@ export class SimulatedFile {
     this.#takeBack();
     this.#unsynced = [];
     this.write(kept, kept.length, position);
-    this.sync();
+    this.prepareSync()();
   }
 
   failSync(): void {
-    const pages = this.#dirtyPages();
+    const pages = listPages(this.#unsynced);
     const written = pages.map(page => this.#page(page));
     const length = this.#length;
     this.#takeBack();
@@ -126,15 +131,6 @@ export class SimulatedFile {
     }
   }
 
-  #dirtyPages(): number[] {
-    const pages = new Set<number>();
-    for (const { position, length } of this.#unsynced) {
-      for (let page = Math.floor(position / PAGE_BYTES); page * PAGE_BYTES < position + length; page += 1)
-        pages.add(page);
-    }
-    return [...pages];
-  }
-
   #page(page: number): Uint8Array {
     const whole = new Uint8Array(PAGE_BYTES);
     whole.set(this.#bytes.subarray(page * PAGE_BYTES, (page + 1) * PAGE_BYTES));
@@ -158,6 +154,15 @@ export class SimulatedFile {
     if (end <= this.#bytes.length) this.#bytes.set(source, position);
     this.#length = Math.max(this.#length, end);
   }
+}
+
+function listPages(writes: readonly Unsynced[]): number[] {
+  const pages = new Set<number>();
+  for (const { position, length } of writes) {
+    for (let page = Math.floor(position / PAGE_BYTES); page * PAGE_BYTES < position + length; page += 1)
+      pages.add(page);
+  }
+  return [...pages];
 }
 
 function isZero(bytes: Uint8Array): boolean {
