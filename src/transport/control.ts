@@ -163,6 +163,8 @@ export interface MemberBoot {
   readonly clockOffset?: SharedArrayBuffer;
   /** The cluster's RejectedWrites. Absent if the member has no real disk. */
   readonly rejectedWrites?: SharedArrayBuffer;
+  /** The cluster's SharedFlush. Absent unless the other members run in this process. */
+  readonly sharedFlush?: SharedArrayBuffer | undefined;
   /** DiskFaultCells. */
   readonly diskFaults: SharedArrayBuffer;
   /** This start's MetricCells. */

@@ -5,6 +5,7 @@ import type { ClockOffset } from '../../transport/clock-offset.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import type { DoorbellBuffer } from '../../transport/doorbell.js';
 import type { RejectedWrites } from '../../transport/rejected-writes.js';
+import type { SharedFlush } from '../../transport/shared-flush.js';
 import { GrpcCode } from '../../wire/errors.js';
 import { findMember } from '../arguments.js';
 import type { DataDirectory } from '../data/directory.js';
@@ -32,6 +33,7 @@ interface MemberContext {
   readonly hostDoorbell: DoorbellBuffer;
   readonly clockOffset: ClockOffset;
   readonly rejectedWrites: RejectedWrites;
+  readonly sharedFlush: SharedFlush;
   readonly logger: Logger;
   readonly membership: MembershipManager;
   readonly damage: DamageReport;
@@ -68,6 +70,7 @@ export function createSupervisor(context: MemberContext, stored: MemberIdentity,
     hostDoorbell,
     clockOffset: clockOffset.buffer,
     rejectedWrites: context.rejectedWrites.buffer,
+    sharedFlush: context.remote === undefined ? context.sharedFlush.buffer : undefined,
     peers: () => mesh.peersOf(position),
     ...bootstrap.bootConfig,
   };

@@ -37,6 +37,8 @@ export interface Disk {
   checkSpace(directory: string, bytes: number): string | undefined;
   /** Whether optional data of `bytes` would leave plenty of free space. */
   hasAmpleSpace(directory: string, bytes: number): boolean;
+  /** Tells a disk that shares its flushes that `members`, including this one, are about to sync their WALs. */
+  announceAppends?(members: number): void;
 }
 
 export interface EnvironmentOptions {

@@ -16,7 +16,8 @@
  *   - LMDB can split a page into halves that do not fit, so some puts are preceded by a larger one (page-split.ts).
  *   - on macOS, a transaction may have to wait for a semaphore (semaphores.ts).
  *   - on macOS, every commit is followed by a full sync. LMDB writes its meta page with O_DSYNC, which leaves it in the
- *     drive's cache there (OpenLDAP's ITS#10454).
+ *     drive's cache there (OpenLDAP's ITS#10454). Members share that sync, but not the one that LMDB makes before it
+ *     writes the meta page.
  *   - LMDB opens the data file without O_CLOEXEC (ITS#8579). The flag is added, because a child process would keep the
  *     space of a removed file in use.
  *
@@ -36,6 +37,7 @@ import { syncData } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { setCloseOnExec } from '../../runtime/system-calls.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
+import type { SharedFlush } from '../../transport/shared-flush.js';
 import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
 import { admissibleBytes, checkSpace, explainRejection, FileReservation, RejectedWriteError } from './disk-space.js';
 import { nodeFiles } from './files.js';
@@ -45,6 +47,7 @@ import { lockFileIn, withLockFile } from './lock-file.js';
 import { createFiller, needsFiller, SAFE_KEY_BYTES_MAX } from './page-split.js';
 import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
+import { syncShared } from './shared-sync.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
 import { canWrite } from './space-probe.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
@@ -121,6 +124,7 @@ export class LmdbEnvironment implements Environment {
   readonly #reservation: FileReservation;
   /** The data file, if commits need a full sync of their own. */
   readonly #syncDescriptor: number | undefined;
+  readonly #sharedFlush: SharedFlush | undefined;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
   #pageBytes = 4096;
   /** Created by the first commit, because its size depends on that of a page. */
@@ -139,7 +143,7 @@ export class LmdbEnvironment implements Environment {
   #lastViewDone: () => void = () => {};
 
   /** Validates and opens an environment, or creates it. Throws StorageError as Disk.open describes. */
-  static open(options: EnvironmentOptions, durable: boolean): LmdbEnvironment {
+  static open(options: EnvironmentOptions, durable: boolean, sharedFlush?: SharedFlush): LmdbEnvironment {
     const { what, directory, mapSizeBytes } = options;
     try {
       const path = dataFileIn(directory);
@@ -163,13 +167,15 @@ export class LmdbEnvironment implements Environment {
         { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
         mappedBytes,
         durable,
+        sharedFlush,
       );
     } catch (error) {
       throw asStorageError(error, `cannot open the ${what} environment ${directory}`);
     }
   }
 
-  private constructor(options: EnvironmentOptions, mappedBytes: number, durable: boolean) {
+  private constructor(options: EnvironmentOptions, mappedBytes: number, durable: boolean, sharedFlush?: SharedFlush) {
+    this.#sharedFlush = sharedFlush;
     this.#what = options.what;
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
@@ -260,8 +266,9 @@ export class LmdbEnvironment implements Environment {
     this.#readStats();
     this.#state = 'writing';
     try {
+      this.#sharedFlush?.announceCommit();
       this.#database.transactionSync(() => changes(this.#writer));
-      if (this.#syncDescriptor !== undefined) syncData(this.#syncDescriptor);
+      this.#syncMetaPage();
     } catch (error) {
       this.#state = 'failed';
       const canRepeat = attempt(() => this.#lacksSpace(error) && this.#recover());
@@ -390,6 +397,12 @@ export class LmdbEnvironment implements Environment {
     const changed = Math.min(removals, this.#treePages);
     const pages = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + changed + PAGES_OF_ANY_COMMIT;
     this.#reservation.take(pages * this.#pageBytes, (this.#pagesAllocated + pages) * this.#pageBytes, isRequired);
+  }
+
+  #syncMetaPage(): void {
+    if (this.#syncDescriptor === undefined) return;
+    if (this.#sharedFlush === undefined) syncData(this.#syncDescriptor);
+    else syncShared(this.#sharedFlush, 'commit', this.#syncDescriptor);
   }
 
   /** Returns whether LMDB has failed for lack of space. Any other error may have followed a successful commit. */

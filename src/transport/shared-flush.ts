@@ -1,0 +1,167 @@
+/**
+ * Lets the members of a cluster share one flush of the drive's cache. On macOS a plain fsync only sends a file's data to
+ * the drive, and a flush (F_FULLFSYNC) persists all data that were fsynced on that device before.
+ *
+ *     fsync ──> wait for the announced syncs ──> has a flush begun since the fsync? ── yes ──> wait for its result
+ *                                                                                   └─ no ───> flush
+ *
+ * A member never waits for a flush that began before its fsync: on a drive whose flushes overlap, that would double its
+ * latency. It holds no lock, and both waits are limited, so a member may stop or be terminated at any step.
+ *
+ * Invariants (S11):
+ *   - A sync succeeds only through a flush that began after its fsync had returned. A flush takes its number before it
+ *     begins, and a sync reads the next number after its fsync.
+ *   - A sync fails if any flush has failed since the sync began, because the drive may have dropped its cache.
+ *
+ * A sync yields its blocking steps to the caller, so that a simulation can interleave the steps of several members.
+ */
+
+/**
+ * The syncs that wait for each other: those of the WALs, and those that end a commit of LMDB. A commit may take long, so
+ * no WAL waits for one. A flush serves both groups.
+ */
+export type SyncGroup = 'wal' | 'commit';
+
+/** A wait that ends after `timeoutMs`, or when {@link SharedFlush.changes} differs from `changes`. */
+export interface FlushWait {
+  readonly changes: number;
+  readonly timeoutMs: number;
+}
+
+/** The blocking steps of a sync. The caller throws the error of a step into the generator. */
+export type SyncSteps = Generator<'fsync' | 'flush' | FlushWait, void, void>;
+
+/** The device of the first sync, in two cells. */
+const DEVICE = 0;
+/** Counts the events that end a wait. */
+const CHANGES = 2;
+/** The number of the last flush that has begun. Numbers wrap around, so they are only tested for equality. */
+const BEGUN = 3;
+const FAILURES = 4;
+const LAST_FLUSH_US = 5;
+/** The number of announced syncs that have not finished their fsync. */
+const ANNOUNCED = { wal: 6, commit: 7 } as const;
+/** A ring with the numbers of the last flushes that have ended. */
+const ENDED = 8;
+const ENDED_SLOTS = 16;
+
+/** The longest wait for announced syncs, in flushes. LMDB's own flushes for the other members may run one at a time. */
+const WAIT_FLUSHES_MAX = { wal: 1, commit: 3 } as const;
+/** Keeps one stall of the drive from lengthening the next wait. */
+const FLUSH_MS_MAX = 50;
+/** After this time a member no longer relies on the flush of another, whose thread may have been terminated. */
+const RESULT_TIMEOUT_MS = 500;
+
+export class SharedFlush {
+  readonly buffer: SharedArrayBuffer;
+  readonly #cells: Int32Array;
+  readonly #device: BigInt64Array;
+
+  constructor(buffer = new SharedArrayBuffer(4 * (ENDED + ENDED_SLOTS))) {
+    this.buffer = buffer;
+    this.#cells = new Int32Array(buffer);
+    this.#device = new BigInt64Array(buffer, 4 * DEVICE, 1);
+  }
+
+  get changes(): number {
+    return Atomics.load(this.#cells, CHANGES);
+  }
+
+  /** Announces that `members` are about to sync their WALs. That replaces the previous announcement. */
+  announceAppends(members: number): void {
+    Atomics.store(this.#cells, ANNOUNCED.wal, members);
+  }
+
+  /** Announces that the calling member has begun a commit. */
+  announceCommit(): void {
+    Atomics.add(this.#cells, ANNOUNCED.commit, 1);
+  }
+
+  /** Blocks the thread for a wait of {@link sync}. */
+  block({ changes, timeoutMs }: FlushWait): void {
+    Atomics.wait(this.#cells, CHANGES, changes, timeoutMs);
+  }
+
+  /** Returns the steps that make a file on `device`, which is that of `stat`, durable. */
+  *sync(group: SyncGroup, device: bigint, nowMs: () => number): SyncSteps {
+    const cells = this.#cells;
+    if (!this.#isSharedDevice(device)) {
+      this.#arrive(group);
+      this.#notify();
+      return yield 'flush';
+    }
+    const failures = Atomics.load(cells, FAILURES);
+    yield 'fsync';
+    const previous = Atomics.load(cells, BEGUN);
+    const number = (previous + 1) | 0;
+    this.#arrive(group);
+    const isDue = (): boolean => Atomics.load(cells, BEGUN) !== previous || Atomics.load(cells, ANNOUNCED[group]) === 0;
+    const waitMs = (WAIT_FLUSHES_MAX[group] * Atomics.load(cells, LAST_FLUSH_US)) / 1_000;
+    if (!(yield* this.#waitUntil(isDue, waitMs, nowMs))) Atomics.store(cells, ANNOUNCED[group], 0);
+    const hasEnded = (): boolean => Atomics.load(cells, slotOf(number)) === number;
+    if (Atomics.compareExchange(cells, BEGUN, previous, number) === previous) {
+      yield* this.#flush(number, nowMs);
+    } else if (!(yield* this.#waitUntil(hasEnded, RESULT_TIMEOUT_MS, nowMs))) {
+      yield* this.#flush((Atomics.add(cells, BEGUN, 1) + 1) | 0, nowMs);
+    }
+    if (Atomics.load(cells, FAILURES) === failures) return;
+    const message = 'EIO: i/o error in the flush of another member, fdatasync';
+    throw Object.assign(new Error(message), { code: 'EIO', syscall: 'fdatasync' });
+  }
+
+  #isSharedDevice(device: bigint): boolean {
+    // 0 marks the cell as unset.
+    const own = BigInt.asIntN(64, device + 1n);
+    Atomics.compareExchange(this.#device, 0, 0n, own);
+    return own !== 0n && Atomics.load(this.#device, 0) === own;
+  }
+
+  /** Counts a sync against the announced ones, if there are any. */
+  #arrive(group: SyncGroup): void {
+    for (;;) {
+      const announced = Atomics.load(this.#cells, ANNOUNCED[group]);
+      if (announced === 0) return;
+      if (Atomics.compareExchange(this.#cells, ANNOUNCED[group], announced, announced - 1) === announced) return;
+    }
+  }
+
+  *#flush(number: number, nowMs: () => number): SyncSteps {
+    const beganMs = nowMs();
+    try {
+      yield 'flush';
+      Atomics.store(this.#cells, LAST_FLUSH_US, 1_000 * Math.min(FLUSH_MS_MAX, nowMs() - beganMs));
+    } catch (error) {
+      Atomics.add(this.#cells, FAILURES, 1);
+      this.#end(number);
+      throw error;
+    }
+    this.#end(number);
+  }
+
+  #end(number: number): void {
+    Atomics.store(this.#cells, slotOf(number), number);
+    this.#notify();
+  }
+
+  /** Returns false if `isMet` is still false after `timeoutMs`. */
+  *#waitUntil(isMet: () => boolean, timeoutMs: number, nowMs: () => number): Generator<FlushWait, boolean, void> {
+    const deadlineMs = nowMs() + timeoutMs;
+    for (;;) {
+      // Read first, so that the wait returns at once if a change follows.
+      const { changes } = this;
+      if (isMet()) return true;
+      const leftMs = deadlineMs - nowMs();
+      if (leftMs <= 0) return false;
+      yield { changes, timeoutMs: leftMs };
+    }
+  }
+
+  #notify(): void {
+    Atomics.add(this.#cells, CHANGES, 1);
+    Atomics.notify(this.#cells, CHANGES);
+  }
+}
+
+function slotOf(number: number): number {
+  return ENDED + (number & (ENDED_SLOTS - 1));
+}
