@@ -27,7 +27,7 @@ import { StoreGate } from '../../transport/store-gate.js';
 import type { EtcdErrorCode } from '../../wire/errors.js';
 import { classifyMemberError, classifyOpenError } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
-import { lmdbDisk, lmdbDiskUnsynced } from '../store/lmdb-disk.js';
+import { chooseDisk } from '../store/lmdb-disk.js';
 import { ownedDisk } from '../store/owned-disk.js';
 import { SpaceGuard } from '../store/space-guard.js';
 import type { FileCheck } from './file-check.js';
@@ -63,7 +63,7 @@ export class MemberRun implements MemberControl {
     assert(this.#member === undefined, 'a run is started only once');
     storeGate.enter();
     try {
-      const disk = boot.settings.durable ? lmdbDisk : lmdbDiskUnsynced;
+      const disk = chooseDisk(boot, this.#sharesThread);
       const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
       const guard = new SpaceGuard(owned ?? disk, boot.directory, new RejectedWrites(boot.rejectedWrites));
       const member = new Member(boot, faultyDisk(guard.disk, new DiskFaultCells(boot.diskFaults)));

@@ -13,7 +13,7 @@
  *   LIKE_MACOS_FORBID=F    The function F, semget or semctl, fails with EPERM, as in a sandbox.
  *
  * A program reads the counters with like_macos_count(). After like_macos_refuse(N), the next N semaphores are refused,
- * as if other threads held them all.
+ * as if other threads held them all. After like_macos_fail_sync(), the next full sync fails with EIO.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -38,6 +38,7 @@ enum { SEMAPHORES_MAX = 10, TCP_LISTENING = 0x0A };
 static long sync_ms, keys;
 static bool is_serial, forbids_semget, forbids_semctl;
 static atomic_long full_syncs, plain_syncs, cached_writes, held, refused, refusals_due;
+static atomic_bool fails_sync;
 
 __attribute__((constructor)) static void read_settings(void) {
   sync_ms = atol(getenv("LIKE_MACOS_SYNC_MS") ?: "0");
@@ -56,6 +57,8 @@ long like_macos_count(const char *name) {
 }
 
 void like_macos_refuse(long count) { refusals_due = count; }
+
+void like_macos_fail_sync(void) { fails_sync = true; }
 
 static int fail(int code) {
   errno = code;
@@ -81,6 +84,7 @@ static long queue_sync(void) {
 
 int fdatasync(int file) {
   (void)file;
+  if (atomic_exchange(&fails_sync, false)) return fail(EIO);
   full_syncs += 1;
   cached_writes = 0;
   usleep(is_serial ? queue_sync() : sync_ms * 1000);

@@ -68,6 +68,12 @@ testInImitation('a first start makes its batched syncs with the plain fsync', ru
 
 testInImitation('a commit returns only after a full sync of its meta page', run => run('metaPage'));
 
+testInImitation('the members of a quorum share one flush for each put, and a paused follower blocks no put', run =>
+  run('sharedFlush', { LIKE_MACOS_SYNC_MS: '40', LIKE_MACOS_SERIAL: '1' }),
+);
+
+testInImitation('a shared flush that fails is reported, and does not fail a later sync', run => run('failedFlush'));
+
 testInImitation('a port that is held on a wildcard address counts as in use, although it could be bound', run =>
   run('ports'),
 );

@@ -12,18 +12,22 @@ import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import koffi from 'koffi';
 import { startCluster } from 'kvorum';
 import { open } from 'lmdb';
+import { chooseDisk } from '../../../src/member/store/lmdb-disk.js';
 import { LmdbEnvironment } from '../../../src/member/store/lmdb-environment.js';
 import { lockFileIn } from '../../../src/member/store/lock-file.js';
+import type { MemberBoot } from '../../../src/transport/control.js';
+import { SharedFlush } from '../../../src/transport/shared-flush.js';
 
 const imitation = koffi.load(null);
 const count = imitation.func('long like_macos_count(const char *name)');
 const refuseNext = imitation.func('void like_macos_refuse(long count)');
+const failNextSync = imitation.func('void like_macos_fail_sync()');
 
 const KEY = Uint8Array.of(1);
 const END = Uint8Array.of(2);
 
-function openStore(directory: string): LmdbEnvironment {
-  return LmdbEnvironment.open({ what: 'state', directory, mapSizeBytes: 1 << 26 }, true);
+function openStore(directory: string, flush?: SharedFlush): LmdbEnvironment {
+  return LmdbEnvironment.open({ what: 'state', directory, mapSizeBytes: 1 << 26 }, true, flush);
 }
 
 function put(store: LmdbEnvironment, value: number): void {
@@ -121,7 +125,8 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
   },
 
   async syncs(dataDir) {
-    await using _cluster = await startCluster({ dataDir, logLevel: 'error' });
+    // Members on one thread share no flush, which would take further plain syncs.
+    await using _cluster = await startCluster({ dataDir, threads: 'one', logLevel: 'error' });
     // The number of full syncs depends on how the members batch their first entries.
     console.log(`${count('full syncs')} full syncs`);
     assert.equal(count('plain syncs'), 3 * 8);
@@ -132,10 +137,44 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
     plain.putSync('k', 'v');
     assert.equal(count('cached writes'), 1, "LMDB alone leaves its meta page in the drive's cache");
     await plain.close();
-    const store = openStore(directory);
-    put(store, 1);
-    assert.equal(count('cached writes'), 0);
-    await store.close();
+    for (const flush of [undefined, new SharedFlush()]) {
+      const store = openStore(directory, flush);
+      put(store, 1);
+      assert.equal(count('cached writes'), 0);
+      await store.close();
+    }
+  },
+
+  async sharedFlush(dataDir) {
+    await using cluster = await startCluster({ dataDir, electionTimeoutMs: 10_000, logLevel: 'error' });
+    const leader = await cluster.waitForLeader();
+    const client = cluster.client({ member: leader.name });
+    const countFlushes = async (puts: number): Promise<number> => {
+      const before = count('full syncs');
+      for (let at = 0; at < puts; at += 1) await client.put('key', 'value');
+      return (count('full syncs') - before) / puts;
+    };
+    await countFlushes(8);
+    const flushes = await countFlushes(30);
+    console.log(`${flushes.toFixed(2)} flushes per put`);
+    assert.ok(flushes >= 1 && flushes <= 1.4, `${flushes}`);
+    for (const follower of cluster.members.filter(member => member !== leader)) {
+      await follower.pause();
+      await countFlushes(2);
+      follower.resume();
+    }
+  },
+
+  async failedFlush(directory) {
+    const { files } = chooseDisk(
+      { settings: { durable: true }, sharedFlush: new SharedFlush().buffer } as MemberBoot,
+      false,
+    );
+    const handle = files.open(`${directory}.file`, true);
+    failNextSync();
+    assert.throws(() => files.datasync(handle), { code: 'EIO' });
+    files.datasync(handle);
+    assert.deepEqual([count('plain syncs'), count('full syncs')], [2, 1]);
   },
 
   async ports() {
