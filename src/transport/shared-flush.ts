@@ -5,8 +5,9 @@
  *     fsync ──> wait for the announced syncs ──> has a flush begun since the fsync? ── yes ──> wait for its result
  *                                                                                   └─ no ───> flush
  *
- * A member never waits for a flush that began before its fsync: on a drive whose flushes overlap, that would double its
- * latency. It holds no lock, and both waits are limited, so a member may stop or be terminated at any step.
+ * The first wait only pays if the drive runs one flush at a time, so it is skipped unless concurrent flushes have been
+ * slower than a single one. A member never waits for a flush that began before its fsync. It holds no lock, and both
+ * waits are limited, so a member may stop or be terminated at any step.
  *
  * Invariants (S11):
  *   - A sync succeeds only through a flush that began after its fsync had returned. A flush takes its number before it
@@ -38,17 +39,24 @@ const CHANGES = 2;
 /** The number of the last flush that has begun. Numbers wrap around, so they are only tested for equality. */
 const BEGUN = 3;
 const FAILURES = 4;
-const LAST_FLUSH_US = 5;
+/** The duration of the last flush that began while no other was in progress. */
+const SINGLE_FLUSH_US = 5;
+/** Rises with each concurrent flush that was queued, and falls with each that was not. A lost update is harmless. */
+const QUEUE_SCORE = 6;
 /** The number of announced syncs that have not finished their fsync. */
-const ANNOUNCED = { wal: 6, commit: 7 } as const;
+const ANNOUNCED = { wal: 7, commit: 8 } as const;
 /** A ring with the numbers of the last flushes that have ended. */
-const ENDED = 8;
+const ENDED = 9;
 const ENDED_SLOTS = 16;
 
 /** The longest wait for announced syncs, in flushes. LMDB's own flushes for the other members may run one at a time. */
 const WAIT_FLUSHES_MAX = { wal: 1, commit: 3 } as const;
 /** Keeps one stall of the drive from lengthening the next wait. */
 const FLUSH_MS_MAX = 50;
+/** A concurrent flush counts as queued if it takes this many times as long as a single one. */
+const QUEUED_RATIO_MIN = 1.25;
+/** Members wait for each other in the upper half of the score's range, which a few stalls of a thread do not reach. */
+const QUEUE_SCORE_MAX = 7;
 /** After this time a member no longer relies on the flush of another, whose thread may have been terminated. */
 const RESULT_TIMEOUT_MS = 500;
 
@@ -96,12 +104,10 @@ export class SharedFlush {
     const number = (previous + 1) | 0;
     this.#arrive(group);
     const isDue = (): boolean => Atomics.load(cells, BEGUN) !== previous || Atomics.load(cells, ANNOUNCED[group]) === 0;
-    const waitMs = (WAIT_FLUSHES_MAX[group] * Atomics.load(cells, LAST_FLUSH_US)) / 1_000;
-    if (!(yield* this.#waitUntil(isDue, waitMs, nowMs))) Atomics.store(cells, ANNOUNCED[group], 0);
-    const hasEnded = (): boolean => Atomics.load(cells, slotOf(number)) === number;
+    if (!(yield* this.#waitUntil(isDue, this.#chooseWaitMs(group), nowMs))) Atomics.store(cells, ANNOUNCED[group], 0);
     if (Atomics.compareExchange(cells, BEGUN, previous, number) === previous) {
       yield* this.#flush(number, nowMs);
-    } else if (!(yield* this.#waitUntil(hasEnded, RESULT_TIMEOUT_MS, nowMs))) {
+    } else if (!(yield* this.#waitUntil(() => this.#hasEnded(number), RESULT_TIMEOUT_MS, nowMs))) {
       yield* this.#flush((Atomics.add(cells, BEGUN, 1) + 1) | 0, nowMs);
     }
     if (Atomics.load(cells, FAILURES) === failures) return;
@@ -127,15 +133,36 @@ export class SharedFlush {
 
   *#flush(number: number, nowMs: () => number): SyncSteps {
     const beganMs = nowMs();
+    const isSingle = this.#hasEnded((number - 1) | 0);
     try {
       yield 'flush';
-      Atomics.store(this.#cells, LAST_FLUSH_US, 1_000 * Math.min(FLUSH_MS_MAX, nowMs() - beganMs));
+      this.#recordDuration(1_000 * (nowMs() - beganMs), isSingle);
     } catch (error) {
       Atomics.add(this.#cells, FAILURES, 1);
       this.#end(number);
       throw error;
     }
     this.#end(number);
+  }
+
+  #recordDuration(flushUs: number, isSingle: boolean): void {
+    const cells = this.#cells;
+    if (isSingle) return void Atomics.store(cells, SINGLE_FLUSH_US, flushUs);
+    const change = flushUs >= QUEUED_RATIO_MIN * Atomics.load(cells, SINGLE_FLUSH_US) ? 1 : -1;
+    Atomics.store(
+      cells,
+      QUEUE_SCORE,
+      Math.max(0, Math.min(QUEUE_SCORE_MAX, Atomics.load(cells, QUEUE_SCORE) + change)),
+    );
+  }
+
+  #chooseWaitMs(group: SyncGroup): number {
+    if (Atomics.load(this.#cells, QUEUE_SCORE) < QUEUE_SCORE_MAX / 2) return 0;
+    return WAIT_FLUSHES_MAX[group] * Math.min(FLUSH_MS_MAX, Atomics.load(this.#cells, SINGLE_FLUSH_US) / 1_000);
+  }
+
+  #hasEnded(number: number): boolean {
+    return Atomics.load(this.#cells, slotOf(number)) === number;
   }
 
   #end(number: number): void {

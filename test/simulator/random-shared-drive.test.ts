@@ -38,13 +38,12 @@ const MUTANTS: Readonly<Record<string, Omit<Edit, 'file'> & { readonly message: 
   },
 };
 
-/** Returns three members on one drive, which have measured a flush. */
+/** Returns three members on one drive, which have measured its concurrent flushes. */
 function createWriters(isSerial: boolean) {
   const machine = new Machine();
   const drive = new Drive(1, 1n, isSerial);
   const writers = ['a', 'b', 'c'].map(name => new Writer(machine, drive, name)) as [Writer, Writer, Writer];
-  writers[0].append('wal');
-  machine.run(100);
+  machine.warmUp(writers);
   machine.flushes = 0;
   return { machine, writers };
 }
@@ -85,9 +84,17 @@ test('a member that does not arrive delays one sync by one flush, and the next o
   }
 });
 
-test('a WAL waits neither for a commit nor for an earlier flush that can overlap with its own', () => {
-  const { machine, writers } = createWriters(false);
+test('the sync of a WAL does not wait for a commit', () => {
+  const { machine, writers } = createWriters(true);
   machine.flush.announceCommit();
+  writers[0].append('wal');
+  machine.run(100);
+  assert.equal(writers[0].lastSyncMs, FLUSH_MS);
+});
+
+test('no member waits for another on a drive whose flushes overlap', () => {
+  const { machine, writers } = createWriters(false);
+  machine.flush.announceAppends(2);
   writers[0].append('wal');
   machine.run(3);
   writers[1].append('wal');

@@ -57,6 +57,17 @@ export class Machine {
   drawStallMs = (): number => 0;
   drawFailure = (): boolean => false;
 
+  /** Lets the members measure their drive with concurrent syncs. */
+  warmUp(writers: readonly Writer[]): void {
+    for (let round = 0; round < 4; round += 1) {
+      for (const writer of writers) {
+        writer.append('wal');
+        this.run(1);
+      }
+      this.run(10 * FLUSH_MS);
+    }
+  }
+
   run(forMs: number): void {
     const { time } = this;
     const untilMs = time.nowMs + forMs;
@@ -179,7 +190,7 @@ export function runUntilPowerCut(seed: number): Machine['events'] {
   const drives = [1n, 2n].map(device => new Drive(seed, device, prng.nextBelow(2) === 0));
   const writers = [0, 0, 0, prng.nextBelow(2)].map((at, name) => new Writer(machine, drives[at]!, `m${name}`));
   // The first sync decides which device is shared.
-  writers[0]!.append('wal');
+  machine.warmUp(writers);
   machine.drawStallMs = () => prng.nextFloat() * (prng.nextBelow(20) === 0 ? 40 : 1);
   machine.drawFailure = () => prng.nextBelow(40) === 0;
   for (let actions = prng.nextBelow(80); actions > 0; actions -= 1) {

@@ -154,7 +154,8 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
       for (let at = 0; at < puts; at += 1) await client.put('key', 'value');
       return (count('full syncs') - before) / puts;
     };
-    await countFlushes(8);
+    // The members first measure their drive.
+    await countFlushes(12);
     const flushes = await countFlushes(30);
     console.log(`${flushes.toFixed(2)} flushes per put`);
     assert.ok(flushes >= 1 && flushes <= 1.4, `${flushes}`);
