@@ -149,11 +149,8 @@ export class SharedFlush {
     const cells = this.#cells;
     if (isSingle) return void Atomics.store(cells, SINGLE_FLUSH_US, flushUs);
     const change = flushUs >= QUEUED_RATIO_MIN * Atomics.load(cells, SINGLE_FLUSH_US) ? 1 : -1;
-    Atomics.store(
-      cells,
-      QUEUE_SCORE,
-      Math.max(0, Math.min(QUEUE_SCORE_MAX, Atomics.load(cells, QUEUE_SCORE) + change)),
-    );
+    const score = Atomics.load(cells, QUEUE_SCORE) + change;
+    Atomics.store(cells, QUEUE_SCORE, Math.max(0, Math.min(QUEUE_SCORE_MAX, score)));
   }
 
   #chooseWaitMs(group: SyncGroup): number {
