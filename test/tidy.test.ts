@@ -62,6 +62,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/tasks',
     'src/host/config/defaults.ts',
     ...PLATFORM,
+    'src/key-file/format',
     'src/snapshot',
     'src/member',
     'src/transport',
@@ -70,7 +71,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
   ],
   'src/client': ['src/client', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
   'src/key-file/format': ['src/key-file/format', 'src/base'],
-  'src/key-file': ['src/key-file', 'src/client', 'src/wire', 'src/base'],
+  'src/key-file': ['src/key-file', 'src/client', 'src/wire', 'src/runtime/bounded-input.ts', 'src/base'],
   'src/snapshot/bbolt': ['src/snapshot/bbolt', 'src/base'],
   'src/snapshot': ['src/snapshot', 'src/wire', ...PLATFORM, 'src/base'],
   'src/load': ['src/load', 'src/client', 'src/http2', 'src/wire', 'src/runtime', 'src/base'],
@@ -133,7 +134,7 @@ const IMPORT_RULES: Record<string, readonly string[]> = {
     'src/runtime',
     'src/base',
   ],
-  workers: ['src/member', 'src/tasks', 'src/load/script', 'src/transport', 'src/base'],
+  workers: ['src/member', 'src/tasks', 'src/key-file/format/packed.ts', 'src/load/script', 'src/transport', 'src/base'],
 };
 
 /** Folders that use no built-in modules, timers, clocks, randomness or promises. */
