@@ -65,9 +65,12 @@ againstEveryTarget({
     );
     assert.equal((await client.get('k'))?.value, 'x');
     assert.equal(lease.lost.aborted, false);
+    // This keeps the stream open, so the release is sent on it.
+    const other = await client.lease({ ttlSeconds });
     lease.release();
     const [event] = await take(watch[Symbol.asyncIterator](), 1);
     assert.equal(event?.type, 'delete');
+    await other.revoke();
     watch.cancel();
   },
 
