@@ -1,5 +1,6 @@
 /** The lab's queries and actions, as the console sends them. */
 import assert from 'node:assert/strict';
+import { eventually } from '../../../test/support/wait.js';
 import { type Context, collect, type Feature, repeat, type Section } from '../feature.js';
 import { ALL_KEYS, countKeys, PREFIX } from '../keys.js';
 import { grantLeases } from './leases.js';
@@ -50,10 +51,12 @@ export const LAB: Section = {
     {
       ...STORE,
       name: 'state with N keys, 100 times',
-      run: context =>
-        context.measure(() =>
-          repeat(100, 1, async () => assert.ok((await requestJson(context, 'state')).keys >= context.size)),
-        ),
+      async run(context) {
+        const hasAllKeys = async (): Promise<boolean> => (await requestJson(context, 'state')).keys >= context.size;
+        // The state has the number of keys that the member has last published.
+        await eventually(hasAllKeys);
+        await context.measure(() => repeat(100, 1, async () => assert.ok(await hasAllKeys())));
+      },
     },
     {
       ...STORE,
