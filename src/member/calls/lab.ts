@@ -52,6 +52,8 @@ export class LabCalls {
   #offsetMs: number;
   #realMs = 0;
   #jump: Jump | undefined;
+  /** The offset at which the last `advance` ends. It identifies the steps of that call. */
+  #untilMs = 0;
   #latestReport: Read | undefined;
 
   constructor(context: LabCallsContext) {
@@ -145,6 +147,9 @@ export class LabCalls {
       call.reply(encode('kvorumpb.LabResponse', { expired }));
       return;
     }
+    // An earlier call may have failed between two steps.
+    if (this.#untilMs !== Number(request.until_ms)) lessor.takeExpired(false);
+    this.#untilMs = Number(request.until_ms);
     const { passMs, waitMs } = lessor.planTimeJump(maxMs, held);
     if (waitMs > 0) {
       call.reply(encode('kvorumpb.LabResponse', { wait_ms: Math.ceil(waitMs) }));
@@ -186,7 +191,7 @@ export class LabCalls {
     if (lessor.forceScan()) return true;
     if ((lessor.isRevoking || this.#context.periodicTasks.isCompacting) && !call.closed) return false;
     this.#jump = undefined;
-    const expired = lessor.takeExpired();
+    const expired = lessor.takeExpired(this.#offsetMs < this.#untilMs);
     call.reply(encode('kvorumpb.LabResponse', { expired, held }));
     return false;
   }

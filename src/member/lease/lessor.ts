@@ -113,7 +113,7 @@ export class Lessor {
   #lastScanMs = Number.NEGATIVE_INFINITY;
   /** On the primary: the leases whose revocation was proposed but not applied yet. */
   readonly #revoking = new Set<bigint>();
-  /** Leases revoked on expiry since `planTimeJump`; undefined unless the lab is advancing time. */
+  /** Leases revoked on expiry that `takeExpired` has not returned; undefined unless the lab is advancing time. */
   #expired: bigint[] | undefined;
 
   /** Reads the leases from the store, unless `stored` has them. The key space attaches their keys. */
@@ -253,7 +253,7 @@ export class Lessor {
       if (lease === undefined || lease.expiryMs <= nowMs) continue;
       this.#extend(lease, nowMs + passMs + lease.ttlSeconds * 1_000);
     }
-    this.#expired = [];
+    this.#expired ??= [];
     return { passMs, waitMs: 0 };
   }
 
@@ -291,10 +291,13 @@ export class Lessor {
     return this.#revoking.size > 0;
   }
 
-  /** Returns the leases that have expired since `planTimeJump`, in order, and stops recording them. */
-  takeExpired(): bigint[] {
+  /**
+   * Returns the leases that have expired since the first `planTimeJump` or the last call, in order. `continues` is
+   * whether another step of the jump follows: leases that real time expires before that step belong to its result.
+   */
+  takeExpired(continues: boolean): bigint[] {
     const expired = this.#expired ?? [];
-    this.#expired = undefined;
+    this.#expired = continues ? [] : undefined;
     return expired;
   }
 

@@ -294,6 +294,23 @@ test('a time jump ends when the next lease is due, even with a fractional clock'
   }
 });
 
+test('a time jump reports the leases that expire between its steps, and none after its last step', () => {
+  const lessor = createPrimary();
+  for (const id of [1n, 2n, 3n]) lessor.grant(id, 10n * id);
+  const expire = (nowMs: number): void => {
+    for (const id of dueAt(lessor, nowMs)) lessor.remove(id);
+  };
+  lessor.advance(1_000);
+  lessor.planTimeJump(25_000, new Set());
+  expire(10_000);
+  assert.deepEqual(lessor.takeExpired(true), [1n]);
+  expire(20_000);
+  lessor.planTimeJump(5_000, new Set());
+  assert.deepEqual(lessor.takeExpired(false), [2n]);
+  expire(30_000);
+  assert.deepEqual([lessor.size, lessor.takeExpired(false)], [0, []]);
+});
+
 test('a backdated lease expires with its TTL, without the extension of a promotion or a wait for its client', () => {
   const lessor = createPrimary();
   lessor.grant(5n, 600n);
