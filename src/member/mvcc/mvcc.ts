@@ -40,6 +40,8 @@ interface ChangeListener {
 const FIRST_REVISION = 1;
 /** The compact revision of a store that was never compacted. */
 const NEVER_COMPACTED = -1;
+/** This many deletions take about ten milliseconds. */
+const LARGE_WRITE_CHANGES = 10_000;
 const NO_ATTACHMENTS: LeaseAttachments = { attach() {}, attached: [] };
 
 export class Mvcc {
@@ -48,6 +50,8 @@ export class Mvcc {
   readonly #attachments: LeaseAttachments;
   readonly #cells: MetricCells;
   listener: ChangeListener | undefined;
+  /** Called early in a write that deletes many keys. It must not use the key space. */
+  onLargeWrite: (() => void) | undefined;
   /** The request that is being applied, if its checksum is known. */
   source: Source | undefined;
   #currentRevision = FIRST_REVISION;
@@ -164,6 +168,7 @@ export class Mvcc {
       visit?.(lastMain, lastSub);
       const sub = this.#changes;
       this.#changes = sub + 1;
+      if (sub === LARGE_WRITE_CHANGES) this.onLargeWrite?.();
       this.index.tombstone(slot, main, sub);
       const record = tombstoneRecord(this.index.table.key(slot));
       this.storage.putRecord(main, sub, true, record);

@@ -9,7 +9,7 @@
  * Filters, sorts and keys_only use the key index, so that their cost does not depend on the values. They read a record
  * only to sort by value, or if its key was deleted after the revision of the range.
  */
-import { cloneBytes, EMPTY_BYTES, isOpenEnded } from '../../base/bytes.js';
+import { EMPTY_BYTES, isOpenEnded } from '../../base/bytes.js';
 import type { ProtoWriter } from '../../base/proto.js';
 import { EtcdErrorCode } from '../../wire/errors.js';
 import {
@@ -170,8 +170,7 @@ export class RangeBody {
       return { slot, sub, createRevision: table.createdMain(slot), modRevision, version, value: EMPTY_BYTES };
     }
     const kv = decodeKeyValue(this.#readRecord(modRevision, sub));
-    // A copy in a shared slab would keep the values of dropped candidates in memory.
-    const value = this.#request.sortTarget === SortTarget.Value ? cloneBytes(kv.value) : EMPTY_BYTES;
+    const value = this.#request.sortTarget === SortTarget.Value ? copyRecord(kv.value) : EMPTY_BYTES;
     return { slot, sub, createRevision: kv.createRevision, modRevision, version: kv.version, value };
   }
 

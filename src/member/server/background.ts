@@ -52,7 +52,7 @@ export class BackgroundTasks {
     // After the peer's last messages, which would mark it as connected again.
     for (const position of this.#gonePeers.splice(0)) peers.gone(position);
     const stalledMs = ticked ? this.#stalls.tick(nowMs, leaseExpiry.isActive) : 0;
-    if (ticked) this.#tick(nowMs, ticksRaft && !this.#stalls.isPeerStalled);
+    if (ticked) this.#tick(nowMs, ticksRaft);
     publisher.offer(nowMs, state, this.#leadership.isEstablished ? state.members : undefined);
     leaseExpiry.turn(nowMs, scheduler.tickDeferredMs, stalledMs);
     leases.offer(nowMs);
@@ -67,7 +67,7 @@ export class BackgroundTasks {
     if (!scheduler.runsBackground) {
       if (this.#isPaced) this.#keepPace(nowMs);
       this.#maintainStorage(nowMs);
-      this.#services.indexSnapshots.keepPace();
+      if (this.#mayWriteIndex) this.#services.indexSnapshots.keepPace();
       return false;
     }
     const { maintenance, periodicTasks, lab, streams, indexSnapshots, peers } = this.#services;
@@ -82,7 +82,7 @@ export class BackgroundTasks {
     more = streams.pump() || more;
     this.#maintainStorage(nowMs);
     // While entries are applied, they set the pace of an index snapshot.
-    more = (indexSnapshots.turn(nowMs) && !hasApplied && !this.#pacer.isUnderLoad) || more;
+    more = (this.#mayWriteIndex && indexSnapshots.turn(nowMs) && !hasApplied && !this.#pacer.isUnderLoad) || more;
     peers.flush();
     if (more || this.#snapshots.sender.active) scheduler.scheduleBackground();
     return more;
@@ -110,6 +110,11 @@ export class BackgroundTasks {
     this.#snapshots.abandon();
   }
 
+  /** An index snapshot ends with a commit. */
+  get #mayWriteIndex(): boolean {
+    return !this.#storage.largeCommit.isWaiting;
+  }
+
   /** Whether a compaction runs under load, and is not urgent. */
   get #isPaced(): boolean {
     const { open, unaryCalls } = this.#services;
@@ -135,7 +140,8 @@ export class BackgroundTasks {
     const { open, metrics, proposals, reads, calls, leases, membership, peers, streams } = this.#services;
     const { requestTimeoutMs } = this.#services;
     this.#conflicts.check();
-    if (ticksRaft) open.raft.tick();
+    if (ticksRaft && !this.#stalls.isPeerStalled) open.raft.tick();
+    this.#storage.largeCommit.tick(this.#stalls.isPeerStalled);
     metrics.ticked(nowMs, this.#services);
     const leader = { electedMs: this.#leadership.electedMs, electionTimeoutMs: open.boot.settings.electionTimeoutMs };
     proposals.tick(nowMs, requestTimeoutMs, leader);

@@ -69,7 +69,8 @@ export class CommittedEntries {
 
   /** Applies entries until the turn is full. Returns how many it has applied. */
   apply(entries: readonly Entry[]): number {
-    const { store } = this.#open.state;
+    const { store, applier } = this.#open.state;
+    applier.mvcc.onLargeWrite = this.#wakePeers;
     this.#services.metrics.applying();
     let count = 0;
     for (; count < entries.length && !this.isTurnFull; count += 1) {
@@ -79,6 +80,9 @@ export class CommittedEntries {
     }
     return count;
   }
+
+  /** Sends the commit index before a long apply, so that the followers apply at the same time instead of afterward. */
+  readonly #wakePeers = (): void => this.#services.peers.wakeAll();
 
   /** Calls `replace`, which replaces the whole state, and moves the services to the new one. */
   replaceState(replace: () => void): void {
@@ -245,6 +249,7 @@ export class CommittedEntries {
     if (checkpoint !== undefined) checkpoint.logins ??= auth.logins();
     if (restored !== undefined) {
       const { indexSnapshots, leaseExpiry, publisher, host } = this.#services;
+      this.#wakePeers();
       indexSnapshots.abandon();
       this.replaceState(() => rollBackState(this.#open, restored));
       this.#open.state.applier.auth.resume([...(restored.logins ?? []), ...auth.logins()]);

@@ -10,6 +10,7 @@
 import type { HostLink } from '../host-link.js';
 import type { OpenMember } from '../open.js';
 import type { CommitLimits } from '../store/state-store.js';
+import { LargeCommit } from './large-commit.js';
 
 /** A smaller buffer waits for the longer interval, unless a compaction, the quota or a Status request needs it. */
 const LATE_COMMIT_BYTES_MAX = 256 << 10;
@@ -20,6 +21,7 @@ const ALIGNED_COMMIT_ENTRIES = 5_000;
 const FILE_BYTES_PER_PENDING_BYTE_MAX = 4;
 
 export class StorageMaintenance {
+  readonly largeCommit: LargeCommit;
   readonly #open: OpenMember;
   readonly #host: HostLink;
   readonly #lateLimits: CommitLimits;
@@ -32,6 +34,7 @@ export class StorageMaintenance {
   constructor(open: OpenMember, host: HostLink) {
     this.#open = open;
     this.#host = host;
+    this.largeCommit = new LargeCommit(open.boot.position);
     const { limits } = open;
     this.#alignedEntries = limits.alignedCommitEntries ?? ALIGNED_COMMIT_ENTRIES;
     this.#lateLimits = { ...limits, commitIntervalMs: limits.lateCommitIntervalMs ?? LATE_COMMIT_INTERVAL_MS };
@@ -49,8 +52,11 @@ export class StorageMaintenance {
     const { log, state, boot, limits, syncTimer } = this.#open;
     const { store } = state;
     const { snapshotCount, snapshotCatchUpEntries } = boot.settings;
-    if (syncTimer.isSlow && this.#isAlignedCommitDue()) store.tryCommit();
-    store.commitIfDue(nowMs, this.#commitsLate() ? this.#lateLimits : limits);
+    this.largeCommit.update(store.pendingOperations);
+    if (!this.largeCommit.isWaiting) {
+      if (syncTimer.isSlow && this.#isAlignedCommitDue()) store.tryCommit();
+      store.commitIfDue(nowMs, this.#commitsLate() ? this.#lateLimits : limits);
+    }
     if (!isLogNeeded) this.#compactLargeEntries();
     this.#hasFlushed = log.flushIfDue(nowMs, syncTimer.stepScale);
     this.#reportSpace(store.noSpaceReason);

@@ -1,4 +1,4 @@
-/** Counts the records that a range reads from the store. */
+/** Tests what large ranges cost: the records that are read, and the notice of a large deletion. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_BYTES } from '../../../src/base/bytes.js';
@@ -38,4 +38,16 @@ test('a range reads only the records whose values it needs, and those of keys th
   assert.equal(range(newest), 'bB 9-9 v1; 1 read');
   assert.equal(range({ ...newest, maxCreateRevision: 8, keysOnly: true }), 'c 4-4 v1; 0 read');
   assert.equal(range({ minModRevision: 7 }), 'aA 2-7 v3, bB 9-9 v1; 2 read');
+});
+
+test('a write reports once that it is large, while it deletes its keys', () => {
+  const mvcc = new Mvcc(new MemoryStateStore());
+  const keysLeft: number[] = [];
+  mvcc.onLargeWrite = () => keysLeft.push(25_000 - mvcc.changes);
+  mvcc.begin();
+  for (let at = 0; at < 25_000; at += 1) mvcc.put(Buffer.from(`${at}`), EMPTY_BYTES, 0n);
+  mvcc.end();
+  mvcc.begin();
+  assert.equal(mvcc.deleteRange(Buffer.from('0'), null), 25_000);
+  assert.deepEqual(keysLeft, [14_999]);
 });
