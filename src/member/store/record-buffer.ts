@@ -72,11 +72,11 @@ export class RecordBuffer {
   }
 
   subAt(at: number): number {
-    return this.#get(at, MARK) >>> 1;
+    return Math.floor(this.#get(at, MARK) / 2);
   }
 
   tombstoneAt(at: number): boolean {
-    return (this.#get(at, MARK) & 1) === 1;
+    return this.#get(at, MARK) % 2 === 1;
   }
 
   /** A view of the sealed value at a position; undefined if it was dropped. */

@@ -26,13 +26,13 @@ export class RecordDeletions {
   has(main: number, sub: number): boolean {
     const marks = this.#size === 0 ? undefined : this.#marks.get(main);
     const mark = marks?.[findPosition(marks, sub)];
-    return mark !== undefined && mark >>> 1 === sub;
+    return mark !== undefined && Math.floor(mark / 2) === sub;
   }
 
   /** Visits the records in the order of their revisions. */
   visit(visitor: (main: number, sub: number, tombstone: boolean) => void): void {
     for (const main of [...this.#marks.keys()].sort((left, right) => left - right)) {
-      for (const mark of this.#marks.get(main)!) visitor(main, mark >>> 1, (mark & 1) === 1);
+      for (const mark of this.#marks.get(main)!) visitor(main, Math.floor(mark / 2), mark % 2 === 1);
     }
   }
 

@@ -428,6 +428,20 @@ test('a new state has large pages unless its quota is small, and keeps its pages
   assert.equal(await sizeAfter([small, usual]), await sizeAfter([small, small]));
 });
 
+test('a record with the largest sub revision is buffered, committed and deleted', t => {
+  const store = openStore(temporaryDirectory(t), { disk: lmdbDiskUnsynced });
+  t.after(() => store.close());
+  const sub = 2 ** 32 - 1;
+  store.putRecord(2, sub, false, Uint8Array.of(7));
+  assert.deepEqual(store.getRecord(2, sub), Uint8Array.of(7));
+  store.commit();
+  assert.deepEqual(store.getRecord(2, sub), Uint8Array.of(7));
+  store.deleteRecord(2, sub, false);
+  assert.equal(store.getRecord(2, sub), undefined);
+  store.commit();
+  assert.deepEqual(recordsOf(store), []);
+});
+
 test('the reported size includes the buffered records, and never exceeds the file after their commit', async t => {
   const store = openStore(temporaryDirectory(t), { disk: lmdbDiskUnsynced });
   t.after(() => store.close());
