@@ -292,7 +292,7 @@ for (const [order, sortOrder] of [
 }
 
 for (const [what, options, readings] of [
-  ['only keys', { keys_only: true }, 1],
+  ['only the keys, sorted by value', { keys_only: true, sort_order: 1, sort_target: SortTarget.Value }, 2],
   ['sorted, which takes two passes', { sort_order: 2, sort_target: SortTarget.Value }, 2],
 ] as const) {
   test(`the bytes that a range reads per turn are bounded, however small its output (${what})`, async context => {
