@@ -6,7 +6,7 @@
  *     PATTERN            a regular expression; only the rows whose "feature, interface" matches it are measured
  *     --scale X          multiplies the number of keys, calls, leases or watchers (default 1)
  *     --value-scale X    multiplies the size of the values (default 1)
- *     --keys SHAPE       path (default), short, long or random
+ *     --keys SHAPE       path (default), short, long (220 bytes), huge (4 KB) or random
  *     --rounds N         runs at each size; the one with the least CPU time counts (default 2)
  *     --members N        3 (default) or 1
  *     --checkout DIR     measures the build in another checkout

@@ -47,7 +47,8 @@ export interface Context {
   readonly client: EtcdClient;
   /** An empty directory. */
   readonly directory: string;
-  measure<Result>(operation: () => Promise<Result>): Promise<Result>;
+  /** The measurement ends when the server is idle: for `idleMs`, if it may pause that long before its deferred work. */
+  measure<Result>(operation: () => Promise<Result>, idleMs?: number): Promise<Result>;
 }
 
 /** Calls `operation` with each index below `count`, with at most `inFlight` calls at a time. */
@@ -75,3 +76,6 @@ export async function collect<Result>(
   });
   return results;
 }
+
+/** Longer than the members pause before they commit a write of very many keys. */
+export const LARGE_COMMIT_DELAY_MS = 1_200;

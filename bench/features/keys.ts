@@ -14,6 +14,7 @@ export const KEY_SHAPES: ReadonlyMap<string, KeyShape> = new Map<string, KeyShap
   ['path', index => `pods/namespace-${index % 50}/web-${index}`],
   ['short', index => index.toString(36)],
   ['long', index => `${'a-long-common-prefix/'.repeat(10)}${String(index).padStart(10, '0')}`],
+  ['huge', index => `${'x'.repeat(4_000)}${index}`],
   ['random', index => createHash('md5').update(String(index)).digest('hex')],
 ]);
 

@@ -13,7 +13,11 @@ export interface Sample extends Observation {
 export class Meter {
   readonly #observer = fork(fileURLToPath(new URL('observer.js', import.meta.url)));
 
-  async measure<Result>({ endpoints, pids }: Subject, operation: () => Promise<Result>): Promise<[Result, Sample]> {
+  async measure<Result>(
+    { endpoints, pids }: Subject,
+    operation: () => Promise<Result>,
+    idleMs?: number,
+  ): Promise<[Result, Sample]> {
     await waitUntilIdle(pids);
     await this.#ask({ endpoints, pids });
     const before = { server: readCpuMs(pids), client: readThreadCpuMs(), command: readEndedChildrenCpuMs() };
@@ -21,7 +25,7 @@ export class Meter {
     const result = await operation();
     const elapsedMs = performance.now() - startMs;
     const client = readThreadCpuMs() - before.client;
-    await waitUntilIdle(pids);
+    await waitUntilIdle(pids, idleMs);
     const cpuMs = {
       server: readCpuMs(pids) - before.server,
       client,

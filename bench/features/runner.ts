@@ -136,8 +136,8 @@ export class Runner {
 
   async #run({ feature, via }: Case, prepared: Pick<Context, 'server' | 'keys' | 'size'>): Promise<Sample> {
     const samples: Sample[] = [];
-    const measure: Context['measure'] = async operation => {
-      const [result, sample] = await this.#meter.measure(prepared.server, operation);
+    const measure: Context['measure'] = async (operation, idleMs) => {
+      const [result, sample] = await this.#meter.measure(prepared.server, operation, idleMs);
       samples.push(sample);
       return result;
     };

@@ -56,11 +56,11 @@ export function listChildren(pid: number): number[] {
   return (readProcFile(pid, `task/${pid}/children`)?.match(/\d+/g) ?? []).map(Number);
 }
 
-/** Resolves when the processes are idle, or after three seconds. */
-export async function waitUntilIdle(pids: readonly number[]): Promise<void> {
+/** Resolves when the processes have been idle for `idleMs`, or after a fixed number of such intervals. */
+export async function waitUntilIdle(pids: readonly number[], idleMs: number = IDLE.intervalMs): Promise<void> {
   for (let interval = 0; interval < IDLE.intervalsMax; interval += 1) {
     const beforeMs = readCpuMs(pids);
-    await sleep(IDLE.intervalMs);
-    if (readCpuMs(pids) - beforeMs < IDLE.cpuMs) return;
+    await sleep(idleMs);
+    if (readCpuMs(pids) - beforeMs < IDLE.cpuMs * (idleMs / IDLE.intervalMs)) return;
   }
 }

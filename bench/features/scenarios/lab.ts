@@ -1,7 +1,7 @@
 /** The lab's queries and actions, as the console sends them. */
 import assert from 'node:assert/strict';
 import { eventually } from '../../../test/support/wait.js';
-import { type Context, collect, type Feature, repeat, type Section } from '../feature.js';
+import { type Context, collect, type Feature, LARGE_COMMIT_DELAY_MS, repeat, type Section } from '../feature.js';
 import { ALL_KEYS, countKeys, PREFIX } from '../keys.js';
 import { grantLeases } from './leases.js';
 
@@ -99,7 +99,7 @@ export const LAB: Section = {
       async run(context) {
         await request(context, 'checkpoint', '{}');
         await context.client.delete(ALL_KEYS);
-        await context.measure(() => request(context, 'restore', '{}'));
+        await context.measure(() => request(context, 'restore', '{}'), LARGE_COMMIT_DELAY_MS);
         await request(context, 'release', '{}');
         assert.equal(await countKeys(context.client), context.size);
       },

@@ -1,6 +1,6 @@
 /** Puts, transactions and deletes. */
 import assert from 'node:assert/strict';
-import { ALL_CLIENTS, BOTH_CLIENTS, type Context, repeat, type Section } from '../feature.js';
+import { ALL_CLIENTS, BOTH_CLIENTS, type Context, LARGE_COMMIT_DELAY_MS, repeat, type Section } from '../feature.js';
 import { ALL_KEYS, countKeys } from '../keys.js';
 
 const TRANSACTION_PUTS = 50;
@@ -57,7 +57,7 @@ export const WRITES: Section = {
       startsWith: 'keys',
       interfaces: ['gRPC'],
       async run({ size, client, measure }) {
-        assert.equal((await measure(() => client.delete(ALL_KEYS))).deleted, size);
+        assert.equal((await measure(() => client.delete(ALL_KEYS), LARGE_COMMIT_DELAY_MS)).deleted, size);
       },
     },
     {
