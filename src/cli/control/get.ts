@@ -83,7 +83,7 @@ async function read({ connect, callOptions, values }: GetInvocation, request: Ui
   if (!values.stream) return [await client.channel.unary(Method.KvRange, request, callOptions)];
   const chunks: Uint8Array[] = [];
   for await (const message of readRangeChunks(client.channel, request, callOptions)) {
-    // The one field of a RangeStreamResponse is a RangeResponse.
+    // The one field of a RangeStreamResponse is a RangeResponse. A newer server may add others, which are skipped.
     const reader = new ProtoReader(message);
     while (reader.more()) {
       const tag = reader.tag();

@@ -24,6 +24,7 @@ export function toPagedRange(responses: readonly Uint8Array[]): PagedRange {
     while (reader.more()) {
       const start = reader.offset;
       const tag = reader.tag();
+      // Only the end of the field matters here. Its bytes are kept, and decoded later.
       reader.skip(tag);
       if (tag >>> 3 !== KVS_FIELD) {
         otherFields.push(response.subarray(start, reader.offset));
