@@ -255,7 +255,7 @@ test('a running cluster imports modules on demand only with lazyImport, so that 
   assert.deepEqual(found.map(({ path }) => path).sort(), [
     'src/host/cluster/initial-data.ts',
     'src/host/cluster/initial-keys.ts',
-    'src/host/cluster/open.ts',
+    'src/host/cluster/start.ts',
     'src/host/peers/port/port.ts',
     'src/host/reuse.ts',
   ]);

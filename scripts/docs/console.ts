@@ -13,7 +13,7 @@ import { parseArgs } from 'node:util';
 import type { Page } from 'playwright-core';
 import type { EtcdClient } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { openLab } from '../../src/lab/server.js';
 import { launchBrowser } from '../../test/support/browser.js';
 import { withPalette } from './png.js';
@@ -26,7 +26,7 @@ const { values } = parseArgs({ options: { out: { type: 'string', default: 'docs/
 mkdirSync(values.out, { recursive: true });
 // Without a data directory there would be no fsync to chart.
 const dataDir = mkdtempSync(join(tmpdir(), 'kvorum-screenshots-'));
-const cluster = await Cluster.start({ logLevel: 'silent', dataDir });
+const cluster = await startCluster({ logLevel: 'silent', dataDir });
 const lab = await openLab(cluster);
 const browser = await launchBrowser();
 await fillShop(cluster.client(), USERS);

@@ -19,53 +19,68 @@ import { listChangedOptions, type OptionValues, readOptionValues } from './confi
 import type { ClusterOptions } from './config/options.js';
 import { checkClusterOptionTypes, checkLoggerConflicts } from './config/validate.js';
 import { hasMemberOnPort } from './process.js';
-import { resolveOptions } from './resolve-options.js';
-import { explainStartError } from './start-errors.js';
 
 type Start = () => Promise<Cluster>;
 
-/** Other evaluations of the package, which may be other releases, read this form. */
+type ReusableOptions = ClusterOptions & { readonly dataDir: string };
+
+/** Other evaluations of the package, which may be other releases, read this form. They never see a cluster's host. */
 interface Entry {
   readonly values: OptionValues;
   readonly cluster: Promise<Cluster>;
+  /** Whether the started cluster is open, and still has its directory. */
+  isUsable(cluster: Cluster): boolean;
+  /** Moves the log and the metrics of the started cluster to the objects of a later call. Throws StartError. */
+  useApplicationObjects(cluster: Cluster, options: ClusterOptions): void;
   /** Resolves when the entry is no longer in the table. */
   readonly removed: Promise<void>;
 }
 
-const ENTRIES = Symbol.for('kvorum: reused clusters');
+/** The number changes with the form of an entry. */
+const ENTRIES = Symbol.for('kvorum: reused clusters 2');
 /** How long a start waits for another thread or process, such as that of the application's previous version. */
 const HOLDER_TIMEOUT_MS = 10_000;
 const HOLDER_POLL_MS = 50;
 
+/** Whether the unchecked options ask for `reuse`, and name a directory. The start reports a missing one. */
+export function isReusable(options: ClusterOptions): options is ReusableOptions {
+  return options?.reuse === true && typeof options.dataDir === 'string' && options.dataDir !== '';
+}
+
 /** Returns the cluster of the options' directory, and calls `start` if there is none. Rejects with StartError. */
-export async function reuseCluster(options: ClusterOptions, base: string | undefined, start: Start): Promise<Cluster> {
-  checkClusterOptionTypes(options);
-  checkLoggerConflicts(options);
-  if (!options.dataDir) {
-    throw invalidOption("reuse needs a dataDir, by which later calls find the cluster; add dataDir: 'kvorum.data'");
-  }
+export async function reuseCluster(options: ReusableOptions, base: string | undefined, start: Start): Promise<Cluster> {
   const dataDir = resolvePath(base, options.dataDir);
   const values = readOptionValues(options, base);
   const key = toRealPath(dataDir);
   const entries = findEntries();
   for (let entry = entries.get(key); entry !== undefined; entry = entries.get(key)) {
+    // The options of this call may never be resolved, which takes too long for every request of an application.
+    checkClusterOptionTypes(options);
+    checkLoggerConflicts(options);
     const changed = listChangedOptions(entry.values, values);
     // A call with a corrected option must not get the error of the earlier one.
     const cluster = await (changed.length === 0 ? entry.cluster : entry.cluster.catch(() => undefined));
-    if (cluster !== undefined && !cluster.closed && !cluster.internals.isDirectoryLost) {
+    if (cluster !== undefined && entry.isUsable(cluster)) {
       if (changed.length > 0) throw createChangeError(changed, dataDir);
-      cluster.internals.useApplicationObjects(options);
+      entry.useApplicationObjects(cluster, options);
       return cluster;
     }
     await entry.removed;
   }
-  // An invalid option is reported before the wait.
-  resolveOptions(options, base);
-  const cluster = startWhenFree(dataDir, start).catch(error => Promise.reject(explainStartError(error, dataDir)));
+  const cluster = start();
   const remove = (): void => void entries.delete(key);
-  const removed = cluster.then(({ internals }) => internals.whenClosed.then(remove), remove);
-  entries.set(key, { values, cluster, removed });
+  const removed = cluster.then(({ host }) => host.whenClosed.then(remove), remove);
+  entries.set(key, { values, cluster, isUsable, useApplicationObjects, removed });
   return await cluster;
+}
+
+function isUsable({ host }: Cluster): boolean {
+  return !host.closed && host.resources.directory.findLoss() === undefined;
+}
+
+function useApplicationObjects({ host }: Cluster, { metricsRegistry, logger, logLevel }: ClusterOptions): void {
+  if (metricsRegistry != null) host.resources.metrics?.register(metricsRegistry);
+  if (logger != null) host.resources.log.useLogger?.(logger, logLevel ?? undefined);
 }
 
 /** Adds the option to an error that a second start without it has caused. */
@@ -96,7 +111,8 @@ function createChangeError(names: readonly string[], dataDir: string): StartErro
   );
 }
 
-async function startWhenFree(dataDir: string, start: Start): Promise<Cluster> {
+/** Calls `start` once no other thread or process holds the directory, or at the timeout. */
+export async function startWhenFree(dataDir: string, start: Start): Promise<Cluster> {
   const { DirectoryLock } = await import('./data/lock.js');
   const { isHeldByThisThread } = await import('./data/holder.js');
   const deadlineMs = realClock.nowMs() + HOLDER_TIMEOUT_MS;

@@ -1,7 +1,7 @@
 /** The lab's checkpoints, by their generated names: c1, c2, … */
 
 import type { Cluster } from '../host/cluster/cluster.js';
-import type { DependentCheckpoints } from '../host/cluster/internals.js';
+import type { DependentCheckpoints } from '../host/cluster/dependents.js';
 import { type AnyCheckpoint, CheckpointStack } from '../runtime/checkpoint-stack.js';
 import { realClock } from '../runtime/real-clock.js';
 import { CHECKPOINTS_MAX } from './actions.js';
@@ -28,13 +28,14 @@ export class Checkpoints {
   /** `initial` is the state to which `reset` returns while there is no checkpoint; by default, that of Kubernetes. */
   constructor(cluster: Cluster, initial?: AnyCheckpoint) {
     this.#cluster = cluster;
-    this.#stack = new CheckpointStack(checkpoint => cluster.internals.hasCheckpoint(checkpoint));
+    this.#stack = new CheckpointStack(checkpoint => cluster.host.checkpoints.has(checkpoint));
     this.#initial = initial;
   }
 
   /** The checkpoints of the Kubernetes that runs on the cluster. The cluster's own would break its API server. */
   get #kubernetes(): DependentCheckpoints | undefined {
-    return this.#cluster.internals.dependents[0]?.findCheckpoints();
+    const [dependent] = this.#cluster.host.dependents;
+    return dependent?.findCheckpoints();
   }
 
   /** Name of the latest checkpoint, or null if there is none. */

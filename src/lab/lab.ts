@@ -2,6 +2,7 @@
  * The lab of a running cluster: fault injection actions, queries that etcd does not offer, and the event stream for the
  * console. It is only reachable through its HTTP server (server.ts).
  */
+
 import { EMPTY_BYTES, utf8Encode } from '../base/bytes.js';
 import type { KeyRanges } from '../base/key-ranges.js';
 import type { TraceBatch } from '../base/trace-json.js';
@@ -48,6 +49,7 @@ import {
   TRACE_FIELDS,
   type TraceParams,
 } from './queries.js';
+import { createClient, findReadAccess } from './requester.js';
 import type { ClusterState, ImportReport, LabEventListener } from './responses.js';
 import { Rules } from './rules.js';
 import { readSession } from './session.js';
@@ -192,8 +194,8 @@ export class Lab {
     const watches = changes === null ? [] : await this.#watchPrefix(changes, requester);
     this.#metrics.start();
     const stop = this.#events.subscribe(send);
-    const { startedBy, isEphemeral } = this.cluster.internals;
-    send('program', { startedBy, isEphemeral });
+    const { startedBy, directory } = this.cluster.host.resources;
+    send('program', { startedBy, isEphemeral: directory.isEphemeral });
     for (const watch of watches) void forwardChanges(watch, send);
     return () => {
       for (const watch of watches) watch.cancel();
@@ -248,11 +250,11 @@ export class Lab {
 
   /** Returns a client with the permissions of the requester's etcd user. */
   #clientFor({ etcdToken }: RequestContext): Promise<EtcdClient> {
-    return this.cluster.internals.clientOf(etcdToken);
+    return createClient(this.cluster.host, etcdToken);
   }
 
   #accessFor({ etcdToken }: RequestContext): Promise<ReadAccess> {
-    return this.cluster.internals.readAccess(etcdToken);
+    return findReadAccess(this.cluster.host, etcdToken);
   }
 
   async #readableKeysFor(requester: RequestContext): Promise<KeyRanges> {

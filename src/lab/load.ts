@@ -16,6 +16,7 @@ import { Scalar } from '../transport/metric-cells.js';
 import { QUOTA_BYTES_DEFAULT } from '../wire/quota.js';
 import { type ActionBody, LOAD_LIMITS } from './actions.js';
 import { LabError } from './error.js';
+import { createClient } from './requester.js';
 import type { LoadState } from './responses.js';
 
 const KEYS = 50;
@@ -104,7 +105,7 @@ export class LoadGenerator {
     const initialBytes = this.#readStoreBytes();
     const problem = this.#checkSpace(initialBytes);
     if (problem !== undefined) throw new LabError(409, 'state', `cannot generate load: ${problem}`);
-    const client = await this.#cluster.internals.clientOf(etcdToken);
+    const client = await createClient(this.#cluster.host, etcdToken);
     const { id: lease } = await client.leaseGrant({ ttlSeconds: Math.ceil(seconds) + LEASE_MARGIN_SECONDS });
     const prefix = `kvorum-load/${formatLeaseId(lease)}/`;
     try {
@@ -168,7 +169,7 @@ export class LoadGenerator {
 
   async #put(run: Run, member: MemberSupervisor): Promise<void> {
     const writer = run.writers.get(member) ?? {
-      client: this.#cluster.internals.applicationClientOf(run.etcdToken, member),
+      client: createClient(this.#cluster.host, run.etcdToken, member),
       inFlight: 0,
     };
     run.writers.set(member, writer);

@@ -11,14 +11,16 @@ import { type LabServer, openLab } from './server.js';
 
 /** Opens the lab, which the cluster records and closes. Rejects with StartError. */
 export async function serveLab(cluster: Cluster, options: LabOptions = {}): Promise<LabServer> {
-  const { savedPorts } = cluster.internals;
+  const { host } = cluster;
+  const { savedPorts } = host.resources;
   const earlier = readAddress(savedPorts);
   const lab = await openLab(cluster, earlier, options);
   if (earlier !== undefined && earlier.port !== lab.address.port) {
     cluster.logger.warn(`the lab's previous port ${earlier.port} is not available; the lab has a new address`);
   }
   savedPorts.save(LAB_ADDRESS_FILE, { ...lab.address });
-  await cluster.internals.adoptLab(lab);
+  host.lab = lab;
+  await (host.closed ? lab.close() : host.recorder.open(lab.url));
   return lab;
 }
 

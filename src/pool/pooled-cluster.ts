@@ -63,7 +63,7 @@ export async function startPooledCluster({ cluster, kubernetes }: LoanOptions): 
 /** Returns a text that changes with the data that a reset leaves alone: under Kubernetes, users and all other keys. */
 async function describeUnrestoredData({ cluster, kubernetes }: RunningCluster): Promise<string> {
   if (kubernetes === undefined) return '';
-  using client = cluster.internals.client();
+  using client = cluster.host.client();
   const { kvs } = await client.getAll({ prefix: '' }, { keysOnly: true });
   const others = kvs
     .filter(kv => !isRegistryKey(kv) && !equalBytes(kv.keyBytes, COMPACTION_KEY))

@@ -1,8 +1,9 @@
 /** A member as a scenario sees it. Its faults take effect at once, before their promises resolve. */
 import { checkCanPause } from '../host/arguments.js';
+import type { HostedMember } from '../host/cluster/hosted-cluster.js';
 import { START_READY_TIMEOUT_MS } from '../host/cluster/supervisor.js';
 import type { TestMember } from '../host/cluster/test-cluster.js';
-import { type HostedMember, ROLE_NAMES } from '../host/cluster/topology.js';
+import { ROLE_NAMES } from '../host/cluster/topology.js';
 import { poll } from '../runtime/retry.js';
 import { Cell } from '../transport/control.js';
 import { DiskFaultCells } from '../transport/disk-faults.js';

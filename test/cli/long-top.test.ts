@@ -28,7 +28,7 @@ test('top shows a hot key, a large range, and the watches and leases from before
     if (id === 3) await client.leaseRevoke(lease.id);
   }
   await cluster.client().leaseGrant({ ttlSeconds: 600 });
-  await cluster.internals.client().leaseGrant({ ttlSeconds: 600 });
+  await cluster.host.client().leaseGrant({ ttlSeconds: 600 });
   const { rows, clients, space } = await sample(t, ['--endpoints', cluster.endpoints.join()], async () => {
     await client.txn({ compare: [{ key: 'stats/done', is: '=', version: 9 }] });
     await client.getAll({ prefix: 'jobs/' }, { limit: 1 });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { traceCommand } from '../../src/cli/trace/command.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { serveLab } from '../../src/lab/serve.js';
 import { samplePod, samplePodYaml } from '../kubernetes/values/samples.js';
 import { followersOf, startTestCluster } from '../support/cluster.js';
@@ -22,7 +22,7 @@ import { startLineReader, startTrace } from './trace-support.js';
 for (const hasLab of [true, false]) {
   test(`trace follows a cluster with TLS ${hasLab ? 'through its' : 'without a'} lab, until the cluster stops`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
-    await using cluster = await Cluster.start({ dataDir, members: 1, tls: true, logLevel: 'silent', bcryptCost: 4 });
+    await using cluster = await startCluster({ dataDir, members: 1, tls: true, logLevel: 'silent', bcryptCost: 4 });
     if (hasLab) await serveLab(cluster);
     const [client, worker] = [cluster.client(), (await cluster.proxy('worker-1')).client()];
     const target = ['--data-dir', dataDir];
@@ -74,7 +74,7 @@ for (const hasLab of [true, false]) {
 for (const hasLab of [true, false]) {
   test(`trace --values ${hasLab ? 'through a' : 'without a'} lab decodes what a user may read`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
-    await using cluster = await Cluster.start({ dataDir, members: 1, logLevel: 'silent', bcryptCost: 4 });
+    await using cluster = await startCluster({ dataDir, members: 1, logLevel: 'silent', bcryptCost: 4 });
     if (hasLab) await serveLab(cluster);
     const client = cluster.client();
     await enableAuthWithReader(client);

@@ -9,7 +9,7 @@ import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { disarmAll } from '../../src/client/admin/alarms.js';
 import { connect } from '../../src/client/connect.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { serveLab } from '../../src/lab/serve.js';
 import { Method } from '../../src/wire/methods.js';
 import { encode, enums } from '../../src/wire/schema.js';
@@ -25,7 +25,7 @@ test('reclaim names a checkpoint, and after its release makes every member accep
   const directory = temporaryDirectory(t);
   const [dataDir, log] = [join(directory, 'data'), join(directory, 'log')];
   const options = { dataDir, quotaBackendBytes: QUOTA_BYTES, logLevel: 'warn' as const, logOutputs: [log] };
-  await using cluster = await Cluster.start(withTestDefaults(options));
+  await using cluster = await startCluster(withTestDefaults(options));
   await serveLab(cluster);
   const client = cluster.client();
   const args = ['--data-dir', dataDir];

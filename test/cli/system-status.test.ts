@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { statusCommand } from '../../src/cli/status/command.js';
 import { reportFromProbes } from '../../src/cli/status/report.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { serveLab } from '../../src/lab/serve.js';
 import { startTestCluster, withTestDefaults } from '../support/cluster.js';
 import { temporaryDirectory } from '../support/directory.js';
@@ -17,7 +17,7 @@ import { startTrace } from './trace-support.js';
 for (const hasLab of [true, false]) {
   test(`status reports each fault ${hasLab ? 'with' : 'without'} a lab, and exits with 1 without a quorum`, async t => {
     const dataDir = join(temporaryDirectory(t), 'data');
-    await using cluster = await Cluster.start(withTestDefaults({ ...FAST_ELECTIONS, dataDir, logLevel: 'silent' }));
+    await using cluster = await startCluster(withTestDefaults({ ...FAST_ELECTIONS, dataDir, logLevel: 'silent' }));
     if (hasLab) await serveLab(cluster);
     const args = ['--data-dir', dataDir];
     const [m1, m2, m3] = [cluster.member('m1'), cluster.member('m2'), cluster.member('m3')];

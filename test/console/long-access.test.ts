@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { openLab } from '../../src/lab/server.js';
 import { openBrowser, openPage } from '../support/browser.js';
 
-const cluster = await Cluster.start({ members: 1 });
+const cluster = await startCluster({ members: 1 });
 const client = cluster.client();
 const lab = await openLab(cluster);
 after(async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { connect } from '../../src/client/index.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { openLab } from '../../src/lab/server.js';
 import { STABLE_ELECTIONS, startTestLab } from '../lab/lab-fixture.js';
 import { openBrowser, openPage } from '../support/browser.js';
@@ -10,7 +10,7 @@ import { leaderOf, waitUntilSettled, withTestDefaults } from '../support/cluster
 import { openConsole } from '../support/console.js';
 import { eventually } from '../support/wait.js';
 
-const cluster = await Cluster.start(withTestDefaults(STABLE_ELECTIONS));
+const cluster = await startCluster(withTestDefaults(STABLE_ELECTIONS));
 const lab = await openLab(cluster);
 after(async () => {
   await lab.close();
@@ -172,7 +172,7 @@ test('the console counts leases and watches beyond one page, and its headline re
 test('the console causes an incident, and shows its silent connections until the heal', async t => {
   const browser = await openBrowser(t);
   if (browser === undefined) return;
-  await using own = await Cluster.start({ members: 1 });
+  await using own = await startCluster({ members: 1 });
   const ownLab = await openLab(own);
   t.after(() => ownLab.close());
   using client = connect({ endpoints: own.endpoints });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Page, Response } from 'playwright-core';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import type { KeyPage } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { samplePod } from '../kubernetes/values/samples.js';
@@ -11,7 +11,7 @@ import { openBrowser, openPage } from '../support/browser.js';
 import { openConsole } from '../support/console.js';
 import { eventually } from '../support/wait.js';
 
-const cluster = await Cluster.start({ members: 1, bcryptCost: 4 });
+const cluster = await startCluster({ members: 1, bcryptCost: 4 });
 const client = cluster.client();
 const lab = await openLab(cluster);
 after(async () => {

@@ -59,7 +59,7 @@ test('the guided scenario runs to its end, and leaves no fault when it is abando
   await isolateLeader();
   await page.goto('about:blank');
   await waitUntilClean();
-  assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+  assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
 });
 
 test('with one member the scenario explains what it needs, and the load button starts and stops writes', async t => {

@@ -9,7 +9,7 @@ import {
   recordState,
   type Write,
 } from '../../src/console/format/recording.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { type Cluster, startCluster } from '../../src/index.js';
 import type { ActionName, AnyBody } from '../../src/lab/actions.js';
 import { Lab } from '../../src/lab/lab.js';
 import type { ActionEvent, ClusterState } from '../../src/lab/responses.js';
@@ -33,7 +33,7 @@ export interface Recorder {
 
 /** Starts a cluster, and records its lab's events as the console does. */
 export async function startRecorder(t: TestContext, options: ClusterOptions = {}): Promise<Recorder> {
-  const start = () => Cluster.start(withTestDefaults({ logLevel: 'silent', ...STABLE_ELECTIONS, ...options }));
+  const start = () => startCluster(withTestDefaults({ logLevel: 'silent', ...STABLE_ELECTIONS, ...options }));
   let lab = new Lab(await start());
   const close = async (): Promise<void> => {
     await lab.close();

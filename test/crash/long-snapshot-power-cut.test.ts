@@ -23,7 +23,7 @@ async function checkRestored(dataDir: string): Promise<void> {
   assert.equal((await cluster.client().getAll({ prefix: 'k' }, { countOnly: true })).count, KEYS);
   await cluster.client().put('after', 'that');
   // A majority would hide a member whose state was not synced.
-  const hashes = [...(await cluster.internals.hashes()).values()];
+  const hashes = [...(await cluster.host.requests.hashes()).values()];
   assert.deepEqual(hashes, Array(members.length).fill(hashes[0]));
   await cluster.close();
 }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import type { ClusterOptions } from 'kvorum';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { type Cluster, startCluster } from '../../src/index.js';
 import type { ClusterState } from '../../src/lab/responses.js';
 import { type LabServer, openLab } from '../../src/lab/server.js';
 import { withTestDefaults } from '../support/cluster.js';
@@ -21,7 +21,7 @@ export interface TestLab {
 }
 
 export async function startTestLab(t: TestContext, options: ClusterOptions = {}): Promise<TestLab> {
-  const cluster = await Cluster.start(withTestDefaults({ logLevel: 'silent', ...options }));
+  const cluster = await startCluster(withTestDefaults({ logLevel: 'silent', ...options }));
   const lab = await openLab(cluster);
   t.after(async () => {
     await lab.close();

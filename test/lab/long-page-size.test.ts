@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { after, test } from 'node:test';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { PAGE_BYTES_MAX } from '../../src/lab/page-budget.js';
 import type { Lease } from '../../src/lab/responses.js';
 import { openLab } from '../../src/lab/server.js';
 import { withDeadline } from '../support/wait.js';
 import { requestLab } from './lab-request.js';
 
-const cluster = await Cluster.start({ members: 1 });
+const cluster = await startCluster({ members: 1 });
 const lab = await openLab(cluster);
 const client = cluster.client();
 after(async () => {

@@ -158,7 +158,7 @@ test('a provisional checkpoint lets compactions remove its records, and is resto
   const [member] = listMembers(cluster) as [MemberSupervisor];
   await client.put('key', 'first');
   await client.put('key', 'second');
-  const checkpoint = await cluster.internals.createProvisionalCheckpoint();
+  const checkpoint = await cluster.host.checkpoints.create({ isProvisional: true, isBackup: false });
   for (let round = 0; round < 2; round += 1) {
     await member.stop().then(() => member.start());
     const removedBefore = member.handle.metrics.get(Scalar.compactedRecords);
@@ -180,7 +180,7 @@ test('a provisional checkpoint that is too large for a copy survives compactions
     client.compact((await client.put('key', 'later')).revision, { physical: true });
   for (let count = 0; count < 33; count += 1) await client.put('large', Buffer.alloc(1 << 20));
   await client.put('key', 'first');
-  const used = await cluster.internals.createProvisionalCheckpoint();
+  const used = await cluster.host.checkpoints.create({ isProvisional: true, isBackup: false });
   await used.restore();
   await cluster.member('m1').stop();
   await cluster.member('m1').start();
@@ -189,7 +189,7 @@ test('a provisional checkpoint that is too large for a copy survives compactions
   assert.equal((await client.get('key'))?.value, 'first');
   await used.release();
 
-  const unused = await cluster.internals.createProvisionalCheckpoint();
+  const unused = await cluster.host.checkpoints.create({ isProvisional: true, isBackup: false });
   await overwriteAndCompact();
   await assert.rejects(unused.restore(), { code: 'KVORUM_CHECKPOINT_RELEASED' });
   assert.equal((await client.get('key'))?.value, 'later');
@@ -204,8 +204,7 @@ test("with Kubernetes, reset returns to its latest remaining checkpoint, and nev
   const kubernetes = { initial: create(0), checkpoint: async () => create(++taken) };
   const recover = () => assert.fail('a recovery of the cluster');
   const checkpoints = new Checkpoints(cluster);
-  cluster.internals.attach({
-    name: 'Kubernetes',
+  cluster.host.dependents.add({
     createRestoreError: () => assert.fail('a restore of the cluster'),
     findCheckpoints: () => kubernetes,
     stop: async () => {},

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { createConnection } from 'node:net';
 import { after, afterEach, test } from 'node:test';
 import { connect } from '../../src/client/connect.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
 import { INJECTED_ERRORS } from '../../src/host/intercept/options.js';
+import { startCluster } from '../../src/index.js';
 import { ACTIONS, formatCommand, formatTypeScript } from '../../src/lab/actions.js';
 import { assessHealth } from '../../src/lab/health.js';
 import { Lab } from '../../src/lab/lab.js';
@@ -15,7 +15,7 @@ import { eventually } from '../support/wait.js';
 import { requestLab } from './lab-request.js';
 import { openTraceReader } from './trace-reader.js';
 
-const cluster = await Cluster.start({ members: 1, logLevel: 'silent', bcryptCost: 4 });
+const cluster = await startCluster({ members: 1, logLevel: 'silent', bcryptCost: 4 });
 const client = cluster.client();
 const lab = await openLab(cluster);
 afterEach(() => cluster.heal());
@@ -205,7 +205,7 @@ test('with auth enabled, rules, held requests, events and the trace reveal only 
   await client.user.grantRole('reader', 'public');
   const early = await openTraceReader(t, lab);
   await client.auth.enable();
-  t.after(() => cluster.internals.client().auth.disable());
+  t.after(() => cluster.host.client().auth.disable());
   await client.put('private/0', '');
   let event = await early.next();
   while (event?.[0] === 'request' && event[1].method === 'AuthEnable') event = await early.next();

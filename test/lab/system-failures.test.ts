@@ -18,7 +18,7 @@ test('a keep-alive of a lost lease is recorded as NotFound, also by a trace with
     return ((await response.json()) as { result: { TTL?: string } }).result.TTL;
   };
   assert.equal(await renew(), '600');
-  await cluster.internals.client().leaseRevoke(id);
+  await cluster.host.client().leaseRevoke(id);
   assert.equal(await renew(), undefined, 'the client still receives a response');
   const [lost, renewed] = [
     ['keep-alive', GrpcCode.NotFound, undefined],

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { after, afterEach, test } from 'node:test';
 import type { RuleOptions } from 'kvorum';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import { KeyFileBuilder } from '../../src/key-file/format/entries.js';
 import { toLabError } from '../../src/lab/error.js';
 import { importKeyFile } from '../../src/lab/key-files.js';
@@ -14,7 +14,7 @@ import { openLab } from '../../src/lab/server.js';
 import { withTestDefaults } from '../support/cluster.js';
 import { withDeadline } from '../support/wait.js';
 
-const cluster = await Cluster.start(withTestDefaults({ members: 1, logLevel: 'silent', bcryptCost: 4 }));
+const cluster = await startCluster(withTestDefaults({ members: 1, logLevel: 'silent', bcryptCost: 4 }));
 const lab = await openLab(cluster);
 const client = cluster.client();
 afterEach(() => {

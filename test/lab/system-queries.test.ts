@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { connect } from 'kvorum';
 import { Prng } from '../../src/base/prng.js';
-import { Cluster } from '../../src/host/cluster/cluster.js';
+import { startCluster } from '../../src/index.js';
 import type { LogEntryInfo } from '../../src/lab/responses.js';
 import { type LabServer, openLab } from '../../src/lab/server.js';
 import { followerOf, leaderOf, waitUntilSettled } from '../support/cluster.js';
@@ -12,7 +12,7 @@ import { eventually } from '../support/wait.js';
 import { STABLE_ELECTIONS, startTestLab } from './lab-fixture.js';
 import { requestLab } from './lab-request.js';
 
-const cluster = await Cluster.start({ members: 1, bcryptCost: 4 });
+const cluster = await startCluster({ members: 1, bcryptCost: 4 });
 const lab = await openLab(cluster);
 after(async () => {
   await lab.close();

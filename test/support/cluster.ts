@@ -74,7 +74,7 @@ export async function waitUntilSettled(cluster: Cluster): Promise<void> {
 }
 
 async function assertEqualHashes(cluster: Cluster): Promise<void> {
-  const hashes = [...(await cluster.internals.hashes()).values()];
+  const hashes = [...(await cluster.host.requests.hashes()).values()];
   assert.equal(new Set(hashes).size, 1, `the members have different hashes: ${hashes.join(', ')}`);
 }
 

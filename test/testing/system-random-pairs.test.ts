@@ -83,7 +83,7 @@ async function observe(cluster: Cluster): Promise<unknown> {
     // A replacement starts from a snapshot, and so without the proxy of `setup`.
     proxies: cluster.proxies.filter(({ name, isCut, delayMs }) => name !== 'of-setup' || isCut || delayMs > 0),
     rules: cluster.rules,
-    hashes: await cluster.internals.hashes(),
+    hashes: await cluster.host.requests.hashes(),
   };
   // The cluster also behaves like a new one.
   const watch = client.watch('probe', { startRevision: revision + 2 });

@@ -28,7 +28,7 @@ async function assertClean(etcd: ClusterFixtures, keys: readonly string[]): Prom
   assert.deepEqual(states, expected);
   assert.equal((await client.memberList()).length, 3);
   assert.equal((await client.put('probe', '1')).revision, keys.length + 2);
-  assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+  assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
   assert.deepEqual(await allKeys(etcd), [...keys, 'probe'].sort());
 }
 
@@ -276,7 +276,7 @@ test('the after hook passes when the last test closed the cluster, or cost it th
 test('the after hook rejects when the members differ', async t => {
   const { etcd, hooks } = await startedFixture(t, { members: 1 });
   const { cluster } = etcd;
-  t.mock.method(cluster.internals, 'hashes', async () => new Map(Object.entries({ m1: 1, m2: 2 })));
+  t.mock.method(cluster.host.requests, 'hashes', async () => new Map(Object.entries({ m1: 1, m2: 2 })));
   await assert.rejects(hooks.after(), { code: 'KVORUM_MEMBERS_DIVERGED' });
   assert.equal(cluster.closed, true);
 });

@@ -167,14 +167,17 @@ async function startKvorum({ members: length, workspace, scheme, flags }: Setup)
 
 async function startInProcess({ members, unsafeNoFsync, workspace }: Setup): Promise<Ready> {
   const { Cluster } = await import('../../host/cluster/cluster.js');
-  const cluster = await Cluster.start({
-    members,
-    unsafeNoFsync,
-    dataDir: join(workspace.directory, 'data'),
-    ports: Array.from({ length: members }, () => 0),
-    quotaBackendBytes: QUOTA_BYTES,
-    logLevel: 'silent',
-  });
+  const { resolveOptions } = await import('../../host/resolve-options.js');
+  const cluster = await Cluster.start(
+    resolveOptions({
+      members,
+      unsafeNoFsync,
+      dataDir: join(workspace.directory, 'data'),
+      ports: Array.from({ length: members }, () => 0),
+      quotaBackendBytes: QUOTA_BYTES,
+      logLevel: 'silent',
+    }),
+  );
   return { endpoints: cluster.endpoints, pids: [process.pid], commands: [], cluster };
 }
 

@@ -1,7 +1,7 @@
 /** The drill's own reads and writes, which are not part of the program's activity. */
 import { escapeBytes } from '../../base/escape.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
-import type { ClusterInternals } from '../../host/cluster/internals.js';
+import type { Host } from '../../host/cluster/host.js';
 import { readRevision } from '../../host/cluster/revision.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { Activity } from './activity.js';
@@ -31,9 +31,9 @@ export async function sampleStore(client: EtcdClient, activity: Activity): Promi
 }
 
 /** Raises the revision, as the other clients of a production cluster do after a backup. */
-export async function ageBackup(client: EtcdClient, cluster: Pick<ClusterInternals, 'writeInBatches'>): Promise<void> {
+export async function ageBackup(client: EtcdClient, requests: Host['requests']): Promise<void> {
   const keys = new Array<string>(BACKUP_AGE_REVISIONS - 1).fill(FILLER_KEY);
   // A repeated put only makes the backup older.
-  await cluster.writeInBatches(keys, key => client.put(key, ''));
-  await cluster.writeInBatches([FILLER_KEY], key => client.delete(key));
+  await requests.writeInBatches(keys, key => client.put(key, ''));
+  await requests.writeInBatches([FILLER_KEY], key => client.delete(key));
 }

@@ -6,6 +6,7 @@
  * Every request after the setup counts as the program's, so the program may use any endpoint. The probe and the check
  * have a proxy's endpoints, which tell their requests from the program's.
  */
+
 import type { IncidentName } from '../../base/incidents.js';
 import { StartError } from '../../base/start-error.js';
 import { type EtcdClient, EtcdError } from '../../client/client.js';
@@ -18,6 +19,7 @@ import { readRevision } from '../../host/cluster/revision.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { Command } from '../../host/data/watchdog.js';
 import { reserveFreePort } from '../../host/endpoint/ports.js';
+import { resolveOptions } from '../../host/resolve-options.js';
 import type { Exit, Subprocess } from '../../host/workspace/subprocess.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import type { LabServer } from '../../lab/server.js';
@@ -81,7 +83,7 @@ export async function runTrial(
 ): Promise<TrialResult> {
   showProgress('starting the cluster');
   await using workspace = new Workspace('drill');
-  await using cluster = await Cluster.start(drill.options);
+  await using cluster = await Cluster.start(resolveOptions(drill.options));
   const lab = drill.wantsLab ? await (await import('../start/lab.js')).serveLabForTests(cluster) : undefined;
   // The reservation is a UDP socket, which would keep a DNS server from using the port.
   const { port, release } = await reserveFreePort();
@@ -130,7 +132,7 @@ class Trial {
     this.#drill = drill;
     this.#timeoutMs = drill.timeoutMs ?? this.#plan.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#resources = resources;
-    this.#client = resources.cluster.internals.client();
+    this.#client = resources.cluster.host.client();
   }
 
   async run(): Promise<TrialResult> {
@@ -138,7 +140,7 @@ class Trial {
     await this.#setUp();
     const backupRevision = this.#plan.restoresBackup ? await this.#takeBackup() : undefined;
     this.#log = new RequestLog(cluster.trace({ keepAlives: true }));
-    cluster.internals.interceptor.setObserver(this.#activity);
+    cluster.host.interceptor.setObserver(this.#activity);
     const program = this.#startProgram();
     void program.exited.then(exit => {
       this.#exit = exit;
@@ -186,7 +188,7 @@ class Trial {
   async #takeBackup(): Promise<number> {
     const { cluster } = this.#resources;
     const { revision } = await cluster.checkpoint();
-    await ageBackup(this.#client, cluster.internals);
+    await ageBackup(this.#client, cluster.host.requests);
     return revision;
   }
 
@@ -204,7 +206,7 @@ class Trial {
       // A program that has waited for a stalled cluster is not steady.
       if (nowMs - previousMs > STEADY_MS / 2) activity.changedMs = nowMs;
       previousMs = nowMs;
-      const isConnected = cluster.internals.connections > 0;
+      const isConnected = cluster.host.members.some(({ silencer }) => (silencer?.connections() ?? 0) > 0);
       const isLate = nowMs >= deadlineMs;
       // The check may be the first traffic of an idle server.
       const idleMs = isLate && isConnected && check !== undefined && activity.seconds.size === 0 ? 0 : undefined;
@@ -276,7 +278,7 @@ class Trial {
     const { target, isolatesMember, expiresTokens } = this.#plan;
     this.#log?.mark(`the incident ${this.#name} began`);
     const member = isolatesMember && chooseMember(baseline, this.#activity);
-    this.#activity.onIncident(cluster.internals.interceptor.streams.map(({ origin }) => origin));
+    this.#activity.onIncident(cluster.host.interceptor.streams.map(({ origin }) => origin));
     const cause = async (): Promise<boolean> => {
       const affected = await cluster.incident(this.#name, { member });
       if (isolatesMember) this.#activity.isolatedMember = affected.members[0];
@@ -289,7 +291,7 @@ class Trial {
 
   async #cancelWatchers(affected: IncidentResult): Promise<IncidentResult> {
     const revision = await readRevision(this.#client);
-    const { streams } = this.#resources.cluster.internals.interceptor;
+    const { streams } = this.#resources.cluster.host.interceptor;
     const count = countWatches(streams);
     for (const stream of streams) stream.cancelWatchers?.(revision);
     if (count === 0) return affected;

@@ -12,6 +12,7 @@ import type { ClusterOptions } from '../../host/config/options.js';
 import { type Log, openLog } from '../../host/logger.js';
 import type { MemberThreads } from '../../host/member/thread.js';
 import { MemberProcess } from '../../host/peers/member-process.js';
+import { resolveOptions } from '../../host/resolve-options.js';
 import { announceServer, withdrawAnnouncement } from '../connect/announcement.js';
 import type { TrapSignals } from '../interruption.js';
 import { describeStart } from '../start/describe-start.js';
@@ -30,8 +31,8 @@ export async function serve(settings: Settings, threads: MemberThreads, trapSign
   try {
     const all = { ...(await withServer(options)), keepProcessAlive: true, tuneV8: true };
     remote = peers && new MemberProcess(peers);
-    const variant = { remote, memberName, allowsExpiredCertificate: true, startedBy: 'kvorum-etcd' } as const;
-    cluster = await reportWait(describeStart(options), Cluster.start(all, threads, variant));
+    const variant = { threads, remote, memberName, allowsExpiredCertificate: true, startedBy: 'kvorum-etcd' } as const;
+    cluster = await reportWait(describeStart(options), Cluster.start(resolveOptions(all), variant));
   } catch (error) {
     if (!(error instanceof StartError)) throw error;
     error.message = [error.message, ...foreignVariables].join('; ');

@@ -10,7 +10,7 @@
 
 import { invalidOption } from '../../base/start-error.js';
 import { Cluster } from '../../host/cluster/cluster.js';
-import { MEMBERS_MAX } from '../../host/resolve-options.js';
+import { MEMBERS_MAX, resolveOptions } from '../../host/resolve-options.js';
 import { Workspace } from '../../host/workspace/workspace.js';
 import { platform } from '../../runtime/platform.js';
 import { terminateDescendantsOnExit } from '../../runtime/system-calls.js';
@@ -97,7 +97,7 @@ export async function execCommand(args: readonly string[], print: Printer, trapS
   const settings = { ...(await withServer(options)), tuneV8: true };
   await using cluster = await reportWait(
     describeStart(options),
-    Cluster.start(settings, undefined, { startedBy: 'kvorum exec' }),
+    Cluster.start(resolveOptions(settings), { startedBy: 'kvorum exec' }),
   );
   await using _closedFirst = controlPlane;
   // Under chaos, the API server's connections drop like the command's.

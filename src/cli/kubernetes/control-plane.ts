@@ -76,11 +76,11 @@ export class ControlPlane {
     this.#kubernetes = kubernetes;
     const initial = warnOfLostDefinitions(await kubernetes.checkpoint(), cluster);
     if (savedPath !== undefined) {
-      cluster.internals.checkDirectory();
+      cluster.host.resources.directory.checkOwned();
       await copyKubeconfig(kubernetes.kubeconfig, savedPath);
-      cluster.internals.addOwnFile(savedPath);
+      cluster.host.resources.directory.addOwnPaths([savedPath]);
       this.#removeKubeconfig = async () => {
-        cluster.internals.checkDirectory();
+        cluster.host.resources.directory.checkOwned();
         await removeKubeconfig(savedPath);
       };
     }
@@ -107,7 +107,7 @@ function warnOfLostDefinitions(initial: KubernetesCheckpoint, cluster: Cluster):
     );
   };
   const restore = async (): Promise<void> => {
-    using store = isFirst ? cluster.internals.client() : undefined;
+    using store = isFirst ? cluster.host.client() : undefined;
     isFirst = false;
     const filter = { keysOnly: true, minCreateRevision: initial.revision + 1 };
     // Not awaited, because only the reset has a deadline. The reset also reads before it deletes.

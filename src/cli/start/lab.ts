@@ -13,7 +13,8 @@ type Users = { readonly exist: boolean; readonly isEnabled: boolean } | undefine
 /** Like {@link serveLab}, for a test suite: `reset` returns to the current state, also without Kubernetes. */
 export async function serveLabForTests(cluster: Cluster, kubernetes?: RunningKubernetes): Promise<LabServer> {
   // If the state is too large for a checkpoint, only `reset` fails.
-  const initial = kubernetes?.initial ?? (await cluster.internals.createProvisionalCheckpoint().catch(() => undefined));
+  const create = () => cluster.host.checkpoints.create({ isProvisional: true, isBackup: false });
+  const initial = kubernetes?.initial ?? (await create().catch(() => undefined));
   return await serveLab(cluster, { initial });
 }
 
@@ -33,7 +34,7 @@ export function explainNoLab(cluster: Cluster, wantsLab: false | undefined, user
 }
 
 export async function readUsers(cluster: Cluster): Promise<Users> {
-  const client = cluster.internals.client();
+  const client = cluster.host.client();
   try {
     const exist = (await client.user.list()).length > 0;
     return { exist, isEnabled: exist && (await client.auth.status()).enabled };

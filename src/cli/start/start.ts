@@ -4,9 +4,11 @@
  * On a terminal it opens the lab, prints a summary and reports changes (session.ts). Otherwise it logs JSON
  * lines on stderr, and the last line of the startup is etcd's `ready to serve client requests`.
  */
+
 import { Cluster } from '../../host/cluster/cluster.js';
 import type { ClusterOptions } from '../../host/config/options.js';
 import type { MemberThreads } from '../../host/member/thread.js';
+import { resolveOptions } from '../../host/resolve-options.js';
 import { evenSizeWarning, unknownVariables } from '../args/cluster-options.js';
 import type { FlagTexts } from '../args/parse.js';
 import { announceServer, announceStopping } from '../connect/announcement.js';
@@ -38,20 +40,18 @@ export async function start(
   };
   const cluster = await reportWait(
     describeStart(options),
-    Cluster.start(settings, threads, { startedBy: 'kvorum start' }),
+    Cluster.start(resolveOptions(settings), { threads, startedBy: 'kvorum start' }),
   );
-  const voters = (await cluster.internals.client().memberList({ serializable: true })).filter(
-    ({ isLearner }) => !isLearner,
-  );
+  const voters = (await cluster.host.client().memberList({ serializable: true })).filter(({ isLearner }) => !isLearner);
   const close = async (): Promise<void> => {
     await controlPlane?.close();
     await cluster.close();
   };
-  registerShutdown({ close, logger: cluster.logger, internals: cluster.internals }, trapSignals());
+  registerShutdown({ close, logger: cluster.logger, host: cluster.host }, trapSignals());
   const warnings = [evenSizeWarning(voters.length)].filter(text => text !== undefined);
   for (const name of unknownVariables(process.env)) warnings.push(`unrecognized environment variable ${name}`);
   // An ephemeral cluster has no record yet.
-  await cluster.internals.record();
+  await cluster.host.recorder.open();
   const kubernetes = controlPlane && (await startKubernetes(controlPlane, cluster, close));
   if (controlPlane?.isClosed) return;
   if (isTerminal) {
@@ -124,7 +124,7 @@ function logReady(
 
 /** Shuts down gracefully when `interrupted` is aborted. Exits with code 1 if the cluster loses its data directory. */
 export function registerShutdown(
-  cluster: Pick<Cluster, 'close' | 'logger' | 'internals'>,
+  cluster: Pick<Cluster, 'close' | 'logger' | 'host'>,
   interrupted: InterruptSignal,
   end: (signal: NodeJS.Signals) => void = () => process.exit(0),
 ): void {
@@ -135,7 +135,7 @@ export function registerShutdown(
     setTimeout(() => process.exit(1), SHUTDOWN_TIMEOUT_MS).unref();
     void reportWait('the cluster to stop', cluster.close()).then(() => end(signal));
   });
-  void cluster.internals.directoryLost.then(async () => {
+  void cluster.host.directoryLost.then(async () => {
     await cluster.close();
     if (!interrupted.aborted) process.exit(1);
   });

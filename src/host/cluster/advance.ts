@@ -9,27 +9,16 @@
 
 import { invalidOption } from '../../base/start-error.js';
 import type { LeaseHolder } from '../../client/channel.js';
-import { type Clock, nextRound, sleep } from '../../runtime/clock.js';
+import { nextRound, sleep } from '../../runtime/clock.js';
 import { poll } from '../../runtime/retry.js';
 import { anyOf, arrayOf, BOOLEAN, BYTES, ID, NUMBER } from '../../runtime/value-rules.js';
-import type { ClockOffset } from '../../transport/clock-offset.js';
 import { checkOptionsArgument, nullableRules } from '../arguments.js';
-import type { HostAuth } from '../auth/host-auth.js';
 import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
+import type { HostedCluster, HostedMember } from './hosted-cluster.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import { createUndecidedError, findNamedLeases, type LeaseNames, type NamedLeases } from './named-leases.js';
 import { RenewalCheck } from './renewal-check.js';
 import type { AdvanceOptions, AdvanceResult } from './test-cluster.js';
-import type { HostedMember } from './topology.js';
-
-export interface ClusterClockContext<Member> {
-  readonly clock: Clock;
-  readonly clockOffset: ClockOffset;
-  readonly membership: { readonly members: readonly Member[] };
-  readonly tokens: HostAuth['tokens'];
-  /** Absent in a simulation, which has only kvorum's clients. */
-  readonly thirdPartyLeases?: ThirdPartyLeases;
-}
 
 /** One call of `advance`, from one clock offset to another. */
 interface Jump extends NamedLeases {
@@ -62,13 +51,13 @@ export class ClusterClock<Member extends HostedMember> {
   /** The cluster's own clients that keep a lease alive. */
   readonly leaseHolders = new Set<LeaseHolder>();
   readonly #requests: LabRequests<Member>;
-  readonly #context: ClusterClockContext<Member>;
+  readonly #cluster: HostedCluster<Member>;
   /** Whether a fault may have kept a lease holder from learning what the last `advance` did. */
   #isReportPending = false;
 
-  constructor(requests: LabRequests<Member>, context: ClusterClockContext<Member>) {
+  constructor(requests: LabRequests<Member>, cluster: HostedCluster<Member>) {
     this.#requests = requests;
-    this.#context = context;
+    this.#cluster = cluster;
   }
 
   async advance(options = {} as AdvanceOptions): Promise<AdvanceResult> {
@@ -77,7 +66,7 @@ export class ClusterClock<Member extends HostedMember> {
     if (!(seconds > 0 && seconds <= SECONDS_MAX)) {
       throw invalidOption(`seconds must be a number above 0, at most ${SECONDS_MAX}, not ${seconds}`);
     }
-    const { clockOffset, tokens } = this.#context;
+    const { clockOffset, tokens } = this.#cluster;
     const names = { keep: [...(options.keep ?? [])], expire: [...(options.expire ?? [])] };
     return await this.#requests.enqueue(async () => {
       const fromMs = clockOffset.ms;
@@ -94,7 +83,7 @@ export class ClusterClock<Member extends HostedMember> {
   /** Repeats the report of the last `advance` for the lease holders that a rule had cut off. Does not wait. */
   resendReport(): void {
     if (this.#isReportPending) for (const member of this.#members) this.#requests.post(member, reportRequestOf(member));
-    this.#context.thirdPartyLeases?.reportExpired();
+    this.#cluster.thirdPartyLeases?.reportExpired();
   }
 
   /** Waits until every lease holder has the report of the last `advance`. The cluster must have no faults. */
@@ -107,7 +96,7 @@ export class ClusterClock<Member extends HostedMember> {
   }
 
   get #members(): readonly Member[] {
-    return this.#context.membership.members;
+    return this.#cluster.membership.members;
   }
 
   #findNamed(names: LeaseNames): Promise<NamedLeases> {
@@ -116,7 +105,7 @@ export class ClusterClock<Member extends HostedMember> {
   }
 
   async #jump(jump: Jump, movesClients: boolean): Promise<AdvanceResult> {
-    const { clock, clockOffset, thirdPartyLeases } = this.#context;
+    const { clock, clockOffset, thirdPartyLeases } = this.#cluster;
     const expired: bigint[] = [];
     const keptAlive = new Set<bigint>();
     let settledFor: Member | undefined;
@@ -169,12 +158,12 @@ export class ClusterClock<Member extends HostedMember> {
       if (expired.length > 0) await this.#roundTrip([member]);
     });
     for (const member of this.#members) if (!reached.includes(member)) requests.post(member, reportRequestOf(member));
-    if (this.#context.thirdPartyLeases?.reportExpired() === true) await this.#roundTrip(reached);
+    if (this.#cluster.thirdPartyLeases?.reportExpired() === true) await this.#roundTrip(reached);
   }
 
   /** Waits until third-party clients have shown which leases they keep alive. Rejects with StartError if they do not. */
   async #awaitRenewals(thirdPartyLeases: ThirdPartyLeases, leader: Member, jump: Jump): Promise<void> {
-    const { clock } = this.#context;
+    const { clock } = this.#cluster;
     const requests = this.#requests;
     const renewals = new RenewalCheck(clock, thirdPartyLeases);
     jump.renewals = renewals;
@@ -202,7 +191,7 @@ export class ClusterClock<Member extends HostedMember> {
 
   /** Waits until the keep-alive streams at the members are those that the clients intend to have. */
   async #settleClients(leader: Member): Promise<void> {
-    const { clock } = this.#context;
+    const { clock } = this.#cluster;
     const connected = this.#requests.topology.connectedTo(leader);
     for (const member of this.#members) if (!connected.includes(member)) member.handle.port.failOverStreams();
     const interruptedMs = Math.max(...this.#members.map(({ handle }) => handle.port.interruptedMs));
@@ -216,7 +205,7 @@ export class ClusterClock<Member extends HostedMember> {
   async #roundTrip(members: readonly Member[]): Promise<void> {
     // The first ack can overtake frames that the client had queued.
     const roundTrips = Promise.all(members.map(member => member.roundTrip().then(() => member.roundTrip())));
-    await Promise.race([roundTrips, sleep(this.#context.clock, ROUND_TRIP_MS_MAX, { ref: false })]);
+    await Promise.race([roundTrips, sleep(this.#cluster.clock, ROUND_TRIP_MS_MAX, { ref: false })]);
   }
 
   async #step(leader: Member, jump: Jump, isDryRun = false): Promise<LabResponse> {
@@ -245,7 +234,7 @@ export class ClusterClock<Member extends HostedMember> {
    * a rule blocks, and those of third-party clients.
    */
   #ignoredStreamsOf({ handle: { port } }: Member): LabRequest {
-    const thirdParty = this.#context.thirdPartyLeases === undefined ? [] : port.thirdPartyStreams();
+    const thirdParty = this.#cluster.thirdPartyLeases === undefined ? [] : port.thirdPartyStreams();
     return { cut_streams: [...port.cutStreams(), ...port.stalledStreams(), ...thirdParty].map(BigInt) };
   }
 }

@@ -5,13 +5,13 @@ import { lazyImport } from '../../runtime/lazy-import.js';
 import { realClock } from '../../runtime/real-clock.js';
 import type { MemberIdentity } from '../../transport/control.js';
 import { bootstrapIds } from '../../transport/derived-ids.js';
-import { type ListenAddress, parseClientUrl } from '../config/listen-address.js';
+import { parseClientUrl } from '../config/listen-address.js';
 import { nameOf } from '../config/option-names.js';
 import { type ClusterDescription, currentMembers, hasRemoteMembers } from '../data/description.js';
 import type { DataDirectory } from '../data/directory.js';
 import { migrateMembers, NOT_MIGRATED } from '../data/migration.js';
 import { checkAccess, describeDamage, recoverCommand, rescueRemedy, saveRemedy } from '../data/remedies.js';
-import type { Endpoint } from '../endpoint/endpoint.js';
+import type { Endpoint, EndpointAddresses } from '../endpoint/endpoint.js';
 import type { BootConfig } from '../member/handle.js';
 import type { ResolvedOptions } from '../resolve-options.js';
 import type { OpenTls } from '../tls/open.js';
@@ -21,7 +21,7 @@ const loadTls = lazyImport(() => import('../tls/open.js'));
 /** Opens the TLS settings of the endpoints; undefined if none of them uses TLS. */
 export async function openEndpointTls(
   { tls, initialMembers, listenMetrics }: ResolvedOptions,
-  addresses: readonly ListenAddress[],
+  addresses: readonly EndpointAddresses[],
   directory: DataDirectory,
   logger: Logger,
   allowsExpired?: boolean,
@@ -33,8 +33,12 @@ export async function openEndpointTls(
     ...metrics,
     ...advertise.map(url => parseClientUrl(url)),
   ]);
-  const hosts = [...addresses, ...listenMetrics, ...configured].map(({ host }) => host);
-  return openTls(tls, hosts, directory.path, logger, { allowsExpired, beforeWrite: () => directory.checkOwned() });
+  const first = addresses.flatMap(({ clientAddresses }) => clientAddresses.slice(0, 1));
+  const hosts = [...first, ...listenMetrics, ...configured].map(({ host }) => host);
+  const beforeWrite = (): void => directory.checkOwned();
+  const opened = await openTls(tls, hosts, directory.path, logger, { allowsExpired, beforeWrite });
+  directory.addOwnPaths(opened.ownPaths);
+  return opened;
 }
 
 export interface BootstrapResult {

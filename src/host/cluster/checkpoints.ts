@@ -11,8 +11,10 @@ import { Method } from '../../wire/methods.js';
 import type { HostAuth } from '../auth/host-auth.js';
 import type { Interceptor } from '../intercept/interceptor.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
+import type { Dependent } from './dependents.js';
 import type { LabRequest, LabRequests, LabResponse } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';
+import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
 
 /** A saved state of the cluster: keys with their revisions, leases, users and roles, alarms, members. */
@@ -40,7 +42,7 @@ export interface Checkpoint {
   release(): Promise<void>;
 }
 
-export interface CheckpointOptions {
+interface CheckpointOptions {
   /**
    * Lets compactions free space, and makes a restore undo the growth of the store's file: the cluster then behaves as if
    * it had no checkpoint. member/lab/checkpoints.ts has the exception for a large state.
@@ -76,35 +78,31 @@ const NO_CHECKPOINT = 0;
 const UNKNOWN_CHECKPOINT =
   'the checkpoint was released, or is not of this cluster; pass the result of cluster.checkpoint()';
 
-interface CheckpointUsers {
-  /** The programs that keep their state in the cluster, and therefore forbid a restore. */
-  readonly dependents: readonly { createRestoreError(): Error }[];
-  readonly interceptor: Pick<Interceptor, 'skipRevision'>;
-}
-
 export class Checkpoints {
   readonly #requests: LabRequests<MemberSupervisor>;
   readonly #membership: MembershipManager;
   readonly #tokens: HostAuth['tokens'];
   readonly #session: bigint;
-  readonly #internals: CheckpointUsers;
+  readonly #interceptor: Interceptor;
+  readonly #dependents: ReadonlySet<Dependent>;
   readonly #existing = new Map<object, SavedState>();
   /** The checkpoint that was created or restored last. The current state derives from it. */
   #current: SavedState | undefined;
   #number = 0;
 
   constructor(
+    { auth, bootstrap }: Resources,
     requests: LabRequests<MemberSupervisor>,
     membership: MembershipManager,
-    { tokens }: HostAuth,
-    session: bigint,
-    internals: CheckpointUsers,
+    interceptor: Interceptor,
+    dependents: ReadonlySet<Dependent>,
   ) {
     this.#requests = requests;
     this.#membership = membership;
-    this.#tokens = tokens;
-    this.#session = session;
-    this.#internals = internals;
+    this.#tokens = auth.tokens;
+    this.#session = bootstrap.session;
+    this.#interceptor = interceptor;
+    this.#dependents = dependents;
   }
 
   /** Whether `checkpoint` is a checkpoint of this cluster that has not been released. */
@@ -142,7 +140,7 @@ export class Checkpoints {
 
   /** Throws if a program on the cluster forbids a restore. */
   #checkRestorable(): void {
-    const [dependent] = this.#internals.dependents;
+    const [dependent] = this.#dependents;
     if (dependent !== undefined) throw dependent.createRestoreError();
   }
 
@@ -182,7 +180,7 @@ export class Checkpoints {
   async #restore(saved: SavedState): Promise<void> {
     const { number, memberIds, tokenOffsetMs, copy, sizeBytesMax } = saved;
     this.#checkRestorable();
-    this.#internals.interceptor.skipRevision(undefined);
+    this.#interceptor.skipRevision(undefined);
     const request = { restore: number, has_copy: copy !== undefined };
     const response = await this.#propose(request);
     if (response.needs_copy) await this.#propose({ ...request, copy });

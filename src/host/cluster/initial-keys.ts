@@ -22,7 +22,7 @@ import type { ResolvedOptions } from '../resolve-options.js';
 import type { RemoteMembers } from './remote-members.js';
 
 /** Writes the keys, and then lets the endpoints serve. Rejects with StartError. */
-export type LoadInitialKeys = (client: EtcdClient) => Promise<void>;
+type LoadInitialKeys = (client: EtcdClient) => Promise<void>;
 
 /** Returns whether `dataDir` has a cluster that does not wait for its initial keys. */
 export function skipsInitialKeys(dataDir: string | undefined): boolean {
@@ -54,20 +54,17 @@ export async function readInitialKeys(
   }
 }
 
-/** The state of a start just before it creates or reopens the cluster. */
-interface Start {
-  readonly resolved: ResolvedOptions;
-  readonly directory: DataDirectory;
-  readonly endpoints: readonly Endpoint[];
-  readonly logger: Logger;
-}
-
 /**
  * Marks a new directory, and returns the step that loads `file` if the directory has the mark. Throws StartError if it
  * has the mark of an earlier start and there is no file.
  */
-export function prepareInitialKeys(file: KeyFile | undefined, start: Start): LoadInitialKeys | undefined {
-  const { resolved, directory, endpoints, logger } = start;
+export function prepareInitialKeys(
+  file: KeyFile | undefined,
+  resolved: ResolvedOptions,
+  directory: DataDirectory,
+  endpoints: readonly Endpoint[],
+  logger: Logger,
+): LoadInitialKeys | undefined {
   const name = nameOf('initialKeys');
   const isMarkWrong = (file !== undefined) !== awaitsInitialKeys(directory.path);
   if (isMarkWrong && directory.describe() === undefined)

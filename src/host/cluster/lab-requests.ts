@@ -11,19 +11,13 @@ import { poll } from '../../runtime/retry.js';
 import { Method } from '../../wire/methods.js';
 import { decode, encode, type Message, type MessageInput } from '../../wire/schema.js';
 import { callMember, SERVER_CONTEXT } from '../member/call.js';
-import type { MemberPort } from '../member/port.js';
+import type { HostedCluster, HostedMember } from './hosted-cluster.js';
+import { readRevision } from './revision.js';
 import { SerialQueue } from './serial-queue.js';
-import type { HostedMember, Topology, TopologyContext } from './topology.js';
+import type { Topology } from './topology.js';
 
 export type LabRequest = MessageInput<'kvorumpb.LabRequest'>;
 export type LabResponse = Message<'kvorumpb.LabResponse'>;
-
-export interface LabRequestsContext<Member> extends Pick<TopologyContext<Member>, 'clock' | 'electionTimeoutMs'> {
-  /** Returns a client that is pinned to one member, bypasses rules and retries reads. */
-  readonly memberClient: (port: MemberPort) => EtcdClient;
-  /** Receives the promises that a user waits for, and returns one that settles like them. */
-  readonly awaited: <Value>(work: Promise<Value>) => Promise<Value>;
-}
 
 export const RETRY_MS = 20;
 const BACKGROUND_RETRY_MS = 200;
@@ -32,22 +26,22 @@ const WRITES_PER_BATCH = 50;
 
 export class LabRequests<Member extends HostedMember> {
   readonly topology: Topology<Member>;
-  readonly #context: LabRequestsContext<Member>;
+  readonly #cluster: HostedCluster<Member>;
   readonly #operations = new SerialQueue();
 
-  constructor(topology: Topology<Member>, context: LabRequestsContext<Member>) {
+  constructor(topology: Topology<Member>, cluster: HostedCluster<Member>) {
     this.topology = topology;
-    this.#context = context;
+    this.#cluster = cluster;
   }
 
   /** Runs `operation` after all earlier ones. The process stays alive until then. */
   enqueue<Result>(operation: () => Promise<Result>): Promise<Result> {
-    return this.#context.awaited(this.#operations.run(operation));
+    return this.#cluster.awaited(this.#operations.run(operation));
   }
 
   /** Runs `attempt` with the leader, and again after an EtcdError. Rejects with StartError at the timeout. */
   async withLeader<Result>(attempt: (leader: Member) => Promise<Result>): Promise<Result> {
-    const { clock } = this.#context;
+    const { clock } = this.#cluster;
     const deadlineMs = clock.nowMs() + this.topology.timeoutMs;
     let cause: EtcdError | undefined;
     const tryLeader = async () => {
@@ -81,12 +75,12 @@ export class LabRequests<Member extends HostedMember> {
 
   /** Returns a client of `member` that needs no permissions and bypasses rules. */
   clientOf(member: Member): EtcdClient {
-    return this.#context.memberClient(member.handle.port);
+    return this.#cluster.memberClient(member.handle.port);
   }
 
   /** Returns the default timeout of a request. It allows for a slow disk, and for a retry at another leader. */
   timeoutOf({ handle }: Member): CallOptions {
-    return { timeoutMs: 2 * (this.#context.electionTimeoutMs + handle.diskFaults.delayMs) };
+    return { timeoutMs: 2 * (this.#cluster.electionTimeoutMs + handle.diskFaults.delayMs) };
   }
 
   /** Sends one request to `member`. */
@@ -108,7 +102,7 @@ export class LabRequests<Member extends HostedMember> {
 
   /** Sends a request until a leader responds or the cluster is closed. The waits do not keep the process alive. */
   async sendEventually(request: LabRequest): Promise<void> {
-    const { clock } = this.#context;
+    const { clock } = this.#cluster;
     const trySending = async () => {
       try {
         const leader = await this.topology.waitForLeader(clock.nowMs());
@@ -123,6 +117,19 @@ export class LabRequests<Member extends HostedMember> {
   /** Resolves when `member` has applied everything that was committed before the call. */
   async confirmApplied(member: Member, options?: CallOptions): Promise<void> {
     await this.clientOf(member).memberList(options);
+  }
+
+  /** Returns a hash of each running member's data, by member name. In a healthy cluster all are equal. */
+  async hashes(): Promise<ReadonlyMap<string, number>> {
+    const revision = await readRevision(this.clientOf(this.topology.preferredMember()));
+    const request = encode('etcdserverpb.HashKVRequest', { revision });
+    const active = this.#cluster.membership.members.filter(({ running, paused }) => running && !paused);
+    const hashes = active.map(async member => {
+      await this.confirmApplied(member);
+      const response = await this.clientOf(member).channel.unary(Method.HashKv, request);
+      return [member.name, decode('etcdserverpb.HashKVResponse', response).hash] as const;
+    });
+    return new Map(await Promise.all(hashes));
   }
 
   /**

@@ -15,8 +15,8 @@
  * host that is killed in between returns to the configuration in the log. A member table only counts if it is newer
  * than the last one, so that a member that replays its log cannot restore an old configuration.
  */
+
 import { existsSync } from 'node:fs';
-import type { Logger } from 'pino';
 import { invalidOption, StartError } from '../../base/start-error.js';
 import { ClosedError, type EtcdClient, type Member } from '../../client/client.js';
 import { sleep } from '../../runtime/clock.js';
@@ -27,14 +27,12 @@ import type { MemberIdentity } from '../../transport/control.js';
 import { canonicalPeerUrls } from '../../wire/peer-urls.js';
 import { decode } from '../../wire/schema.js';
 import { checkOptionsArgument, findMember, nullableRules } from '../arguments.js';
-import type { HostAuth } from '../auth/host-auth.js';
 import { type ListenAddress, parseClientUrl, preferringPort } from '../config/listen-address.js';
 import type { ClusterDescription } from '../data/description.js';
-import type { DataDirectory } from '../data/directory.js';
 import { Endpoint } from '../endpoint/endpoint.js';
-import { addedMetricsAddresses, freePeerUrl, memberName, type ResolvedOptions } from '../resolve-options.js';
-import type { OpenTls } from '../tls/open.js';
+import { addedMetricsAddresses, freePeerUrl, memberName } from '../resolve-options.js';
 import type { Mesh } from './mesh.js';
+import type { Resources } from './resources.js';
 import { SerialQueue } from './serial-queue.js';
 import type { MemberRef, MemberSupervisor } from './supervisor.js';
 import { retryUntilHealthy } from './when-healthy.js';
@@ -81,15 +79,8 @@ const ADD_MEMBER_RULES = nullableRules<AddMemberOptions>({
   timeoutMs: DURATION,
 });
 
-/** The parts of the cluster that membership changes need. */
-interface MembershipContext {
-  readonly directory: DataDirectory;
-  readonly resolved: ResolvedOptions;
-  readonly auth: HostAuth;
-  readonly mesh: Mesh;
-  readonly logger: Logger;
-  readonly tls: OpenTls | undefined;
-  readonly client: EtcdClient;
+/** The host's part of a membership change. */
+interface MembershipCallbacks {
   /** Creates the member for an identity and an open endpoint, and adds it to the mesh. Does not start its thread. */
   readonly createMember: (identity: MemberIdentity, endpoint: Endpoint) => MemberSupervisor;
   /** Called when a member has been marked as removed. */
@@ -124,7 +115,10 @@ interface Reservation {
 export class MembershipManager {
   /** In the order in which they were added. The cluster's `members` is this array. */
   readonly members: MemberSupervisor[] = [];
-  readonly #context: MembershipContext;
+  readonly #resources: Resources;
+  readonly #mesh: Mesh;
+  readonly #client: EtcdClient;
+  readonly #callbacks: MembershipCallbacks;
   readonly #closed = new AbortController();
   #description: Omit<ClusterDescription, 'formatVersion'>;
   #listed: readonly Member[] = [];
@@ -133,8 +127,12 @@ export class MembershipManager {
   readonly #additions = new SerialQueue();
   #reservation: Reservation | undefined;
 
-  constructor(context: MembershipContext, description: Omit<ClusterDescription, 'formatVersion'>) {
-    this.#context = context;
+  constructor(resources: Resources, mesh: Mesh, client: EtcdClient, callbacks: MembershipCallbacks) {
+    const { description } = resources.bootstrap;
+    this.#resources = resources;
+    this.#mesh = mesh;
+    this.#client = client;
+    this.#callbacks = callbacks;
     this.#description = description;
     // The first log entries add the initial members. Until they are applied, a member table is incomplete.
     this.#membersIndex = description.membersIndex ?? description.members.length;
@@ -158,7 +156,7 @@ export class MembershipManager {
   /** Replaces the description, here and in the data directory. */
   record(description: Omit<ClusterDescription, 'formatVersion'>): void {
     this.#description = description;
-    this.#context.directory.record(description);
+    this.#resources.directory.record(description);
   }
 
   /** Records that every member has created its store. */
@@ -181,7 +179,7 @@ export class MembershipManager {
   onMemberTable(from: bigint, appliedIndex: number, list: Uint8Array, removedIds: readonly bigint[]): void {
     if (appliedIndex < this.#membersIndex) return;
     const { members } = decode('etcdserverpb.MemberListResponse', Buffer.from(list));
-    const { follow } = this.#context;
+    const { follow } = this.#callbacks;
     if (follow === undefined && !members.some(({ ID }) => ID === from)) return;
     this.#membersIndex = appliedIndex;
     this.#listed = members.map(member => ({
@@ -211,7 +209,7 @@ export class MembershipManager {
     const id = this.#resolveId(member);
     const local = this.members.find(other => other.id === id.toString(16));
     await retryUntilHealthy(deadlineMs, this.#closed.signal, remainingMs =>
-      this.#context.client.memberRemove(id, { timeoutMs: remainingMs }),
+      this.#client.memberRemove(id, { timeoutMs: remainingMs }),
     );
     await Promise.race([local?.whenRemoved, this.#waitForDeadline(deadlineMs)]);
   }
@@ -221,7 +219,7 @@ export class MembershipManager {
     const deadlineMs = realClock.nowMs() + timeoutMs;
     const id = this.#resolveId(member);
     await retryUntilHealthy(deadlineMs, this.#closed.signal, remainingMs =>
-      this.#context.client.memberPromote(id, { timeoutMs: remainingMs }),
+      this.#client.memberPromote(id, { timeoutMs: remainingMs }),
     );
   }
 
@@ -252,12 +250,12 @@ export class MembershipManager {
     const requestedUrls = options.peerUrls ?? [freePeerUrl(this.#usedPeerUrls())];
     // Normalized as the members list them. The members reject invalid URLs.
     const peerUrls = canonicalPeerUrls(requestedUrls) ?? requestedUrls;
-    const endpoint = await this.#bind({ host: '127.0.0.1', port, secure: this.#context.resolved.secureAdded });
+    const endpoint = await this.#bind({ host: '127.0.0.1', port, secure: this.#resources.options.secureAdded });
     const reservation: Reservation = { peerUrls, name, endpoint, started: createDeferred(), taken: false };
     this.#reservation = reservation;
     try {
       await retryUntilHealthy(deadlineMs, this.#closed.signal, remainingMs =>
-        this.#context.client.memberAdd(peerUrls, { learner, timeoutMs: remainingMs }),
+        this.#client.memberAdd(peerUrls, { learner, timeoutMs: remainingMs }),
       );
       const deadline = this.#waitForDeadline(deadlineMs);
       const member = await Promise.race([reservation.started.promise, deadline]);
@@ -283,7 +281,7 @@ export class MembershipManager {
       if (known.some(({ id }) => id === listed.id.toString(16))) continue;
       const isReserved = areEqual(this.#reservation?.peerUrls ?? [], listed.peerUrls);
       const reservation = isReserved ? this.#reservation : undefined;
-      if (reservation === undefined && !this.#context.resolved.startAddedMembers) continue;
+      if (reservation === undefined && !this.#resources.options.startAddedMembers) continue;
       try {
         await this.#start(listed, reservation);
       } catch (error) {
@@ -301,7 +299,7 @@ export class MembershipManager {
   }
 
   #logFailure(error: unknown, id: string): void {
-    this.#context.logger.error({ err: error, 'remote-peer-id': id }, 'failed to follow a membership change');
+    this.#resources.logger.error({ err: error, 'remote-peer-id': id }, 'failed to follow a membership change');
   }
 
   async #start(listed: Member, reservation: Reservation | undefined): Promise<void> {
@@ -316,9 +314,9 @@ export class MembershipManager {
     const others = (this.#description.added ?? []).filter(other => other.id !== id);
     this.record({ ...this.#description, added: [...others, entry], membersIndex: this.#membersIndex });
     const identity = { id: listed.id, name, peerUrls: listed.peerUrls, clientUrls: [endpoint.url] };
-    const member = this.#context.createMember(identity, endpoint);
+    const member = this.#callbacks.createMember(identity, endpoint);
     this.#updateLearners();
-    this.#context.logger.info(
+    this.#resources.logger.info(
       { member: name, 'local-member-id': id, endpoint: endpoint.url },
       'starting an added member',
     );
@@ -331,12 +329,12 @@ export class MembershipManager {
   }
 
   async #removeLocalMember(member: MemberSupervisor): Promise<void> {
-    const { directory, logger, mesh } = this.#context;
+    const { directory, logger } = this.#resources;
     const { id, name } = member;
     // A member that is marked as removed must reach the end of this method, for which `close` waits.
     directory.checkOwned();
     member.removed = true;
-    this.#context.onRemoved();
+    this.#callbacks.onRemoved();
     logger.warn(
       { member: name, 'local-member-id': id },
       'the member has been permanently removed from the cluster; stopping it',
@@ -352,7 +350,7 @@ export class MembershipManager {
     await member.shutDown();
     this.members.splice(this.members.indexOf(member), 1);
     const { position } = member.handle;
-    mesh.leave(position);
+    this.#mesh.leave(position);
     for (const { handle } of this.members) handle.disconnect(position);
     directory.removeMemberDirectory(member.storedName);
     member.markRemoved();
@@ -372,15 +370,15 @@ export class MembershipManager {
 
   /** Binds the port that the member has published, or a free one. */
   async #bindListed({ clientUrls: [url] }: Member): Promise<Endpoint> {
-    const anyPort = { host: '127.0.0.1', port: 0, secure: this.#context.resolved.secureAdded };
+    const anyPort = { host: '127.0.0.1', port: 0, secure: this.#resources.options.secureAdded };
     if (url === undefined) return await this.#bind(anyPort);
     return await this.#bind(preferringPort({ ...anyPort, port: parseClientUrl(url).port }));
   }
 
   #bind(address: ListenAddress): Promise<Endpoint> {
-    const { resolved, auth, tls } = this.#context;
-    const addresses = { clientAddresses: [address], metricsAddresses: addedMetricsAddresses(resolved) };
-    return Endpoint.bind(addresses, resolved.settings, resolved.http, auth, tls);
+    const { options, auth, tls } = this.#resources;
+    const addresses = { clientAddresses: [address], metricsAddresses: addedMetricsAddresses(options) };
+    return Endpoint.bind(addresses, options.settings, options.http, auth, tls);
   }
 
   #usedPeerUrls(): string[] {
@@ -401,7 +399,7 @@ export class MembershipManager {
     const { members, added = [] } = this.#description;
     const used = [...members, ...added, ...this.#listed, ...(this.#reservation ? [this.#reservation] : [])];
     if (used.some(other => other.name === name)) return false;
-    return !existsSync(this.#context.directory.memberDirectory(name));
+    return !existsSync(this.#resources.directory.memberDirectory(name));
   }
 }
 

@@ -13,7 +13,7 @@ import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/d
 import { type Faults, LinkFaultCells } from '../../transport/faults.js';
 import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/layout.js';
 import { releaseLink, takeLink } from '../member/pool.js';
-import type { Network } from './topology.js';
+import type { Network } from './hosted-cluster.js';
 
 /** The size of each ring between two members: two full appends of the largest request. */
 const PEER_RING_BYTES = 8 * 1024 * 1024;

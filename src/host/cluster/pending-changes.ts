@@ -1,13 +1,15 @@
 /** The changes of the membership and of the leader that are in progress. Their last steps could undo a recovery. */
+
 import { keepAliveUntil } from '../../runtime/hold-process.js';
+import type { Scopes } from './resource-scope.js';
 
 export class PendingChanges {
   readonly #membershipChanges = new Set<Promise<unknown>>();
   readonly #transfers = new Set<Promise<unknown>>();
-  readonly #hasFixture: () => boolean;
+  readonly #scopes: Scopes;
 
-  constructor(hasFixture: () => boolean) {
-    this.#hasFixture = hasFixture;
+  constructor(scopes: Scopes) {
+    this.#scopes = scopes;
   }
 
   get hasMembershipChange(): boolean {
@@ -32,7 +34,7 @@ export class PendingChanges {
     pending.add(change);
     const result = keepAliveUntil(change).finally(() => pending.delete(change));
     // A fixture's reset fails a change that the test has not awaited. That must not fail the next test.
-    if (this.#hasFixture()) result.catch(() => {});
+    if (this.#scopes.hasFixture) result.catch(() => {});
     return result;
   }
 }

@@ -2,6 +2,7 @@
  * Keeps the files with a cluster's addresses up to date: its record (data/running-record.ts), which is removed when the
  * cluster closes, and its members' free ports, which stay for the next start.
  */
+
 import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
@@ -22,34 +23,29 @@ import type { SavedPorts } from '../data/saved-ports.js';
 import { reserveAnyPort } from '../endpoint/ports.js';
 import { saveMemberPorts } from './member-addresses.js';
 import type { MembershipManager } from './membership.js';
+import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
-
-/** The parts of the record that never change. */
-type FixedFields = Pick<RunningRecord, 'startedBy' | 'tls' | 'crlFiles'>;
-
-interface RecorderContext {
-  readonly directory: DataDirectory;
-  readonly membership: MembershipManager;
-  readonly savedPorts: SavedPorts;
-  readonly logger: Logger;
-}
 
 export class Recorder {
   readonly #directory: DataDirectory;
   readonly #membership: MembershipManager;
   readonly #savedPorts: SavedPorts;
-  readonly #fixed: FixedFields;
+  /** The parts of the record that never change. */
+  readonly #fixed: Pick<RunningRecord, 'startedBy' | 'tls' | 'crlFiles'>;
   readonly #logger: Logger;
   #state: 'new' | 'open' | 'closed' = 'new';
   #reservation: PortReservation | undefined;
   #labUrl: string | undefined;
   #isServing = false;
 
-  constructor({ directory, membership, savedPorts, logger }: RecorderContext, fixed: FixedFields) {
+  /** `peerCrlFile` is the revocation list of remote peers. */
+  constructor(resources: Resources, membership: MembershipManager, peerCrlFile: string | undefined) {
+    const { options, startedBy, directory, savedPorts, tls, logger } = resources;
+    const crlFiles = [options.tls?.clientCrlFile, peerCrlFile].flatMap(path => (path ? [resolve(path)] : []));
     this.#directory = directory;
     this.#membership = membership;
     this.#savedPorts = savedPorts;
-    this.#fixed = fixed;
+    this.#fixed = { startedBy, tls: tls?.clientFiles, crlFiles };
     this.#logger = logger;
   }
 

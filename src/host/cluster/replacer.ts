@@ -9,6 +9,7 @@
  *   - The copy starts in the highest term of any member in this process, and has voted for itself in that term. So it
  *     does not vote twice, and follows no leader older than a candidate that can still count its earlier vote.
  */
+
 import type { Logger } from 'pino';
 import { StartError } from '../../base/start-error.js';
 import { ClosedError } from '../../client/client.js';
@@ -20,6 +21,7 @@ import { ReplaceRequest, type ReplaceResult } from '../data/replace-request.js';
 import type { DamageReport } from './damage-report.js';
 import type { LabRequests } from './lab-requests.js';
 import type { MembershipManager } from './membership.js';
+import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
 
 /**
@@ -28,27 +30,31 @@ import type { MemberSupervisor } from './supervisor.js';
  */
 const POLL_MS = 2_000;
 
-/** The parts of the cluster that a replacement needs. */
-interface ReplacerContext {
-  readonly membership: MembershipManager;
-  readonly requests: LabRequests<MemberSupervisor>;
-  readonly damage: DamageReport;
-  readonly directory: DataDirectory;
-  readonly logger: Logger;
-}
-
 export class Replacer {
-  readonly #context: ReplacerContext;
+  readonly #directory: DataDirectory;
+  readonly #logger: Logger;
+  readonly #membership: MembershipManager;
+  readonly #requests: LabRequests<MemberSupervisor>;
+  readonly #damage: DamageReport;
   #poll: Timer | undefined;
   #isClosed = false;
 
-  constructor(context: ReplacerContext) {
-    this.#context = context;
+  constructor(
+    { directory, logger }: Resources,
+    membership: MembershipManager,
+    requests: LabRequests<MemberSupervisor>,
+    damage: DamageReport,
+  ) {
+    this.#directory = directory;
+    this.#logger = logger;
+    this.#membership = membership;
+    this.#requests = requests;
+    this.#damage = damage;
   }
 
   /** Rebuilds and starts `member`. Returns the path of its previous files. Rejects with StartError or ClosedError. */
   replace(member: MemberSupervisor): Promise<string | undefined> {
-    return this.#context.requests.enqueue(async () => {
+    return this.#requests.enqueue(async () => {
       this.#check(member);
       return await member.restartAfter(() => this.#rebuild(member));
     });
@@ -57,9 +63,9 @@ export class Replacer {
   /** Serves requests in the data directory until `close`. */
   watchRequests(): void {
     const poll = (): void => {
-      for (const member of this.#context.membership.members) {
-        const request = new ReplaceRequest(this.#context.directory.memberDirectory(member.storedName));
-        if (request.isPending && this.#context.directory.findLoss() === undefined) void this.#serve(member, request);
+      for (const member of this.#membership.members) {
+        const request = new ReplaceRequest(this.#directory.memberDirectory(member.storedName));
+        if (request.isPending && this.#directory.findLoss() === undefined) void this.#serve(member, request);
       }
       this.#poll?.refresh();
     };
@@ -73,7 +79,7 @@ export class Replacer {
 
   async #serve(member: MemberSupervisor, request: ReplaceRequest): Promise<void> {
     const logFailure = ({ message }: Error): void => {
-      if (!this.#isClosed) this.#context.logger.error({ member: member.name }, message);
+      if (!this.#isClosed) this.#logger.error({ member: member.name }, message);
     };
     try {
       request.remove();
@@ -84,7 +90,7 @@ export class Replacer {
           return { code: error instanceof StartError ? error.code : 'KVORUM_CLUSTER_CLOSED', message: error.message };
         },
       );
-      this.#context.directory.checkOwned();
+      this.#directory.checkOwned();
       request.respond(result);
     } catch (error) {
       logFailure(error as Error);
@@ -92,14 +98,13 @@ export class Replacer {
   }
 
   #check(member: MemberSupervisor): void {
-    const { membership, damage, requests } = this.#context;
     const { name } = member;
     if (this.#isClosed) throw new ClosedError();
     if (member.removed) throw new StartError('KVORUM_MEMBER_REMOVED', `member ${name} was removed from the cluster`);
-    damage.checkReplaceable(name);
-    if (damage.isQuorumLost) throw damage.noQuorumError();
-    if (requests.topology.hasQuorumWithout(member)) return;
-    const roles = membership.members.map(other => `${other.name} ${other.role}`).join(', ');
+    this.#damage.checkReplaceable(name);
+    if (this.#damage.isQuorumLost) throw this.#damage.noQuorumError();
+    if (this.#requests.topology.hasQuorumWithout(member)) return;
+    const roles = this.#membership.members.map(other => `${other.name} ${other.role}`).join(', ');
     throw new StartError(
       'KVORUM_NO_LEADER',
       `cannot replace member ${name}: the other members have no quorum without it (${roles}); ` +
@@ -108,13 +113,15 @@ export class Replacer {
   }
 
   async #rebuild(member: MemberSupervisor): Promise<string | undefined> {
-    const { requests, directory, logger } = this.#context;
-    const path = directory.memberDirectory(member.storedName);
+    const path = this.#directory.memberDirectory(member.storedName);
     try {
-      const source = await requests.withLeader(leader => this.#copy(leader, member, path));
-      directory.checkOwned();
-      const previousFiles = installStaging(path, directory.isDurable);
-      logger.warn({ member: member.name, from: source.name, 'previous-files': previousFiles }, 'rebuilt the member');
+      const source = await this.#requests.withLeader(leader => this.#copy(leader, member, path));
+      this.#directory.checkOwned();
+      const previousFiles = installStaging(path, this.#directory.isDurable);
+      this.#logger.warn(
+        { member: member.name, from: source.name, 'previous-files': previousFiles },
+        'rebuilt the member',
+      );
       return previousFiles;
     } catch (cause) {
       if (cause instanceof StartError || cause instanceof ClosedError) throw cause;
@@ -125,16 +132,15 @@ export class Replacer {
 
   /** Creates the member's new files. Returns the member that has copied them. */
   async #copy(leader: MemberSupervisor, member: MemberSupervisor, path: string): Promise<MemberSupervisor> {
-    const { requests, membership, directory } = this.#context;
     // No checkpoint has the number 0, so this entry changes nothing.
-    await requests.send(leader, { release: 0 });
-    const term = Math.max(...membership.members.map(other => other.term));
-    directory.checkOwned();
+    await this.#requests.send(leader, { release: 0 });
+    const term = Math.max(...this.#membership.members.map(other => other.term));
+    this.#directory.checkOwned();
     const members = [{ id: BigInt(`0x${member.id}`), directory: clearStaging(path) }];
-    const source = requests.topology.copySource(leader);
-    const { rejection } = await requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});
+    const source = this.#requests.topology.copySource(leader);
+    const { rejection } = await this.#requests.send(source, { fork: { members, rebuilt_term: BigInt(term) } }, {});
     if (rejection === '') return source;
-    directory.checkOwned();
+    this.#directory.checkOwned();
     clearStaging(path);
     throw new Error(rejection);
   }

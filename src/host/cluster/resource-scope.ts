@@ -23,6 +23,27 @@ export class ResourceScope {
   }
 }
 
+/** The scopes of a cluster's tests, which run one at a time. */
+export class Scopes {
+  #latest: ResourceScope | undefined;
+
+  /** Whether a fixture uses the cluster, even if it is between two tests. */
+  get hasFixture(): boolean {
+    return this.#latest !== undefined;
+  }
+
+  /** The scope of the running test, if there is one. */
+  get current(): ResourceScope | undefined {
+    return this.#latest?.isClosed === false ? this.#latest : undefined;
+  }
+
+  /** Opens the scope of a test. It owns the results of `client`, `checkpoint`, `fork`, `proxy` and `trace`. */
+  open(): ResourceScope {
+    this.#latest = new ResourceScope();
+    return this.#latest;
+  }
+}
+
 async function run(dispose: () => unknown): Promise<void> {
   try {
     await dispose();

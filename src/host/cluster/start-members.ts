@@ -7,9 +7,8 @@ import type { MemberReport } from '../../transport/control.js';
 import { Scalar } from '../../transport/metric-cells.js';
 import { nameOf } from '../config/option-names.js';
 import type { DamageReport } from './damage-report.js';
-import type { MembershipManager } from './membership.js';
+import type { Host } from './host.js';
 import type { MemberSupervisor } from './supervisor.js';
-import type { Topology } from './topology.js';
 
 /** How long a start waits for a leader and for the published attributes of every member, after the replay of the log. */
 const READY_TIMEOUT_MS = 30_000;
@@ -18,16 +17,13 @@ const POLL_MS = 20;
 /** How long to wait for the first member table, which may show that a damaged member is no voter. */
 const MEMBER_TABLE_TIMEOUT_MS = 2_000;
 
-/** Starts `starting`, which are all members except those with `autoStart: false`. Rejects with StartError. */
-export async function startMembers(
-  starting: readonly MemberSupervisor[],
-  damage: DamageReport,
-  topology: Topology<MemberSupervisor>,
-  membership: MembershipManager,
-): Promise<void> {
+/** Starts all members except those with `autoStart: false`. Rejects with StartError. */
+export async function startMembers(host: Host): Promise<void> {
+  const { membership, resources } = host;
+  const starting = membership.members.filter(({ name }) => !resources.options.deferredMembers.includes(name));
   const deferredLogs = starting.map(member => member.deferDamageLog());
   const lastIndex = await openMembers(starting, Math.floor(membership.members.length / 2) + 1);
-  await waitUntilReady(starting, lastIndex, damage, topology, membership);
+  await waitUntilReady(starting, lastIndex, host);
   await membership.reconciled;
   for (const log of deferredLogs) log();
 }
@@ -59,13 +55,9 @@ function compareCandidates(a: MemberReport, b: MemberReport): number {
   return Number(a.isVoter) - Number(b.isVoter) || a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
 }
 
-async function waitUntilReady(
-  starting: readonly MemberSupervisor[],
-  lastIndex: number,
-  damage: DamageReport,
-  topology: Topology<MemberSupervisor>,
-  membership: MembershipManager,
-): Promise<void> {
+async function waitUntilReady(starting: readonly MemberSupervisor[], lastIndex: number, host: Host): Promise<void> {
+  const { damage, membership } = host;
+  const { topology } = host.controls;
   const startMs = realClock.nowMs();
   const hasAbsent = membership.members.some(member => !starting.includes(member) && member.handle.starts === 0);
   const majority = Math.floor(membership.members.length / 2) + 1;

@@ -24,27 +24,23 @@ import { BOOLEAN, NUMBER } from '../../runtime/value-rules.js';
 import { Cell, type MemberIdentity, type MemberReport } from '../../transport/control.js';
 import type { DiskFaults } from '../../transport/disk-faults.js';
 import { classifySystemError, type Failure, isFileFailure } from '../../transport/failure.js';
-import type { ReplaceMember } from '../api/replace-member.js';
 import { checkCanPause, checkOptionsArgument, nullableRules } from '../arguments.js';
 import { warmUpPasswordThread } from '../auth/passwords.js';
 import { formatDropWarning } from '../config/connection-limits.js';
 import type { CrashLoopCause } from '../data/running-record.js';
 import type { Endpoint, EndpointAddresses } from '../endpoint/endpoint.js';
-import type { ServingCluster } from '../endpoint/member-service.js';
-import type { ThirdPartyLeases } from '../endpoint/third-party-leases.js';
 import type { GatewayContext } from '../gateway/gateway.js';
 import type { GrpcCounts } from '../grpc/counts.js';
 import type { Silencer } from '../grpc/server.js';
-import type { Interceptor } from '../intercept/interceptor.js';
 import { logMemberRecord } from '../logger.js';
 import type { HandleCallbacks, MemberHandle } from '../member/handle.js';
 import type { MetricsSource } from '../metrics/source.js';
-import type { SlowLog } from '../slow-log/slow-log.js';
 import { explainStartError } from '../start-errors.js';
 import { CrashLoopDetector } from './crash-loop.js';
+import type { HostedMember } from './hosted-cluster.js';
 import { SerialQueue } from './serial-queue.js';
 import type { TestMember } from './test-cluster.js';
-import { type HostedMember, ROLE_NAMES } from './topology.js';
+import { ROLE_NAMES } from './topology.js';
 
 /** The backoff before a member that keeps dying is restarted. It doubles from `first` to `last`. */
 const RESTART_BACKOFF_MS = { first: 100, last: 5_000 } as const;
@@ -114,17 +110,11 @@ export interface ClusterMember extends TestMember {
 const DISK_FAULT_RULES = nullableRules<DiskFaults>({ delayMs: NUMBER, failNextSync: BOOLEAN, full: BOOLEAN });
 
 /** The cluster's callbacks for one member. */
-export interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members' | 'checkDirectory'> {
+interface SupervisorCallbacks extends Pick<HandleCallbacks, 'gone' | 'members' | 'checkDirectory'> {
   /** Returns one line that describes the member's damage and the remedy. */
   readonly describeDamage: () => string;
   /** Returns the remedy if the member keeps dying. */
   readonly describeCrashLoopRemedy: () => string;
-  /** Serves a client's request to replace a member. */
-  readonly replaceMember: ReplaceMember;
-  readonly hosting: ServingCluster['hosting'];
-  readonly interceptor: Interceptor;
-  readonly slowLog: SlowLog;
-  readonly thirdPartyLeases: ThirdPartyLeases;
 }
 
 export class MemberSupervisor implements ClusterMember, HostedMember {
@@ -162,16 +152,7 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     identity: MemberIdentity & { readonly storedName: string },
     endpoint: Endpoint,
     logger: Logger,
-    {
-      describeDamage,
-      describeCrashLoopRemedy,
-      replaceMember,
-      hosting,
-      interceptor,
-      slowLog,
-      thirdPartyLeases,
-      ...callbacks
-    }: SupervisorCallbacks,
+    { describeDamage, describeCrashLoopRemedy, ...callbacks }: SupervisorCallbacks,
     createHandle: (callbacks: HandleCallbacks) => MemberHandle,
   ) {
     this.name = identity.name;
@@ -195,15 +176,6 @@ export class MemberSupervisor implements ClusterMember, HostedMember {
     });
     const dropLog = new ThrottledLog(this.#logger);
     endpoint.onDrop = () => dropLog.warn({ endpoint: endpoint.url }, formatDropWarning(endpoint.connectionsMax));
-    this.handle.port.onSlowApply = notice => slowLog.logUnawaitedApply(notice, this.name);
-    endpoint.serve(this.handle, {
-      memberName: this.name,
-      replaceMember,
-      hosting,
-      interceptor,
-      slowLog,
-      thirdPartyLeases,
-    });
   }
 
   get endpoint(): string {

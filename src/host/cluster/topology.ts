@@ -4,52 +4,11 @@
  * A leader that was just partitioned still believes that it leads for up to an election timeout. The host knows the
  * faults of all links, so it detects immediately that such a leader has no quorum.
  */
+
 import { ClosedError } from '../../client/client.js';
-import type { Clock } from '../../runtime/clock.js';
 import { poll } from '../../runtime/retry.js';
-import { Cell, Role, type StatusCells } from '../../transport/control.js';
-import type { DiskFaultCells } from '../../transport/disk-faults.js';
-import type { Faults } from '../../transport/faults.js';
-import type { MemberPort } from '../member/port.js';
-import type { TestMember } from './test-cluster.js';
-
-/** The host's side of a real or a simulated member. */
-export interface HostedMember extends TestMember {
-  /** The member was removed from the cluster, or is being removed. */
-  readonly removed: boolean;
-  /** The member's Raft term, as it last published it. */
-  readonly term: number;
-  /** The member's Raft role, or why it has none. */
-  readonly role: string | undefined;
-  readonly handle: {
-    readonly position: number;
-    readonly port: MemberPort;
-    readonly cells: StatusCells;
-    readonly diskFaults: DiskFaultCells;
-  };
-  /** Resolves when the member's gRPC clients have received its responses, and their requests are in its ring. */
-  roundTrip(): Promise<void>;
-}
-
-/** The links between the members, which are named by their positions. */
-export interface Network {
-  /** Cuts exactly the links between members of different groups. Members in no group form one together. */
-  partition(groups: readonly (readonly number[])[]): void;
-  /** Replaces the faults of the link from one member to another. */
-  setFaults(from: number, to: number, faults: Partial<Faults>): void;
-  /** Returns the faults of the two links between two members. */
-  faultsBetween(position: number, other: number): Faults[];
-  /** Clears partitions and all other faults. */
-  heal(): void;
-}
-
-export interface TopologyContext<Member> {
-  readonly clock: Clock;
-  readonly network: Network;
-  readonly membership: { readonly members: readonly Member[]; readonly voterIds: readonly string[] };
-  readonly electionTimeoutMs: number;
-  readonly isClosed: () => boolean;
-}
+import { Cell, Role } from '../../transport/control.js';
+import type { HostedCluster, HostedMember } from './hosted-cluster.js';
 
 /** Indexed by the value of Cell.role. */
 export const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'];
@@ -60,22 +19,22 @@ const POLL_MS = 5;
 const LOSSY_DROP_RATE = 0.3;
 
 export class Topology<Member extends HostedMember> {
-  readonly #context: TopologyContext<Member>;
+  readonly #cluster: HostedCluster<Member>;
   #election: Promise<unknown> | undefined;
 
-  constructor(context: TopologyContext<Member>) {
-    this.#context = context;
+  constructor(cluster: HostedCluster<Member>) {
+    this.#cluster = cluster;
   }
 
   /** How long to wait for a leader, or for a member that is behind, unless the caller sets a timeout. */
   get timeoutMs(): number {
-    return Math.max(10_000, 4 * this.#context.electionTimeoutMs);
+    return Math.max(10_000, 4 * this.#cluster.electionTimeoutMs);
   }
 
   /** Returns the active member with the highest term among those that believe they lead. */
   leader(): Member | undefined {
     let leader: Member | undefined;
-    for (const member of this.#context.membership.members) {
+    for (const member of this.#cluster.membership.members) {
       if (!isActive(member) || member.handle.cells.get(Cell.role) !== Role.leader) continue;
       if (leader === undefined || member.term > leader.term) leader = member;
     }
@@ -84,7 +43,7 @@ export class Topology<Member extends HostedMember> {
 
   /** Returns the leader. Without one, returns another member, which is active if any is. */
   preferredMember(): Member {
-    const { members } = this.#context.membership;
+    const { members } = this.#cluster.membership;
     return this.leader() ?? members.find(member => isActive(member) && !member.removed) ?? (members[0] as Member);
   }
 
@@ -94,7 +53,7 @@ export class Topology<Member extends HostedMember> {
    */
   findElection(): Promise<unknown> | undefined {
     if (this.#election !== undefined || !this.#isElecting()) return this.#election;
-    const { clock, isClosed } = this.#context;
+    const { clock, isClosed } = this.#cluster;
     const isOver = (): boolean => isClosed() || !this.#isElecting();
     this.#election = poll(clock, isOver, { delayMs: POLL_MS, timeoutMs: this.timeoutMs });
     void this.#election.then(() => {
@@ -110,7 +69,7 @@ export class Topology<Member extends HostedMember> {
     if (!isActive(member)) return false;
     const followed = member.handle.cells.get(Cell.leaderPosition);
     if (followed === -1) return this.#reachesQuorum(member);
-    return !this.#context.membership.members.some(({ handle, paused }) => paused && handle.position === followed);
+    return !this.#cluster.membership.members.some(({ handle, paused }) => paused && handle.position === followed);
   }
 
   /** Returns the leader if it is connected to a majority of the voters. */
@@ -120,7 +79,7 @@ export class Topology<Member extends HostedMember> {
   }
 
   #reachesQuorum(member: Member): boolean {
-    const { voterIds } = this.#context.membership;
+    const { voterIds } = this.#cluster.membership;
     return this.connectedTo(member).filter(({ id }) => voterIds.includes(id)).length > voterIds.length / 2;
   }
 
@@ -129,7 +88,7 @@ export class Topology<Member extends HostedMember> {
    * may depend on it, so the others must also keep up with each other.
    */
   hasQuorumWithout(member: Member): boolean {
-    const { voterIds, members } = this.#context.membership;
+    const { voterIds, members } = this.#cluster.membership;
     const voters = members.filter(other => other !== member && voterIds.includes(other.id));
     const reaches = (from: Member, to: Member): boolean =>
       (isActive(member) ? this.keepingUpWith(from) : this.connectedTo(from)).includes(to);
@@ -140,7 +99,7 @@ export class Topology<Member extends HostedMember> {
 
   /** Returns the active members that exchange messages with `leader`, including the leader. */
   connectedTo(leader: Member): Member[] {
-    return this.#context.membership.members.filter(
+    return this.#cluster.membership.members.filter(
       member =>
         isActive(member) &&
         !member.removed &&
@@ -156,7 +115,7 @@ export class Topology<Member extends HostedMember> {
 
   /** Returns the connected members that no injected fault keeps far behind `leader`. They are worth waiting for. */
   keepingUpWith(leader: Member): Member[] {
-    const slowMs = this.#context.electionTimeoutMs / 2;
+    const slowMs = this.#cluster.electionTimeoutMs / 2;
     return this.connectedTo(leader).filter(member => {
       const { delayMs, isFull } = member.handle.diskFaults;
       const links = this.#faultsBetween(leader, member);
@@ -182,7 +141,7 @@ export class Topology<Member extends HostedMember> {
     isWanted: (leader: Member) => boolean = () => true,
     signal?: AbortSignal,
   ): Promise<Member | undefined> {
-    const { clock, isClosed } = this.#context;
+    const { clock, isClosed } = this.#cluster;
     const findLeader = () => {
       if (isClosed()) throw new ClosedError();
       const leader = this.#leaderWithQuorum();
@@ -198,7 +157,7 @@ export class Topology<Member extends HostedMember> {
   }
 
   #faultsBetween(one: Member, other: Member) {
-    return this.#context.network.faultsBetween(one.handle.position, other.handle.position);
+    return this.#cluster.network.faultsBetween(one.handle.position, other.handle.position);
   }
 }
 

@@ -17,8 +17,8 @@ import { ClusterLog } from './cluster-log.js';
 import { Inputs } from './inputs.js';
 import { RecentRequests } from './recent-requests.js';
 
-export type Scope = ReturnType<Cluster['internals']['openScope']>;
-type UnfiredRules = ReturnType<Cluster['internals']['interceptor']['trackUnfiredRules']>;
+export type Scope = ReturnType<Cluster['host']['scopes']['open']>;
+type UnfiredRules = ReturnType<Cluster['host']['interceptor']['trackUnfiredRules']>;
 
 const SETUP_REMEDY =
   'The rule was added in setup or a beforeAll hook, and the reset before each test ends all rules. Add it in the test ' +
@@ -46,7 +46,7 @@ export class RunningCluster {
   readonly initialEndpoints: readonly string[];
   /** Belongs to no scope, and is not given to tests. */
   readonly #client: ReturnType<Cluster['client']>;
-  readonly #saved = new CheckpointStack<Saved>(checkpoint => this.cluster.internals.hasCheckpoint(checkpoint));
+  readonly #saved = new CheckpointStack<Saved>(checkpoint => this.cluster.host.checkpoints.has(checkpoint));
   readonly #initialMembership: string;
   /** The scopes of suite hooks, which last until the end of the test file. */
   readonly #suiteScopes: Scope[] = [];
@@ -61,11 +61,11 @@ export class RunningCluster {
     this.inputs = inputs;
     this.cluster = cluster;
     this.kubernetes = kubernetes;
-    this.unfiredRules = cluster.internals.interceptor.trackUnfiredRules();
+    this.unfiredRules = cluster.host.interceptor.trackUnfiredRules();
     this.#log = log;
     this.#requests = kubernetes === undefined ? new RecentRequests(cluster) : new ApiServerLog(kubernetes.logFile);
     this.initialEndpoints = cluster.endpoints;
-    this.#client = cluster.internals.client();
+    this.#client = cluster.host.client();
     this.#initialMembership = this.#membership();
   }
 
@@ -104,8 +104,7 @@ export class RunningCluster {
   async save(baseline: Baseline, withSnapshot: boolean): Promise<void> {
     const membership = this.#membership();
     const { cluster, kubernetes } = this;
-    const checkpoint = await (kubernetes?.checkpoint() ??
-      cluster.internals.createProvisionalCheckpoint({ isBackup: true }));
+    const checkpoint = await (kubernetes?.checkpoint() ?? cluster.host.checkpoints.create({ isProvisional: true }));
     this.#saved.push({ baseline, checkpoint, membership });
     if (!withSnapshot) return;
     baseline.snapshot = await takeSnapshot(this.cluster);
@@ -137,10 +136,10 @@ export class RunningCluster {
   async compareMembers(): Promise<void> {
     const hashes = await limitRecovery(async signal => {
       const isUnchanged = await this.#recoverUnchanged(this.#saved.entries.at(-1)?.membership);
-      if (isUnchanged) return await retryAnyError(() => this.cluster.internals.hashes(), signal);
+      if (isUnchanged) return await retryAnyError(() => this.cluster.host.requests.hashes(), signal);
       if (this.cluster.closed) return undefined;
       // After a membership change, the members that are left may never have a quorum again.
-      return await limitRecovery(() => this.cluster.internals.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(
+      return await limitRecovery(() => this.cluster.host.requests.hashes(), RECOVERY_TIMEOUT_MS / 10).catch(
         () => undefined,
       );
     });
@@ -154,8 +153,8 @@ export class RunningCluster {
     this.#log?.mark();
     this.#requests.mark();
     this.unfiredRules.take();
-    this.cluster.internals.interceptor.restartRuleIds();
-    return this.cluster.internals.openScope();
+    this.cluster.host.interceptor.restartRuleIds();
+    return this.cluster.host.scopes.open();
   }
 
   /** Returns the message for the rules of `setup` or of beforeAll hooks that have not fired, or an empty string. */
@@ -177,7 +176,7 @@ export class RunningCluster {
 
   /** Opens a scope that lasts until `closeSuiteScopes`. */
   openSuiteScope(): void {
-    this.#suiteScopes.push(this.cluster.internals.openScope());
+    this.#suiteScopes.push(this.cluster.host.scopes.open());
   }
 
   closeSuiteScopes(): void {
@@ -207,7 +206,7 @@ export class RunningCluster {
     const { cluster } = this;
     // The last step of a change that the test has not awaited could affect the next test.
     const isUnchanged = (): boolean =>
-      !cluster.closed && !cluster.internals.isChangingMembership && this.#membership() === membership;
+      !cluster.closed && !cluster.host.pending.hasMembershipChange && this.#membership() === membership;
     if (cluster.closed) return false;
     const healed = this.#heal();
     healed.catch(() => {});
@@ -215,13 +214,13 @@ export class RunningCluster {
   }
 
   async #heal(): Promise<void> {
-    const { internals } = this.cluster;
-    await Promise.all([internals.lab?.clear(), internals.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
+    const { host } = this.cluster;
+    await Promise.all([host.lab?.clear(), host.recover({ timeoutMs: RECOVERY_TIMEOUT_MS }), this.#disposals]);
   }
 
   /** Describes the members, as the host and as the cluster list them. */
   #membership(): string {
-    const members = this.cluster.internals.listedMembers.map(
+    const members = this.cluster.host.membership.listed.map(
       ({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls}`,
     );
     return [...members.sort(), ...this.cluster.members.map(({ id }) => id)].join('\n');

@@ -9,7 +9,7 @@ import { createSchedule, firstFaultMsMax } from '../../../src/cli/exec/chaos/sch
 import { formatTimeline } from '../../../src/cli/exec/chaos/timeline.js';
 import { execCommand } from '../../../src/cli/exec/command.js';
 import { connect } from '../../../src/client/connect.js';
-import { Cluster } from '../../../src/host/cluster/cluster.js';
+import { type Cluster, startCluster } from '../../../src/index.js';
 import { GrpcCode } from '../../../src/wire/errors.js';
 import { followerOf, withTestDefaults } from '../../support/cluster.js';
 import { runSubcommand } from '../../support/subcommand.js';
@@ -34,7 +34,7 @@ async function contextOf(cluster: Cluster): Promise<ChaosContext & { readonly no
   return {
     cluster,
     proxy: await cluster.proxy('chaos'),
-    client: cluster.internals.client(),
+    client: cluster.host.client(),
     signal,
     notes,
     note,
@@ -43,7 +43,7 @@ async function contextOf(cluster: Cluster): Promise<ChaosContext & { readonly no
 }
 
 test('a failed command gets the seed and an escaped timeline of faults and requests', async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const command = async (endpoints: readonly string[]): Promise<number> => {
     const client = connect({ endpoints });
     const timesOut = (error: Error): boolean => error.message === 'etcdserver: request timed out';
@@ -65,7 +65,7 @@ test('a failed command gets the seed and an escaped timeline of faults and reque
 });
 
 test('a command that sends no request fails, with its own exit code if it has one', async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   for (const [own, expected] of [
     [0, 1],
     [3, 3],
@@ -77,7 +77,7 @@ test('a command that sends no request fails, with its own exit code if it has on
 });
 
 test('a command whose requests end before the first fault fails, and is told how long it must run', async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const command = async (endpoints: readonly string[]): Promise<number> => {
     await using client = connect({ endpoints });
     await client.get('key');
@@ -97,7 +97,7 @@ test('every seed reaches a fault within the time that the message names', () => 
 });
 
 test('a stall lets a short lease expire and spares a long one', async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const client = cluster.client();
   const [short, long] = [await client.lease({ ttlSeconds: 1 }), await client.lease({ ttlSeconds: 3_600 })];
   const stall = injectRequestFault(await contextOf(cluster), { kind: 'stall', skip: 0, delayMs: 1 });
@@ -108,7 +108,7 @@ test('a stall lets a short lease expire and spares a long one', async () => {
 });
 
 test('a member is taken down only while the others form a majority, and it comes back', async () => {
-  await using cluster = await Cluster.start(withTestDefaults({ members: 3 }));
+  await using cluster = await startCluster(withTestDefaults({ members: 3 }));
   const context = await contextOf(cluster);
   const outages = (['kill', 'pause', 'partition'] as const).map(kind => ({ kind, gapMs: 0, durationMs: 1, member: 0 }));
   for (const fault of outages) await injectClusterFault(context, fault);
@@ -120,7 +120,7 @@ test('a member is taken down only while the others form a majority, and it comes
 });
 
 test('watch events are held during slow-watches and compact, and only compact discards the history', async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const client = cluster.client();
   const { revision } = await client.put('key', 'old');
   await client.put('key', 'new');
@@ -140,7 +140,7 @@ test('watch events are held during slow-watches and compact, and only compact di
 });
 
 test('the timeline omits successful requests that are far from a fault', async () => {
-  await using cluster = await Cluster.start({ members: 1 });
+  await using cluster = await startCluster({ members: 1 });
   const trace = cluster.trace();
   await cluster.client().put('key', '');
   const [record] = trace.stop();

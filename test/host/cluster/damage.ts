@@ -77,5 +77,5 @@ export async function assertIntact(cluster: Cluster, value = 'v'): Promise<void>
     assert.deepEqual([member.name, member.running, member.damage], [member.name, true, undefined]);
     assert.equal((await cluster.client({ member }).get('k'))?.value, value);
   }
-  assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+  assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
 }

@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { summarize } from '../../../src/console/format/summary.js';
-import { Cluster } from '../../../src/host/cluster/cluster.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
+import { startCluster } from '../../../src/index.js';
 import { Lab } from '../../../src/lab/lab.js';
 import { serveLab } from '../../../src/lab/serve.js';
 import { member } from '../../cli/member-support.js';
@@ -39,7 +39,7 @@ for (const options of [{}, { threads: 'one' }] as const) {
 test('a member that keeps dying stays down until it is replaced, and the log, status and console say why', async () => {
   const dataDir = await clusterWithDyingMember();
   const log = join(newDirectory(), 'log');
-  await using cluster = await Cluster.start(withTestDefaults({ dataDir, logLevel: 'error', logOutputs: [log] }));
+  await using cluster = await startCluster(withTestDefaults({ dataDir, logLevel: 'error', logOutputs: [log] }));
   await eventually(() => CAUSE_AND_COMMAND.test(readFileSync(log, 'utf8')));
   const assertStatus = async () => {
     // One response proves a quorum, while the other healthy member may have missed the command's timeout.

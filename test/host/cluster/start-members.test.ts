@@ -17,7 +17,8 @@ test('a start times out 30 s after the replay of the log, although later entries
   };
   const damage = { describeDeaths: ignore };
   const membership = { members: [member], voterIds: [1n] };
-  const start = startMembers([member as never], damage as never, {} as never, membership as never);
+  const host = { damage, membership, controls: { topology: {} }, resources: { options: { deferredMembers: [] } } };
+  const start = startMembers(host as never);
   await assert.rejects(start, { code: 'KVORUM_NO_LEADER' });
   assert.equal(applied - 1, 6 + 3);
 });

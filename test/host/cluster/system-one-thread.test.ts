@@ -26,7 +26,7 @@ async function openFiles(directory: string): Promise<string[]> {
 }
 
 async function assertEqualHashes(cluster: Cluster): Promise<void> {
-  const hashes = await cluster.internals.hashes();
+  const hashes = await cluster.host.requests.hashes();
   assert.equal(hashes.size, cluster.members.length);
   assert.equal(new Set(hashes.values()).size, 1);
 }

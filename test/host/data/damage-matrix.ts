@@ -66,7 +66,7 @@ async function prepare(ending: Ending): Promise<Scenario> {
       await cluster.client().txn({ success });
       for (const { put, value } of success) expected.set(put, value);
     }
-    await cluster.internals.hashes();
+    await cluster.host.requests.hashes();
     if (phase === 1 && !isClean) await Promise.all(cluster.members.map(member => member.kill()));
     await cluster.close();
     if (phase === 0) cpSync(current, older, { recursive: true });
@@ -175,7 +175,7 @@ async function checkCluster(cluster: Cluster, { expected }: Scenario): Promise<v
     assert.equal((await readAll(cluster.member(name), key))?.get(key), expected.get(key));
   // A repeated put has the same effect, so it can be retried after an election.
   await eventuallyResolves(() => cluster.client().put('written', 'later'));
-  assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+  assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
 }
 
 /** Runs one cell. Returns the damage that keeps the member down; undefined if it has recovered. */

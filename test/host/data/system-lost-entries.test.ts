@@ -47,7 +47,7 @@ test('an acknowledged write survives a damaged last WAL record while its other c
   const leader = await cluster.waitForLeader();
   const [damaged, behind] = cluster.members.filter(member => member !== leader) as [ClusterMember, ClusterMember];
   await cluster.client().put('a', 'old');
-  await cluster.internals.hashes();
+  await cluster.host.requests.hashes();
   cluster.partition([behind]);
   await cluster.client({ member: leader }).put('a', 'acknowledged');
   await Promise.all([damaged.kill(), leader.kill()]);
@@ -81,7 +81,7 @@ test('a follower whose directory is replaced by an old copy warns once and catch
   cpSync(current, copy, { recursive: true });
   await follower.start();
   for (let key = 0; key < 5; key += 1) await cluster.client().put(`k${key}`, 'v');
-  await cluster.internals.hashes();
+  await cluster.host.requests.hashes();
   await follower.stop();
   rmSync(current, { recursive: true });
   cpSync(copy, current, { recursive: true });
@@ -113,7 +113,7 @@ async function createOldMajority(t: TestContext) {
   const first = await startTestCluster(t, { ...ONE_THREAD, dataDir, initialMembers: members });
   const newest = leaderOf(first);
   await first.client().put('k', 'old');
-  await first.internals.hashes();
+  await first.host.requests.hashes();
   const followers = followersOf(first);
   for (const follower of followers) {
     await follower.stop();
@@ -173,7 +173,7 @@ test('a member with committed entries that the leader lacks stays down, and can 
   assert.ok(late.damage?.includes(join(dataDir, late.name)));
   await cluster.replaceMember(late);
   assert.equal((await cluster.client({ member: late }).get('k'))?.value, 'old');
-  assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+  assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
 });
 
 test('recover keeps the committed entries that the other members lack', async t => {

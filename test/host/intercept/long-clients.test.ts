@@ -12,7 +12,7 @@ import { packageRoot } from '../../support/package-root.js';
 import { startSharedCluster } from './support.js';
 
 const cluster = await startSharedCluster({ members: 3, strictReconfigCheck: false });
-const writer = cluster.internals.client();
+const writer = cluster.host.client();
 
 test('etcd3 retries an applied put, recognizes injected errors, and a held transaction loses to another write', async t => {
   const client = new Etcd3({ hosts: cluster.endpoints });

@@ -1,7 +1,9 @@
 /** Rules on unary requests and server streams, over every transport. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { ClosedError, connect, GrpcCode, type InjectedError, type RequestMethod, type RuleOptions } from 'kvorum';
+import { createClient } from '../../../src/lab/requester.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { eventually } from '../../support/wait.js';
 import { bytes, type Caller, gatewayCaller, grpcCaller, localCaller, OK, startSharedCluster } from './support.js';
@@ -9,7 +11,7 @@ import { bytes, type Caller, gatewayCaller, grpcCaller, localCaller, OK, startSh
 const cluster = await startSharedCluster();
 const endpoint = cluster.endpoints[0]!;
 /** Bypasses the rules. */
-const observer = cluster.internals.client();
+const observer = cluster.host.client();
 const TIMEOUT = { code: 14, text: 'etcdserver: request timed out' };
 const ENDED = { code: 'KVORUM_RULE_ENDED' };
 
@@ -276,8 +278,8 @@ test("the inner requests of the host's services, and kvorum's own, are neither m
   for await (const _ of client.stream({ prefix: 'inner' }));
   for await (const _ of cluster.client().snapshot());
   assert.equal((await fetch(`${endpoint}/health`)).status, 200);
-  await cluster.internals.hashes();
-  await (await cluster.internals.clientOf(undefined)).get('k');
+  await cluster.host.requests.hashes();
+  await (await createClient(cluster.host, undefined)).get('k');
   assert.equal(rule.count, 0);
   assert.deepEqual(
     trace.stop().map(({ method, key, code }) => [method, key, code]),

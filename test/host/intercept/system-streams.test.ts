@@ -10,7 +10,7 @@ import { bytes, connectGrpc, findMethod, RawWatch, startSharedCluster } from './
 const cluster = await startSharedCluster({ maxRequestBytes: 200_000 });
 const endpoint = cluster.endpoints[0]!;
 /** Bypasses the rules. */
-const writer = cluster.internals.client();
+const writer = cluster.host.client();
 const ALWAYS = Number.POSITIVE_INFINITY;
 
 const openWatch = async (t: TestContext): Promise<RawWatch> => new RawWatch(await connectGrpc(t, endpoint));

@@ -106,7 +106,7 @@ test('formatPeerAddress puts an IPv6 address in brackets, and names a unix socke
 
 test('watch events and keep-alives are recorded on request, and a compacted watch always', async () => {
   const [plain, full] = [cluster.trace(), cluster.trace({ watchEvents: true, keepAlives: true })];
-  const writer = cluster.internals.client();
+  const writer = cluster.host.client();
   using watch = client.watch({ prefix: 'w/' });
   await watch.created;
   const { revision } = await writer.txn({

@@ -277,7 +277,7 @@ test('restoring a checkpoint releases one of the same revision with a later comp
   const member = followerOf(cluster);
   await member.stop();
   await member.start();
-  assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+  assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
 });
 
 test('the log names a checkpoint that holds back a compaction, and again when it causes NOSPACE', async t => {

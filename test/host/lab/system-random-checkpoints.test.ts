@@ -96,7 +96,7 @@ class Program {
     const checkpoint = await (name !== undefined
       ? this.#lab.restoreWith(name, async taken => taken as Checkpoint)
       : owner === 'fixture'
-        ? this.#cluster.internals.createProvisionalCheckpoint({ isBackup: true })
+        ? this.#cluster.host.checkpoints.create({ isProvisional: true })
         : this.#cluster.checkpoint());
     const saved = { checkpoint, name, state: await this.read(), ancestors: this.#ancestors, exists: true };
     this.#saved.push(saved);
@@ -146,7 +146,7 @@ class Program {
 
   #checkLists(): void {
     for (const { checkpoint, exists } of this.#saved)
-      assert.equal(this.#cluster.internals.hasCheckpoint(checkpoint), exists);
+      assert.equal(this.#cluster.host.checkpoints.has(checkpoint), exists);
     assert.deepEqual(
       this.#lab.state.map(({ name }) => name),
       this.#saved.flatMap(({ name, exists }) => (exists && name) || []),
@@ -174,7 +174,7 @@ test('each listed checkpoint restores exactly its own state, and no other checkp
       // Three members need an election after each restore-backup, which takes most of the time.
       const { cluster } = await startTestLab(t, { ...ONE_THREAD, members: seed % 12 === 0 ? 3 : 1 });
       await new Program(cluster, new Prng(seed), events).run();
-      assert.equal(new Set((await cluster.internals.hashes()).values()).size, 1);
+      assert.equal(new Set((await cluster.host.requests.hashes()).values()).size, 1);
     });
   }
 });

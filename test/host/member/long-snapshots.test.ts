@@ -54,7 +54,10 @@ test('a snapshot of several commits is restored from the chunks that an in-proce
   const fromSnapshot = join(base, 'large.db');
   writeFileSync(fromSnapshot, Buffer.concat(chunks));
   const restored = await startTestCluster(t, { members: 1, dataDir: join(base, 'data'), fromSnapshot });
-  assert.deepEqual([...(await restored.internals.hashes()).values()], [...(await source.internals.hashes()).values()]);
+  assert.deepEqual(
+    [...(await restored.host.requests.hashes()).values()],
+    [...(await source.host.requests.hashes()).values()],
+  );
 });
 
 test('a client snapshot is consistent or fails while its member installs a Raft snapshot', async t => {

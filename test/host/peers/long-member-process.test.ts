@@ -4,8 +4,8 @@ import { type TestContext, test } from 'node:test';
 import { Cluster } from '../../../src/host/cluster/cluster.js';
 import type { MemberSupervisor } from '../../../src/host/cluster/supervisor.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
-import { MemberThreads } from '../../../src/host/member/thread.js';
 import { MemberProcess } from '../../../src/host/peers/member-process.js';
+import { resolveOptions } from '../../../src/host/resolve-options.js';
 import { Cell, Role } from '../../../src/transport/control.js';
 import { eventuallyResolves } from '../../support/wait.js';
 
@@ -23,7 +23,7 @@ async function startHosts(t: TestContext): Promise<[Host, Host, Host]> {
     const options = { initialMembers, ephemeral: true, logLevel: 'silent' } as const;
     const flags = { listensOnDemand: false, joins: false, forcesNewCluster: false, tls: {} };
     const remote = new MemberProcess({ name, initialCluster, token: 't', listenUrls: peerUrls, ...flags });
-    const cluster = await Cluster.start(options, new MemberThreads({}), { remote });
+    const cluster = await Cluster.start(resolveOptions(options), { remote });
     t.after(() => cluster.close());
     await remote.ready;
     return { cluster, member: cluster.members[0] as MemberSupervisor };

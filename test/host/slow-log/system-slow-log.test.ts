@@ -22,7 +22,7 @@ async function startLogged(t: TestContext, options: ClusterOptions) {
 
 test('a slow range is logged with its keys, limit, sort, counts and client', async t => {
   const { cluster, records } = await startLogged(t, ALL_SLOW);
-  for (const key of ['jobs/1', 'jobs/2', 'jobs/3']) await cluster.internals.client().put(key, 'SECRET');
+  for (const key of ['jobs/1', 'jobs/2', 'jobs/3']) await cluster.host.client().put(key, 'SECRET');
   using client = connect({ endpoints: cluster.endpoints });
   await client.getAll({ prefix: 'jobs/' }, { limit: 2, sortBy: 'modRevision', descending: true });
   await cluster.close();
@@ -76,7 +76,7 @@ test('the time for which a rule holds a call is not logged', async t => {
 
 test('a call of the Lock service is not logged', async t => {
   const { cluster, records } = await startLogged(t, ALL_SLOW);
-  const { id } = await cluster.internals.client().leaseGrant({ ttlSeconds: 60 });
+  const { id } = await cluster.host.client().leaseGrant({ ttlSeconds: 60 });
   const body = JSON.stringify({ name: btoa('job'), lease: String(id) });
   assert.equal((await fetch(`${cluster.endpoints[0]}/v3/lock/lock`, { method: 'POST', body })).status, 200);
   await cluster.close();
@@ -85,7 +85,7 @@ test('a call of the Lock service is not logged', async t => {
 
 test('the slow revocation of an expired lease is logged, although no client waits for it', async t => {
   const { cluster, records } = await startLogged(t, ALL_SLOW);
-  await cluster.internals.client().leaseGrant({ ttlSeconds: 5 });
+  await cluster.host.client().leaseGrant({ ttlSeconds: 5 });
   await cluster.advance({ seconds: 6 });
   await eventually(() => records.some(({ request }) => String(request).startsWith('lease_revoke:{ID:')));
 });

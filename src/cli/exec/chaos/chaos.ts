@@ -38,7 +38,7 @@ export async function runWithChaos(
   };
   const exited = new AbortController();
   const proxy = await cluster.proxy(CHAOS_PROXY);
-  const context = { cluster, proxy, client: cluster.internals.client(), signal: exited.signal, note, noteFault };
+  const context = { cluster, proxy, client: cluster.host.client(), signal: exited.signal, note, noteFault };
   const trace = cluster.trace({ limit: HISTORY_MAX });
   const { requestFaults, clusterFaults } = createSchedule(seed);
   void injectAll(context, requestFaults, injectRequestFault);

@@ -1,24 +1,23 @@
 /** The parts of a cluster on which incidents act. */
+
 import { StartError } from '../../../base/start-error.js';
 import type { EtcdClient } from '../../../client/client.js';
-import type { HostAuth } from '../../auth/host-auth.js';
 import type { Interceptor } from '../../intercept/interceptor.js';
 import type { OpenStream } from '../../intercept/registry.js';
 import type { Checkpoints } from '../checkpoints.js';
 import type { ClusterControls } from '../controls.js';
+import type { Resources } from '../resources.js';
 import type { MemberSupervisor } from '../supervisor.js';
 import type { IncidentName, IncidentOptions, IncidentResult } from './types.js';
 
 export interface IncidentTarget {
+  readonly resources: Resources;
   readonly controls: ClusterControls<MemberSupervisor>;
   readonly members: readonly MemberSupervisor[];
   readonly interceptor: Interceptor;
   readonly checkpoints: Checkpoints;
-  readonly tokens: HostAuth['tokens'];
   /** Has all permissions, and bypasses the interceptor. */
   readonly client: EtcdClient;
-  readonly electionTimeoutMs: number;
-  readonly isTemporary: boolean;
 }
 
 export interface IncidentContext extends IncidentTarget, IncidentOptions {

@@ -34,32 +34,32 @@ const NO_EFFECTS = { members: [], watches: 0, leases: 0, tokens: 0, connections:
 
 export class Incidents {
   readonly #target: IncidentTarget;
-  readonly #record: (event: string) => void;
   readonly #queue = new SerialQueue();
   #healed: AbortController | undefined;
   #initialRevision = 1;
 
-  constructor(target: IncidentTarget, record: (event: string) => void) {
+  constructor(target: IncidentTarget) {
     this.#target = target;
-    this.#record = record;
   }
 
   /** Notes the revision of the started cluster. The members' gauges may lag behind a write of the start. */
   async noteStart(hasWritten: boolean): Promise<void> {
-    const { client, members, isTemporary } = this.#target;
+    const { client, members, resources } = this.#target;
     const published = members.map(({ handle }) => handle.metrics.get(Scalar.currentRevision));
-    this.#initialRevision = isTemporary && hasWritten ? await readRevision(client) : Math.max(1, ...published);
+    this.#initialRevision =
+      resources.directory.isEphemeral && hasWritten ? await readRevision(client) : Math.max(1, ...published);
   }
 
   async cause(name: IncidentName, given: IncidentOptions = {}): Promise<IncidentResult> {
-    const options = resolveOptions(name, given);
+    const options = checkOptions(name, given);
+    const { logger } = this.#target.resources;
     this.#healed ??= new AbortController();
     const healed = this.#healed.signal;
     allowManyListeners(healed);
     return await this.#queue.run(async () => {
       const leader = await this.#target.controls.waitForLeader();
       checkNotHealed(name, healed);
-      this.#record(`the incident ${name} began`);
+      logger.info(`the incident ${name} began`);
       const effects = await STEPS[name]({
         ...this.#target,
         ...options,
@@ -67,7 +67,7 @@ export class Incidents {
         healed,
         initialRevision: this.#initialRevision,
       });
-      this.#record(`the incident ${name} ${effects.summary}`);
+      logger.info(`the incident ${name} ${effects.summary}`);
       return { name, ...NO_EFFECTS, ...effects };
     });
   }
@@ -80,7 +80,7 @@ export class Incidents {
 }
 
 /** Returns the options that are set. Throws StartError. */
-function resolveOptions(name: IncidentName, options: IncidentOptions): IncidentOptions {
+function checkOptions(name: IncidentName, options: IncidentOptions): IncidentOptions {
   const problem = oneOf(INCIDENT_NAMES)(name);
   if (problem !== undefined) throw invalidArgument(`the name of an incident ${problem}`);
   checkOptionsArgument("incident('restart', { durationMs: 5000 })", options, OPTION_RULES);

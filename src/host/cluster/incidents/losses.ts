@@ -43,10 +43,10 @@ export function compactWatches({ client, controls, interceptor }: IncidentContex
 
 /** The restore of a checkpoint cancels watches, so it happens after the restart, before any client is served again. */
 export async function restoreBackup(context: IncidentContext): Promise<Effects> {
-  const { client, checkpoints, isTemporary } = context;
+  const { client, checkpoints, resources } = context;
   const checkpoint = await checkpoints.findBackup(context.checkpoint);
   checkNotHealed('restore-backup', context.healed);
-  if (checkpoint === undefined && !isTemporary) {
+  if (checkpoint === undefined && !resources.directory.isEphemeral) {
     const remedy = 'create one first, with cluster.checkpoint() or kvorum lab checkpoint';
     throw impossible(`restore-backup discards data, so a cluster with a data directory needs a checkpoint; ${remedy}`);
   }

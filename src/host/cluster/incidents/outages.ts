@@ -38,7 +38,8 @@ export async function restart(
 }
 
 export async function loseQuorum(context: IncidentContext): Promise<Effects> {
-  const { controls, members, interceptor, electionTimeoutMs, healed } = context;
+  const { controls, members, interceptor, healed } = context;
+  const { electionTimeoutMs } = context.resources.options.settings;
   const { durationMs = Math.max(NO_QUORUM_MS, NO_QUORUM_ELECTION_TIMEOUTS * electionTimeoutMs) } = context;
   if (members.filter(({ isLearner }) => !isLearner).length === 1) {
     throw impossible('a single member cannot lose its quorum; use three members');

@@ -3,7 +3,7 @@ import { plural } from '../../../base/prose.js';
 import type { Effects, IncidentContext } from './context.js';
 
 export async function expireTokens(context: IncidentContext): Promise<Effects> {
-  const tokens = context.tokens?.expireAll() ?? (await expireSimpleTokens(context));
+  const tokens = context.resources.auth.tokens?.expireAll() ?? (await expireSimpleTokens(context));
   return { tokens, summary: `expired ${plural(tokens, 'token')}` };
 }
 
