@@ -6,8 +6,6 @@
  *
  * Invariant: a directory has at most one entry, from the beginning of its start until its lock is released.
  */
-import { realpathSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
 import { invalidOption, StartError } from '../base/start-error.js';
 import { resolvePath } from '../runtime/base-directory.js';
 import { attempt } from '../runtime/file-errors.js';
@@ -18,6 +16,7 @@ import { REUSE_HINT } from './config/application-objects.js';
 import { listChangedOptions, type OptionValues, readOptionValues } from './config/compare-options.js';
 import type { ClusterOptions } from './config/options.js';
 import { checkClusterOptionTypes, checkLoggerConflicts } from './config/validate.js';
+import { toRealPath } from './data/files.js';
 import { hasMemberOnPort } from './process.js';
 
 type Start = () => Promise<Cluster>;
@@ -93,14 +92,6 @@ function findEntries(): Map<string, Entry> {
   const owner = process.getBuiltinModule('node:worker_threads') as { [ENTRIES]?: Map<string, Entry> };
   owner[ENTRIES] ??= new Map();
   return owner[ENTRIES];
-}
-
-/** Resolves links and the spelling of a path, whose end may not exist yet. */
-function toRealPath(path: string): string {
-  const parent = dirname(path);
-  return (
-    attempt(() => realpathSync.native(path)) ?? (parent === path ? path : join(toRealPath(parent), basename(path)))
-  );
 }
 
 /** The message has no values, which may be passwords or keys. */

@@ -19,7 +19,8 @@ import { memberCommand } from '../../src/cli/member/command.js';
 import { migrateCommand } from '../../src/cli/migrate/command.js';
 import { reclaimCommand } from '../../src/cli/reclaim/command.js';
 import { snapshotCommand } from '../../src/cli/snapshot/command.js';
-import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE, RECORD_FILE } from '../../src/host/data/running-record.js';
+import { RECORD_FILE } from '../../src/host/data/running-record.js';
+import { MEMBER_PORTS_FILE, SAVED_FILE_NAMES } from '../../src/host/data/saved-files.js';
 import { freePorts } from '../../src/host/endpoint/ports.js';
 import { STABLE_ELECTIONS } from '../lab/lab-fixture.js';
 import { certificates } from '../support/certificates.js';
@@ -96,7 +97,7 @@ test('a restore accepts a directory in which only the addresses of an earlier cl
   await cluster.client().put('key', 'saved');
   await cluster.snapshot(`${dataDir}.db`);
   const restored = temporaryDirectory(t);
-  for (const name of [RECORD_FILE, LAB_ADDRESS_FILE, MEMBER_PORTS_FILE]) cpSync(record, join(restored, name));
+  for (const name of [RECORD_FILE, ...SAVED_FILE_NAMES]) cpSync(record, join(restored, name));
   const second = await startTestCluster(t, { dataDir: restored, members: 1, fromSnapshot: `${dataDir}.db` });
   assert.equal((await second.client().get('key'))?.value, 'saved');
   assert.deepEqual((await findTarget({ 'data-dir': restored }, {})).server.endpoints, second.endpoints);

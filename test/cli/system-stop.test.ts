@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { consoleCommand } from '../../src/cli/console/command.js';
 import { stopCommand } from '../../src/cli/stop/command.js';
 import { DataDirectory } from '../../src/host/data/directory.js';
-import { identifyDirectory, RECORD_FILE } from '../../src/host/data/running-record.js';
+import { RECORD_FILE } from '../../src/host/data/running-record.js';
 import { startTestCluster } from '../support/cluster.js';
 import { runKvorum, startCommand, startKvorum } from '../support/command.js';
 import { listTemporaryFiles, temporaryDirectory } from '../support/directory.js';
@@ -167,7 +167,7 @@ test('stop waits for a process that holds the directory without a cluster, and s
 test('stop spares a process that has the id of a killed cluster, on a system without start times', async t => {
   const dataDir = temporaryDirectory(t);
   const { pid } = startCommand(t, process.execPath, ['-e', 'process.stdin.resume()']);
-  const record = { pid, startTime: '', directory: identifyDirectory(dataDir), clusterId: '1', members: [] };
+  const record = { pid, startTime: '', dataDir, clusterId: '1', members: [] };
   writeFileSync(join(dataDir, RECORD_FILE), JSON.stringify(record));
   writeFileSync(join(dataDir, 'lock'), `${pid}  ${hostname()}\n`);
   assert.match((await runSubcommand(stopCommand, '--data-dir', dataDir)).out, /^no cluster/);

@@ -28,7 +28,8 @@ export async function checkData(options: ClusterOptions, entries: readonly strin
   for (const member of cluster.members) assert.equal((await cluster.client({ member }).get('key'))?.value, 'saved');
   // The copy is optional, and is published after cluster.json. Only a start that was not killed adds .gitignore.
   const names = readdirSync(cluster.dataDir).filter(
-    name => !['cluster.json.copy', '.kvorum-running', '.kvorum-ports', '.gitignore'].includes(name),
+    name =>
+      !['cluster.json.copy', '.kvorum-running', '.kvorum-ports', 'kvorum-directory.id', '.gitignore'].includes(name),
   );
   assert.deepEqual(names.sort(), ['cluster.json', 'lock', ...entries].sort());
 }

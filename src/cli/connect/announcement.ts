@@ -11,8 +11,8 @@ import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { DataDirectory } from '../../host/data/directory.js';
+import { writePrivateFile } from '../../host/data/files.js';
 import { DirectoryLock } from '../../host/data/lock.js';
-import { writePrivateFile } from '../../host/data/running-record.js';
 import { temporaryPathPrefix } from '../../host/data/temporary.js';
 
 const SUFFIX = '-server';

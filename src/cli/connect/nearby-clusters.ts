@@ -1,8 +1,8 @@
 /** The clusters that a user may have meant when a command finds none in its data directory, as in a subfolder. */
-import { realpathSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+
+import { dirname, join } from 'node:path';
 import { OPTIONS } from '../../host/config/schema.js';
-import { shellQuote } from '../../host/data/files.js';
+import { isSamePath, shellQuote, toRealPath } from '../../host/data/files.js';
 import { readRunningRecord } from '../../host/data/running-record.js';
 import { findWorkingDirectory } from '../../runtime/base-directory.js';
 import { type AnnouncedServer, listAnnouncedServers } from './announcement.js';
@@ -40,19 +40,5 @@ function findRecordedPid(dataDir: string): number | undefined {
   } catch {
     // The cluster belongs to another user.
     return undefined;
-  }
-}
-
-export function isSamePath(left: string, right: string): boolean {
-  return toRealPath(left) === toRealPath(right);
-}
-
-/** Resolves the links in the part of `path` that exists. */
-function toRealPath(path: string): string {
-  const absolute = resolve(path);
-  try {
-    return realpathSync.native(absolute);
-  } catch {
-    return dirname(absolute) === absolute ? absolute : join(toRealPath(dirname(absolute)), basename(absolute));
   }
 }

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parse } from 'yaml';
-import { writePrivateFile } from '../../host/data/running-record.js';
+import { writePrivateFile } from '../../host/data/files.js';
 import { checkOutputPath, recognizeText } from '../../host/output/files.js';
 import { CONFIG_FILE } from '../../runtime/input-limits.js';
 

@@ -4,11 +4,12 @@
  * Invariant: a process gets a signal only if it has said itself that it runs that cluster, in the directory's record or
  * in an announcement, and still holds the lock next to that file. Any other process that uses the directory is awaited.
  */
+
 import { existsSync, statSync } from 'node:fs';
 import { DEFAULT_DATA_DIR } from '../../base/default-data-dir.js';
 import { plural } from '../../base/prose.js';
 import { invalidOption, StartError } from '../../base/start-error.js';
-import { describeFileError, shellQuote } from '../../host/data/files.js';
+import { describeFileError, isSamePath, shellQuote } from '../../host/data/files.js';
 import { DirectoryLock } from '../../host/data/lock.js';
 import { isAlive } from '../../host/data/process-identity.js';
 import { removeAbandonedDirectories } from '../../host/data/temporary.js';
@@ -19,7 +20,7 @@ import type { FlagTable } from '../args/flag.js';
 import { type HelpText, helpFlags, printHelp } from '../args/help.js';
 import { parseArguments } from '../args/parse.js';
 import { type AnnouncedServer, listAnnouncedServers } from '../connect/announcement.js';
-import { isSamePath, listNearbyClusters } from '../connect/nearby-clusters.js';
+import { listNearbyClusters } from '../connect/nearby-clusters.js';
 import { defaultDataDir, findRecord } from '../connect/running-cluster.js';
 import { exitWhenOutputCloses } from '../terminal/closed-output.js';
 import { escapeLine } from '../terminal/escape.js';

@@ -56,7 +56,7 @@ interface BackupSource {
   readonly clusterId: string;
   /** Present if the other members run in other processes. */
   readonly memberId?: string | undefined;
-  readonly directory: Pick<DataDirectory, 'path' | 'checkOwned'>;
+  readonly directory: Pick<DataDirectory, 'saved' | 'checkOwned'>;
   readonly save: (path: string, signal: AbortSignal) => Promise<SavedSnapshot>;
   readonly logger: Logger;
 }
@@ -82,11 +82,10 @@ export class Backups {
     this.#source = source;
     this.#folder = new BackupFolder(settings.directory, source.clusterId, source.memberId);
     this.#counts = registerBackupCounts(source.clusterId, this.#stopping.signal);
-    this.#list = new BackupList(source.directory.path, this.#folder.path);
+    this.#list = new BackupList(source.directory.saved, this.#folder.path);
     const { backups, waitsAfter } = this.#list.initial ?? { backups: [], waitsAfter: this.#findNewest() };
     this.#listed = backups.filter(({ name }) => this.#folder.parseTime(name) !== undefined);
     this.#waitsAfter = waitsAfter;
-    // Also records the new path of a directory that was moved, and gives a copy its own list.
     this.#settle();
     this.#running = this.#run();
   }

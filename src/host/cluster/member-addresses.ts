@@ -4,8 +4,7 @@
  */
 import { type ListenAddress, mergeSchemes, parseClientUrl, preferringPort } from '../config/listen-address.js';
 import type { ClusterDescription } from '../data/description.js';
-import { MEMBER_PORTS_FILE } from '../data/running-record.js';
-import { isPort, type SavedPorts } from '../data/saved-ports.js';
+import { isPort, MEMBER_PORTS_FILE, type SavedFiles } from '../data/saved-files.js';
 import type { EndpointAddresses } from '../endpoint/endpoint.js';
 import { addedMetricsAddresses, type ResolvedOptions } from '../resolve-options.js';
 
@@ -24,10 +23,10 @@ export function resolveMemberAddresses(
   resolved: ResolvedOptions,
   existing: ClusterDescription | undefined,
   isRemote: boolean,
-  savedPorts: SavedPorts,
+  files: SavedFiles,
 ): EndpointAddresses[] {
   const members = isRemote ? listOwnMember(resolved, existing) : listAllMembers(resolved, existing);
-  const saved = savedPorts.read(MEMBER_PORTS_FILE);
+  const saved = files.read(MEMBER_PORTS_FILE) ?? {};
   // A port that the options now name belongs to that listener, even if it is bound later.
   const configured = members.flatMap(({ addresses }) => listAddresses(addresses).map(({ port }) => port));
   return members.map(({ storedName, addresses }) => {
@@ -41,9 +40,9 @@ export function resolveMemberAddresses(
   });
 }
 
-/** Saves the free ports of the current members. A listener that has a fixed port in this run keeps its last free one. */
-export function saveMemberPorts(members: readonly AddressedMember[], savedPorts: SavedPorts): void {
-  const saved = savedPorts.read(MEMBER_PORTS_FILE);
+/** Returns the ports to save for `members`. A listener that has a fixed port in this run keeps its last free one. */
+export function listFreePorts(members: readonly AddressedMember[], files: SavedFiles): Record<string, unknown> {
+  const saved = files.read(MEMBER_PORTS_FILE) ?? {};
   const ports: Record<string, unknown> = {};
   for (const { storedName, addresses } of members) {
     for (const kind of ['clientAddresses', 'metricsAddresses'] as const) {
@@ -54,7 +53,7 @@ export function saveMemberPorts(members: readonly AddressedMember[], savedPorts:
       }
     }
   }
-  savedPorts.save(MEMBER_PORTS_FILE, ports);
+  return ports;
 }
 
 /** Returns a warning about members whose ports were in use; undefined if there are none. */

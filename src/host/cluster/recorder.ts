@@ -1,6 +1,6 @@
 /**
  * Keeps the files with a cluster's addresses up to date: its record (data/running-record.ts), which is removed when the
- * cluster closes, and its members' free ports, which stay for the next start.
+ * cluster closes, and the free ports of its members and its lab, which stay for the next start.
  */
 
 import { rmSync } from 'node:fs';
@@ -10,18 +10,13 @@ import type { Logger } from 'pino';
 import type { PortReservation } from '../../runtime/port-reservation.js';
 import { parseClientUrl, urlOf } from '../config/listen-address.js';
 import type { DataDirectory } from '../data/directory.js';
-import { describeFileError } from '../data/files.js';
+import { describeFileError, toRealPath, writePrivateFile } from '../data/files.js';
+import type { FileContent } from '../data/identity.js';
 import { identifyThisProcess } from '../data/process-identity.js';
-import {
-  identifyDirectory,
-  RECORD_FILE,
-  type RecordedMember,
-  type RunningRecord,
-  writePrivateFile,
-} from '../data/running-record.js';
-import type { SavedPorts } from '../data/saved-ports.js';
+import { RECORD_FILE, type RecordedMember, type RunningRecord } from '../data/running-record.js';
+import { MEMBER_PORTS_FILE, type SavedFile } from '../data/saved-files.js';
 import { reserveAnyPort } from '../endpoint/ports.js';
-import { saveMemberPorts } from './member-addresses.js';
+import { listFreePorts } from './member-addresses.js';
 import type { MembershipManager } from './membership.js';
 import type { Resources } from './resources.js';
 import type { MemberSupervisor } from './supervisor.js';
@@ -29,7 +24,6 @@ import type { MemberSupervisor } from './supervisor.js';
 export class Recorder {
   readonly #directory: DataDirectory;
   readonly #membership: MembershipManager;
-  readonly #savedPorts: SavedPorts;
   /** The parts of the record that never change. */
   readonly #fixed: Pick<RunningRecord, 'startedBy' | 'tls' | 'crlFiles'>;
   readonly #logger: Logger;
@@ -40,11 +34,10 @@ export class Recorder {
 
   /** `peerCrlFile` is the revocation list of remote peers. */
   constructor(resources: Resources, membership: MembershipManager, peerCrlFile: string | undefined) {
-    const { options, startedBy, directory, savedPorts, tls, logger } = resources;
+    const { options, startedBy, directory, tls, logger } = resources;
     const crlFiles = [options.tls?.clientCrlFile, peerCrlFile].flatMap(path => (path ? [resolve(path)] : []));
     this.#directory = directory;
     this.#membership = membership;
-    this.#savedPorts = savedPorts;
     this.#fixed = { startedBy, tls: tls?.clientFiles, crlFiles };
     this.#logger = logger;
   }
@@ -71,6 +64,16 @@ export class Recorder {
     if (this.#isServing) this.#rewrite();
   }
 
+  /** Saves ports for the next start, which a temporary directory does not have. A failure only causes a warning. */
+  savePorts(file: SavedFile, content: FileContent): void {
+    try {
+      if (!this.#directory.isEphemeral) this.#directory.saved.write(file, content);
+    } catch (error) {
+      const cause = `cannot write ${join(this.#directory.path, file)}: ${describeFileError(error)}`;
+      this.#logger.warn(`${cause}; a restart changes the free ports`);
+    }
+  }
+
   /** Removes the record. Call this before the endpoints close. */
   close(): void {
     if (this.#state === 'open') {
@@ -86,7 +89,7 @@ export class Recorder {
 
   #rewrite(): void {
     if (this.#state !== 'open' || this.#directory.findLoss() !== undefined) return;
-    if (this.#isServing) saveMemberPorts(this.#members, this.#savedPorts);
+    if (this.#isServing) this.savePorts(MEMBER_PORTS_FILE, listFreePorts(this.#members, this.#directory.saved));
     try {
       this.#write();
     } catch (error) {
@@ -110,7 +113,7 @@ export class Recorder {
     return {
       ...identifyThisProcess(),
       threadId,
-      directory: identifyDirectory(this.#directory.path),
+      dataDir: toRealPath(this.#directory.path),
       reservedPort: this.#reservation?.port,
       clusterId: this.#membership.description.clusterId,
       members: this.#isServing ? this.#members.map(describeMember) : [],

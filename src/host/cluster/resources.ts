@@ -3,7 +3,6 @@ import type { Logger } from 'pino';
 import type { HostAuth } from '../auth/host-auth.js';
 import type { DataDirectory } from '../data/directory.js';
 import type { Starter } from '../data/running-record.js';
-import type { SavedPorts } from '../data/saved-ports.js';
 import type { Log } from '../logger.js';
 import type { MemberThreads } from '../member/thread.js';
 import type { ApplicationMetrics } from '../metrics/application.js';
@@ -20,7 +19,6 @@ export interface Resources {
   readonly metrics: ApplicationMetrics | undefined;
   readonly auth: HostAuth;
   readonly directory: DataDirectory;
-  readonly savedPorts: SavedPorts;
   readonly tls: OpenTls | undefined;
   readonly bootstrap: BootstrapResult;
   /** Closes the directory, once no member uses it. */

@@ -16,7 +16,6 @@ import { retainPasswordThreads } from '../auth/passwords.js';
 import { DataDirectory } from '../data/directory.js';
 import { ignoreDataDirectory } from '../data/git-ignore.js';
 import type { Starter } from '../data/running-record.js';
-import { SavedPorts } from '../data/saved-ports.js';
 import { temporaryPath } from '../data/temporary.js';
 import { Endpoint } from '../endpoint/endpoint.js';
 import { type Log, openLog } from '../logger.js';
@@ -86,10 +85,9 @@ export async function startHost(options: ResolvedOptions, variant: StartVariant)
     warn(directory.warning);
     await parent?.fill(directory);
     warn(directory.repair(remote ? { ...remote.initial, complete: true } : initialDescription(options)));
-    const savedPorts = new SavedPorts(directory, logger);
 
     // Bind the endpoints.
-    const addresses = resolveMemberAddresses(options, directory.describe(), remote !== undefined, savedPorts);
+    const addresses = resolveMemberAddresses(options, directory.describe(), remote !== undefined, directory.saved);
     const tls = await openEndpointTls(options, addresses, directory, logger, variant.allowsExpiredCertificate);
     unusedTlsWarnings(options).forEach(warn);
     releases.push(() => Promise.all(endpoints.map(endpoint => endpoint.close(0))));
@@ -116,7 +114,6 @@ export async function startHost(options: ResolvedOptions, variant: StartVariant)
         metrics,
         auth,
         directory,
-        savedPorts,
         tls,
         bootstrap,
         closeDirectory,

@@ -1,9 +1,10 @@
 /** File system helpers for the data directory. */
-import { existsSync, mkdirSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
 import { posixQuote } from '../../base/escape.js';
-import { findErrorCode } from '../../runtime/file-errors.js';
+import { attempt, findErrorCode } from '../../runtime/file-errors.js';
 import { platform } from '../../runtime/platform.js';
+import { replaceFile } from '../../runtime/rename.js';
 
 /** The directory that mkfs creates at the root of a volume. */
 export const LOST_AND_FOUND = 'lost+found';
@@ -19,6 +20,26 @@ export function makeDirectories(path: string): void {
     // Another process may have created it meanwhile.
     if (!existsSync(path)) throw error;
   }
+}
+
+/** Resolves the links and the spelling of a path, whose end may not exist yet. */
+export function toRealPath(path: string): string {
+  const parent = dirname(path);
+  const real = attempt(() => realpathSync.native(path));
+  return real ?? (parent === path ? path : join(toRealPath(parent), basename(path)));
+}
+
+/** Whether two paths lead to the same place now, also through a link or a bind mount. They need not exist. */
+export function isSamePath(left: string, right: string): boolean {
+  if (toRealPath(left) === toRealPath(right)) return true;
+  const [ofLeft, ofRight] = [left, right].map(path => attempt(() => statSync(path, { bigint: true })));
+  // Some network drives report the inode 0 for all files.
+  return Boolean(ofLeft?.ino) && ofLeft?.ino === ofRight?.ino && ofLeft?.dev === ofRight?.dev;
+}
+
+/** Replaces a JSON file atomically with one that only its owner can read. Does not sync it. Throws the system error. */
+export function writePrivateFile(path: string, value: object): void {
+  replaceFile(path, `${JSON.stringify(value, undefined, 2)}\n`);
 }
 
 /** Returns the cause of a failed file system call, for a message. */

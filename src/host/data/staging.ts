@@ -15,7 +15,6 @@ import { StartError } from '../../base/start-error.js';
 import { syncDirectory } from '../../runtime/file-sync.js';
 import { platform } from '../../runtime/platform.js';
 import { renamePath } from '../../runtime/rename.js';
-import { BACKUP_LIST_FILE } from './backup-list.js';
 import { type ClusterDescription, peekDescription, writeDescription } from './description.js';
 import { COPY_FILE, DESCRIPTION_FILE } from './description-file.js';
 import { DataDirectory } from './directory.js';
@@ -23,7 +22,8 @@ import { LOST_AND_FOUND, makeDirectories } from './files.js';
 import { GIT_IGNORE_FILE, ignoreDataDirectory, removeGitIgnore } from './git-ignore.js';
 import { INITIAL_KEYS_MARKER } from './initial-keys-marker.js';
 import { DirectoryLock } from './lock.js';
-import { isAddressFile } from './running-record.js';
+import { RECORD_FILE } from './running-record.js';
+import { SAVED_FILE_NAMES } from './saved-files.js';
 import { isStagingName, newStagingName, removeUnfinishedRestores, storeFolders } from './unfinished-restore.js';
 
 /** The file that marks a `DIR.restoring` as kvorum's. */
@@ -162,10 +162,9 @@ function checkEmpty(dataDir: string, isLocked = false): void {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
   }
   if (!isLocked && names?.some(isStagingName) && !names.includes(DESCRIPTION_FILE)) return;
+  const withoutData = [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER, RECORD_FILE, ...SAVED_FILE_NAMES];
   const holdsNoData = (name: string): boolean =>
-    [LOST_AND_FOUND, GIT_IGNORE_FILE, INITIAL_KEYS_MARKER, BACKUP_LIST_FILE].includes(name) ||
-    DirectoryLock.isLock(name) ||
-    isAddressFile(name);
+    withoutData.includes(name.replace(/\.new$/, '')) || DirectoryLock.isLock(name);
   if (names?.every(holdsNoData)) return;
   throw new StartError(
     'KVORUM_DATA_DIR_MISMATCH',

@@ -21,7 +21,9 @@ import pino from 'pino';
 import { CHECK_INTERVAL_MS } from '../../../src/host/cluster/backup-policy.js';
 import { Backups } from '../../../src/host/cluster/backups.js';
 import { BackupFolder } from '../../../src/host/data/backup-folder.js';
-import { BACKUP_LIST_FILE, BackupList } from '../../../src/host/data/backup-list.js';
+import { BackupList } from '../../../src/host/data/backup-list.js';
+import { BACKUP_LIST_FILE, IDENTITY_FILE } from '../../../src/host/data/identity.js';
+import { SavedFiles } from '../../../src/host/data/saved-files.js';
 import type { SavedSnapshot } from '../../../src/host/member/snapshots.js';
 import { allBackupCounts, registerBackupCounts } from '../../../src/host/metrics/backup-counts.js';
 import { realClock } from '../../../src/runtime/real-clock.js';
@@ -58,6 +60,8 @@ interface FakeOptions {
 const backupDir = (): string => join(base, 'backups');
 const listBackups = (): string[] => readdirSync(backupDir()).sort();
 
+const openSavedFiles = (project: string) => new SavedFiles(join(base, project), () => {});
+
 /** Schedules fake backups, of which `attempts` end. Then it stops the schedule, and returns the saved names and the log. */
 async function runBackups(attempts: number, { intervalMs = 1, retention = 1, project = 'a', beforeSave }: FakeOptions) {
   const logged: string[] = [];
@@ -73,8 +77,8 @@ async function runBackups(attempts: number, { intervalMs = 1, retention = 1, pro
     saved.push(basename(path));
     return { bytes: 1, records: 1, revision: count, version: '' } as SavedSnapshot;
   };
-  const directory = { path: join(base, project), checkOwned: () => {} };
-  mkdirSync(directory.path, { recursive: true });
+  mkdirSync(join(base, project), { recursive: true });
+  const directory = { saved: openSavedFiles(project), checkOwned: () => {} };
   const backups = new Backups(
     { directory: backupDir(), intervalMs, retention },
     { clusterId, directory, save, logger },
@@ -129,6 +133,7 @@ test('a list of 0.6.0 is valid with the inodes that it has recorded, and not in 
   const path = join(base, 'a', BACKUP_LIST_FILE);
   const inodes = [join(base, 'a'), path].map(each => statSync(each, { bigint: true }).ino).join(':');
   writeFileSync(path, JSON.stringify({ inodes, backups: JSON.parse(readFileSync(path, 'utf8')).backups }));
+  rmSync(join(base, 'a', IDENTITY_FILE));
   cpSync(join(base, 'a'), join(base, 'copy'), { recursive: true });
   const copy = await runBackups(1, { project: 'copy' });
   assert.deepEqual(listBackups(), [...original.saved, ...copy.saved]);
@@ -141,7 +146,7 @@ test('a start after a kill removes the partial files of its attempt, or takes ov
     rmSync(backupDir(), { recursive: true, force: true });
     const [name, project] = [`kvorum-${clusterId}-20200101T000000.000Z.db`, String(isComplete)];
     for (const path of [backupDir(), join(base, project)]) mkdirSync(path);
-    new BackupList(join(base, project), backupDir()).write({ backups: [{ name }] });
+    new BackupList(openSavedFiles(project), backupDir()).write({ backups: [{ name }] });
     for (const suffix of ['.part', isComplete ? '' : '.kvorum-0123456789ab.part'])
       writeFileSync(join(backupDir(), name + suffix), randomBytes(64));
     const { saved, logged } = await runBackups(1, { project });
@@ -157,16 +162,27 @@ test('a failed backup is retried and removes no older backup', async () => {
 });
 
 test('backups continue after their directory is deleted, and without a writable list', async () => {
-  mkdirSync(join(base, 'a', `${BACKUP_LIST_FILE}.new`), { recursive: true });
+  mkdirSync(join(base, 'a', `${IDENTITY_FILE}.new`), { recursive: true });
   const beforeSave = (attempt: number) => attempt === 2 && rmSync(backupDir(), { recursive: true });
   const { saved } = await runBackups(4, { beforeSave });
   assert.deepEqual(listBackups(), saved.slice(2));
 });
 
+test('the list continues in the backup directory while the data directory is not writable, and then returns', async () => {
+  await runBackups(1, {});
+  const obstacle = join(base, 'a', `${BACKUP_LIST_FILE}.new`);
+  mkdirSync(obstacle);
+  await runBackups(1, {});
+  assert.equal(readdirSync(backupDir()).filter(name => name.endsWith('.list')).length, 1);
+  rmSync(obstacle, { recursive: true });
+  const { saved } = await runBackups(1, {});
+  assert.deepEqual(readdirSync(backupDir()), saved);
+});
+
 test("a new cluster waits after another cluster's backup, unless it cannot record that wait", async () => {
   await runBackups(1, { intervalMs: HOUR_MS });
   assert.equal((await runBackups(0, { intervalMs: HOUR_MS, project: 'b' })).started, 0);
-  mkdirSync(join(base, 'c', `${BACKUP_LIST_FILE}.new`), { recursive: true });
+  mkdirSync(join(base, 'c', `${IDENTITY_FILE}.new`), { recursive: true });
   assert.equal((await runBackups(0, { intervalMs: HOUR_MS, project: 'c' })).started, 1);
 });
 
@@ -200,7 +216,7 @@ test('a new, restored or ephemeral cluster leaves the backup of a deleted one, w
   await first.close();
   for (const source of [{ dataDir }, { dataDir, fromSnapshot: kept }, {}]) {
     for (const name of readdirSync(dataDir))
-      if (name !== BACKUP_LIST_FILE) rmSync(join(dataDir, name), { recursive: true });
+      if (name !== BACKUP_LIST_FILE && name !== IDENTITY_FILE) rmSync(join(dataDir, name), { recursive: true });
     const lines: Record<string, unknown>[] = [];
     const logger = pino({}, { write: (line: string) => void lines.push(JSON.parse(line)) });
     const cluster = await startTestCluster(t, { ...options, ...source, logger, logLevel: 'warn' });

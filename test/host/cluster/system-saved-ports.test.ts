@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Cluster, type ClusterOptions, connect } from 'kvorum';
 import pino from 'pino';
-import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE } from '../../../src/host/data/running-record.js';
+import { IDENTITY_FILE } from '../../../src/host/data/identity.js';
+import { LAB_ADDRESS_FILE, MEMBER_PORTS_FILE } from '../../../src/host/data/saved-files.js';
 import { freePorts } from '../../../src/host/endpoint/ports.js';
 import { startTestCluster } from '../../support/cluster.js';
 import { temporaryDirectory } from '../../support/directory.js';
@@ -67,7 +68,9 @@ test('a restart keeps every free port of initial members, added members and the 
   for (const url of urls) await reservePortOf(t, url);
   await cluster.close();
   const readTimes = () =>
-    [MEMBER_PORTS_FILE, LAB_ADDRESS_FILE].map(name => statSync(join(dataDir, name), { bigint: true }).ctimeNs);
+    [MEMBER_PORTS_FILE, LAB_ADDRESS_FILE, IDENTITY_FILE].map(
+      name => statSync(join(dataDir, name), { bigint: true }).ctimeNs,
+    );
   const before = readTimes();
   assert.deepEqual(await run(t, options), { urls, warnings: [] });
   assert.deepEqual(readTimes(), before);
@@ -140,7 +143,7 @@ test('a copy of the directory, a fork and a proxy take none of the saved ports',
 test('a damaged file of ports is replaced', async t => {
   const options = { dataDir: temporaryDirectory(t), members: 1 };
   const { dataDir } = options;
-  for (const text of ['', 'null', JSON.stringify({ dataDir, 'm1 client 0': 70_000 })]) {
+  for (const text of ['', 'null', JSON.stringify({ 'm1 client 0': 70_000 })]) {
     writeFileSync(join(dataDir, MEMBER_PORTS_FILE), text);
     const { urls } = await run(t, options);
     assert.deepEqual(await run(t, options), { urls, warnings: [] }, text);

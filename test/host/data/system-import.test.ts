@@ -71,6 +71,7 @@ test("startCluster imports a restore once, and keeps etcd's files, the name and 
     'cluster.json',
     'cluster.json.copy',
     'infra0',
+    'kvorum-directory.id',
     'member',
   ]);
 });

@@ -75,6 +75,7 @@ test('a restore into a volume keeps the directory and lost+found, also if the st
     '.kvorum-running',
     'cluster.json',
     'cluster.json.copy',
+    'kvorum-directory.id',
     'lock',
     'lost+found',
     'm1',
