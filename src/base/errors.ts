@@ -79,15 +79,31 @@ export class KvorumError extends Error {
   override readonly name: string = 'KvorumError';
   /** The stable identifier of the cause. */
   readonly code: KvorumErrorCode;
+  /**
+   * The advice with which the message ends, if it was passed separately. Without one, a start adds general advice to an
+   * error of the system.
+   *
+   * @internal
+   */
+  declare readonly remedy?: string;
 
   /**
    * @param code - The stable identifier of the cause.
    * @param message - The cause and the remedy.
    * @param options - The underlying error, if there is one.
    */
-  constructor(code: KvorumErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(code: KvorumErrorCode, message: string, options?: ErrorOptions);
+  /**
+   * Appends `options.remedy` to the message. Use this form if the cause may be an error of the system or of Node.js.
+   *
+   * @internal
+   */
+  constructor(code: KvorumErrorCode, problem: string, options: ErrorOptions & { readonly remedy: string });
+  constructor(code: KvorumErrorCode, message: string, options?: ErrorOptions & { readonly remedy?: string }) {
+    const remedy = options?.remedy;
+    super(remedy === undefined ? message : `${message}; ${remedy}`, options);
     this.code = code;
+    if (remedy !== undefined) this.remedy = remedy;
   }
 }
 

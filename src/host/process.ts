@@ -58,8 +58,8 @@ export function explainThreadError(error: NodeJS.ErrnoException): Error {
 }
 
 function createAddonError(cause: unknown): StartError {
-  const message = `cannot load lmdb: ${describeAddonFailure(cause)}`;
-  return new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', message, { cause });
+  const [problem, remedy] = describeAddonFailure(cause);
+  return new StartError('KVORUM_UNSUPPORTED_ENVIRONMENT', `cannot load lmdb: ${problem}`, { cause, remedy });
 }
 
 /** Registers an open cluster until the returned function is called. */

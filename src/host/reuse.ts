@@ -139,5 +139,5 @@ function isOwnPortInUse(error: unknown): error is StartError {
 }
 
 function appendToMessage(error: StartError, clause: string): StartError {
-  return new StartError(error.code, `${error.message}; ${clause}`, { cause: error.cause });
+  return new StartError(error.code, error.message, { cause: error.cause, remedy: clause });
 }

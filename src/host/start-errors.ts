@@ -5,16 +5,9 @@
  */
 
 import { tmpdir } from 'node:os';
-import type { KvorumErrorCode } from '../base/errors.js';
 import { StartError } from '../base/start-error.js';
 import { explainFileError } from '../runtime/file-errors.js';
-import {
-  classifySystemError,
-  FailureError,
-  type FailureKind,
-  listCauses,
-  NO_SPACE_REMEDY,
-} from '../transport/failure.js';
+import { classifySystemError, type FailureKind, listCauses, NO_SPACE_REMEDY } from '../transport/failure.js';
 import { nameOf } from './config/option-names.js';
 
 /**
@@ -27,32 +20,20 @@ export function explainStartError(error: unknown, dataDir: string | undefined): 
   const directory = dataDir ?? tmpdir();
   const { kind, message, path = directory, remedy: given } = classifySystemError(error);
   const remedy = findRemedy(kind) ?? findNodeRemedy(error);
-  if (remedy === undefined || given !== undefined) return error;
+  // The place of an error cannot know about these two causes, so their remedy follows any other.
+  const isSpecific = (kind === 'shortage' || kind === 'noSync') && given !== remedy;
+  if (remedy === undefined || (given !== undefined && !isSpecific)) return error;
   // Node appends a list of modules to some messages.
   const line = message.replace(/\n.*/s, '');
-  const cause = line.includes(path) ? line : `${line} (${path})`;
-  if (error instanceof StartError) {
-    if (hasRemedy(error, kind)) return error;
-    return withRemedy(error.code, cause, remedy, error.cause);
-  }
+  const problem = line.includes(path) ? line : `${line} (${path})`;
+  if (error instanceof StartError) return new StartError(error.code, problem, { cause: error.cause, remedy });
   if (kind === 'noSpace') {
-    return withRemedy('KVORUM_NO_SPACE', `no space left on the disk of ${directory}`, remedy, error);
+    return new StartError('KVORUM_NO_SPACE', `no space left on the disk of ${directory}`, { cause: error, remedy });
   }
   const fileError = explainFileError(error);
   if (kind === 'system' && fileError !== error) return fileError;
   const code = 'syscall' in Object(error) ? 'KVORUM_FILE_ACCESS' : 'KVORUM_START_FAILED';
-  return withRemedy(code, `cannot start: ${cause}`, remedy, error);
-}
-
-/** An error may be explained at several levels of a start, so it records its remedy. Users do not see that property. */
-function withRemedy(code: KvorumErrorCode, problem: string, remedy: string, cause: unknown): StartError {
-  return Object.defineProperty(new StartError(code, `${problem}; ${remedy}`, { cause }), 'remedy', { value: remedy });
-}
-
-/** The main thread adds a remedy where it expects an error of the system. Other threads never do. */
-function hasRemedy(error: StartError, kind: FailureKind): boolean {
-  if (error.code === 'KVORUM_START_FAILED' || kind === 'shortage' || kind === 'noSync') return false;
-  return !listCauses(error).some(cause => cause instanceof FailureError);
+  return new StartError(code, `cannot start: ${problem}`, { cause: error, remedy });
 }
 
 function findRemedy(kind: FailureKind): string | undefined {

@@ -10,10 +10,10 @@ import { parseKeyFile } from './format/parse.js';
 export const KEY_FILE: InputLimit = { bytesMax: KEY_FILE_BYTES_MAX, tooLarge: keyFileTooLarge };
 
 const CHUNK_BYTES = 256 * 1024;
-const PROBLEMS: Readonly<Record<string, string>> = {
-  ENOENT: 'there is no such file; check the path',
-  EISDIR: 'it is a directory; name a YAML or JSON file',
-  EACCES: 'permission denied; give this user access to it',
+const PROBLEMS: Readonly<Record<string, readonly [problem: string, remedy: string]>> = {
+  ENOENT: ['there is no such file', 'check the path'],
+  EISDIR: ['it is a directory', 'name a YAML or JSON file'],
+  EACCES: ['permission denied', 'give this user access to it'],
 };
 
 /** Reads and validates the key file at `path`. Rejects with `KVORUM_FILE_ACCESS` or `KVORUM_INVALID_KEY_FILE`. */
@@ -21,8 +21,9 @@ export async function readKeyFile(path: string): Promise<KeyFile> {
   const bytes = await readBoundedStream(readChunks(path), path, KEY_FILE).catch(cause => {
     if (cause instanceof KvorumError) throw cause;
     const { code } = cause as NodeJS.ErrnoException;
-    const message = `cannot read the key file ${path}: ${PROBLEMS[code ?? ''] ?? `${code}; check the path`}`;
-    throw new KvorumError('KVORUM_FILE_ACCESS', escapeLine(message), { cause });
+    const [problem, remedy] = PROBLEMS[code ?? ''] ?? [code, 'check the path'];
+    const message = escapeLine(`cannot read the key file ${path}: ${problem}`);
+    throw new KvorumError('KVORUM_FILE_ACCESS', message, { cause, remedy });
   });
   return await parseKeyFile(bytes, path);
 }

@@ -99,8 +99,8 @@ function findPort(port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     server.on('error', (cause: NodeJS.ErrnoException) => {
       const code = cause.code === 'EADDRINUSE' ? 'KVORUM_ADDRESS_IN_USE' : 'KVORUM_LISTEN_FAILED';
-      const message = `kube-apiserver cannot listen on 127.0.0.1:${port}: ${cause.code}; choose another port`;
-      reject(new StartError(code, message, { cause }));
+      const message = `kube-apiserver cannot listen on 127.0.0.1:${port}: ${cause.code}`;
+      reject(new StartError(code, message, { cause, remedy: 'choose another port' }));
     });
     server.listen(toListenOptions('127.0.0.1', port), () => {
       const { port: bound } = server.address() as { port: number };

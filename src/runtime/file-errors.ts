@@ -67,9 +67,7 @@ export function explainFileError(error: unknown): unknown {
   const { syscall, path } = (error ?? {}) as NodeJS.ErrnoException;
   if (syscall === undefined || typeof path !== 'string') return error;
   const remedy = code === 'EACCES' ? 'give this user access to it, or use another path' : 'use another path';
-  return new StartError('KVORUM_FILE_ACCESS', `cannot access ${path}: ${code} in ${syscall}; ${remedy}`, {
-    cause: error,
-  });
+  return new StartError('KVORUM_FILE_ACCESS', `cannot access ${path}: ${code} in ${syscall}`, { cause: error, remedy });
 }
 
 /** Returns undefined if `action` throws. For optional work on files, whose failure must not disturb the caller. */

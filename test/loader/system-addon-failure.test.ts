@@ -31,10 +31,10 @@ test('a glibc that is too old for the addon is reported in one line', needsLinux
 
 test('describeAddonFailure explains an old libstdc++ and a missing addon, and keeps the first line of other errors', t => {
   const oldLibrary = new Error("/lib64/libstdc++.so.6: version `GLIBCXX_3.4.29' not found (required by lmdb.node)");
-  assert.match(describeAddonFailure(oldLibrary), /needs libstdc\+\+ with GLIBCXX_3\.4\.29/);
+  assert.match(describeAddonFailure(oldLibrary)[0], /needs libstdc\+\+ with GLIBCXX_3\.4\.29/);
   assert.throws(
     () => resolve(temporaryDirectory(t)),
-    error => /install the packages again/.test(describeAddonFailure(error)),
+    error => /^no addon .*,install the packages again/.test(describeAddonFailure(error).join()),
   );
-  assert.equal(describeAddonFailure(new Error('first\nsecond')), 'first');
+  assert.equal(describeAddonFailure(new Error('first\nsecond'))[0], 'first');
 });

@@ -112,8 +112,8 @@ function checkRead(path: string, read: (path: string) => unknown): void {
   } catch (cause) {
     // A file that exceeds its limit is damaged, but readable.
     if (cause instanceof StartError || isMissingPath(cause) || describeFileError(cause) === 'EISDIR') return;
-    const message = `cannot read ${path}: ${describeOwnership(cause, path)}; ${ACCESS_REMEDY}`;
-    throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
+    const message = `cannot read ${path}: ${describeOwnership(cause, path)}`;
+    throw new StartError('KVORUM_FILE_ACCESS', message, { cause, remedy: ACCESS_REMEDY });
   }
 }
 

@@ -128,7 +128,7 @@ export class DataDirectory {
       const remedy = ephemeral
         ? `set ${platform.temporaryDirectoryVariable} to a writable directory`
         : `choose another with ${nameOf('dataDir')}`;
-      return new StartError('KVORUM_FILE_ACCESS', `${what}: ${describeOwnership(cause, path)}; ${remedy}`, { cause });
+      return new StartError('KVORUM_FILE_ACCESS', `${what}: ${describeOwnership(cause, path)}`, { cause, remedy });
     };
     try {
       makeDirectories(path);

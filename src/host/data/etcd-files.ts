@@ -155,7 +155,7 @@ function readHead(path: string, length: number): Buffer {
 
 function unreadableError(path: string, cause: unknown): StartError {
   const remedy = "make this user the owner of etcd's files (chown -R)";
-  return new StartError('KVORUM_FILE_ACCESS', `cannot read ${path}: ${describeFileError(cause)}; ${remedy}`, { cause });
+  return new StartError('KVORUM_FILE_ACCESS', `cannot read ${path}: ${describeFileError(cause)}`, { cause, remedy });
 }
 
 function mismatchError(message: string): StartError {

@@ -136,8 +136,8 @@ async function withStaging<Result>(
     if (syscall === undefined) throw error;
     throw new StartError(
       isNoSpaceError(error) ? 'KVORUM_NO_SPACE' : 'KVORUM_FILE_ACCESS',
-      `cannot restore into ${dataDir}: ${syscall} ${path}: ${describeFileError(error)}; choose a writable directory with free space`,
-      { cause: error },
+      `cannot restore into ${dataDir}: ${syscall} ${path}: ${describeFileError(error)}`,
+      { cause: error, remedy: 'choose a writable directory with free space' },
     );
   }
 }

@@ -39,7 +39,8 @@ export async function listenAt(address: ListenAddress, option: UrlOption, listen
   } catch (error) {
     const cause = error as NodeJS.ErrnoException;
     const code = cause.code === 'EADDRINUSE' ? 'KVORUM_ADDRESS_IN_USE' : 'KVORUM_LISTEN_FAILED';
-    throw new StartError(code, describeListenError(address, option, cause), { cause });
+    const [problem, remedy] = describeListenError(address, option, cause);
+    throw new StartError(code, problem, { cause, remedy });
   }
 }
 
@@ -115,23 +116,27 @@ function isStale(path: string): Promise<boolean> {
   });
 }
 
-function describeListenError(address: ListenAddress, option: UrlOption, error: NodeJS.ErrnoException): string {
+function describeListenError(
+  address: ListenAddress,
+  option: UrlOption,
+  error: NodeJS.ErrnoException,
+): [problem: string, remedy: string] {
   const { path } = address;
   const place = formatAddress(address);
   if (error.code === 'EADDRINUSE' && path !== undefined && !isSocket(path)) {
-    return `${path} exists and is not a socket; choose another one with ${nameOf(option)}`;
+    return [`${path} exists and is not a socket`, `choose another one with ${nameOf(option)}`];
   }
   if (error.code === 'EADDRINUSE') {
     const other = path === undefined ? 'other ports' : 'another one';
     const hint = path === undefined ? ' (port 0 picks a free one)' : '';
-    return `${place} is in use; stop what listens there or choose ${other} with ${nameOf(option)}${hint}`;
+    return [`${place} is in use`, `stop what listens there or choose ${other} with ${nameOf(option)}${hint}`];
   }
   if (path === undefined && isExcludedPort(error)) {
     const ranges = 'netsh interface ipv4 show excludedportrange protocol=tcp';
     const cause = `Windows has reserved the port, for example for Hyper-V (see \`${ranges}\`)`;
-    return `cannot listen on ${place}: ${cause}; choose other ports with ${nameOf(option)}`;
+    return [`cannot listen on ${place}: ${cause}`, `choose other ports with ${nameOf(option)}`];
   }
   const isDirectoryMissing = path !== undefined && !existsSync(dirname(path));
   const reason = isDirectoryMissing ? `there is no directory ${dirname(path)}` : (error.code ?? error.message);
-  return `cannot listen on ${place}: ${reason}; choose other addresses with ${nameOf(option)}`;
+  return [`cannot listen on ${place}: ${reason}`, `choose other addresses with ${nameOf(option)}`];
 }

@@ -175,7 +175,7 @@ async function save(
     await writeOutputFiles(folder, files, { remedy });
   } catch (error) {
     if (error instanceof StartError) throw error;
-    const message = `${nameOf('autoTls')}: cannot write ${folder}: ${describeFileError(error)}; ${ACCESS_REMEDY}`;
-    throw new StartError('KVORUM_FILE_ACCESS', message, { cause: error });
+    const message = `${nameOf('autoTls')}: cannot write ${folder}: ${describeFileError(error)}`;
+    throw new StartError('KVORUM_FILE_ACCESS', message, { cause: error, remedy: ACCESS_REMEDY });
   }
 }

@@ -125,8 +125,8 @@ export class Workspace {
       return DirectoryLock.take(this.#path, true) as DirectoryLock;
     } catch (cause) {
       const remedy = `set ${platform.temporaryDirectoryVariable} to a writable directory`;
-      const message = `cannot create ${this.#path}: ${findErrorCode(cause)}; ${remedy}`;
-      throw new StartError('KVORUM_FILE_ACCESS', message, { cause });
+      const problem = `cannot create ${this.#path}: ${findErrorCode(cause)}`;
+      throw new StartError('KVORUM_FILE_ACCESS', problem, { cause, remedy });
     }
   }
 

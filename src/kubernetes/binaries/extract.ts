@@ -52,6 +52,9 @@ export async function extractPrograms(
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall !== undefined) throw error;
     const problem = `invalid archive ${source}: ${message || 'it is not compressed with gzip'}`;
-    throw new StartError('KVORUM_DOWNLOAD_FAILED', `${problem}; choose another version or index`, { cause: error });
+    throw new StartError('KVORUM_DOWNLOAD_FAILED', problem, {
+      cause: error,
+      remedy: 'choose another version or index',
+    });
   }
 }
