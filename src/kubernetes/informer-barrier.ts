@@ -7,11 +7,11 @@
 import type { EtcdClient } from '../client/client.js';
 import type { ApiClient } from './api-client.js';
 import type { ApiServer } from './api-server.js';
-import type { Baseline, Written } from './baseline.js';
 import { parseMinorVersion } from './binaries/versions.js';
 import { type Probe, selectProbes } from './informer-probes.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
+import type { SavedObjects, Written } from './saved-objects.js';
 import { waitFor } from './wait.js';
 
 export class InformerBarrier {
@@ -51,12 +51,12 @@ export class InformerBarrier {
    * `inFlight` stands for writes that have been sent. The markers follow them at once, which saves a round trip. If a
    * marker may have overtaken one, the keys stay pending.
    */
-  async wait(baseline: Baseline, signal: AbortSignal, inFlight?: Promise<Written>): Promise<void> {
+  async wait(savedObjects: SavedObjects, signal: AbortSignal, inFlight?: Promise<Written>): Promise<void> {
     this.#count += 1;
     const keys = [...this.#pending];
     const probes = selectProbes({
       keys,
-      baseline,
+      savedObjects,
       flags: this.#flags,
       minorVersion: this.#minorVersion,
       usesRbac: this.#usesRbac,
@@ -72,9 +72,9 @@ export class InformerBarrier {
     };
     // All at once, because each round of writes wakes the member and the API server.
     const remove = () =>
-      baseline.revert({
-        added: markerKeys.filter(key => !baseline.has(key)),
-        changed: markerKeys.filter(key => baseline.has(key)),
+      savedObjects.revert({
+        added: markerKeys.filter(key => !savedObjects.has(key)),
+        changed: markerKeys.filter(key => savedObjects.has(key)),
       });
     try {
       const [before, written] = await Promise.all([inFlight, waitFor('the store', write, { signal })]);

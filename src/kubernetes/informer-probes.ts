@@ -14,11 +14,11 @@
  * The wording of errors differs between releases, so a probe searches a message only for the name of its own marker.
  */
 import { type ApiClient, ApiError, type ApiResponse } from './api-client.js';
-import type { Baseline } from './baseline.js';
 import { Discovery } from './controllers/resources.js';
 import { DEFINITIONS, isServed } from './definitions.js';
 import type { Flags } from './program.js';
 import { REGISTRY } from './registry.js';
+import type { SavedObjects } from './saved-objects.js';
 import { toPlainJson } from './values/data.js';
 import { decodeObject } from './values/decoder.js';
 
@@ -36,7 +36,7 @@ export interface Probe {
 interface ProbeSelection {
   /** The keys that have been written or deleted. */
   readonly keys: readonly string[];
-  readonly baseline: Pick<Baseline, 'get'>;
+  readonly savedObjects: Pick<SavedObjects, 'get'>;
   readonly flags: Flags;
   readonly minorVersion: number;
   readonly usesRbac: boolean;
@@ -59,7 +59,7 @@ const PROBE_NAMESPACE = 'kube-public';
 const PROBE_RULE = { operations: ['CREATE'], apiGroups: [''], apiVersions: ['v1'], resources: ['podtemplates'] };
 const POD_SPEC = { containers: [{ name: 'probe', image: 'probe' }] };
 
-export function selectProbes({ keys, baseline, flags, minorVersion, usesRbac, number }: ProbeSelection): Probe[] {
+export function selectProbes({ keys, savedObjects, flags, minorVersion, usesRbac, number }: ProbeSelection): Probe[] {
   const name = `kvorum-reset-${number}`;
   const has = (...resources: string[]): boolean =>
     resources.some(resource => keys.some(key => key.startsWith(`${REGISTRY}${resource}/`)));
@@ -73,13 +73,13 @@ export function selectProbes({ keys, baseline, flags, minorVersion, usesRbac, nu
     usesRbac && has('clusterroles', 'clusterrolebindings') && probeRoles(name),
     usesRbac && has('roles', 'rolebindings') && probeRoles(name, PROBE_NAMESPACE),
     admits('MutatingAdmissionWebhook') && has('mutatingwebhookconfigurations') && probeMutatingWebhooks(name),
-    admits('MutatingAdmissionWebhook') && has('namespaces') && probeNamespaces(name, baseline),
+    admits('MutatingAdmissionWebhook') && has('namespaces') && probeNamespaces(name, savedObjects),
     admits('ValidatingAdmissionWebhook') && has('validatingwebhookconfigurations') && probeValidatingWebhooks(name),
     admits('ValidatingAdmissionPolicy') &&
       has('validatingadmissionpolicies', 'validatingadmissionpolicybindings') &&
       probePolicies(name, minorVersion),
     admits('Priority') && has('priorityclasses') && probePriorityClasses(name),
-    definitions.length > 0 && probeDefinitions(name, definitions, baseline, minorVersion),
+    definitions.length > 0 && probeDefinitions(name, definitions, savedObjects, minorVersion),
   ].filter(probe => probe !== false);
 }
 
@@ -151,9 +151,9 @@ function probeValidatingWebhooks(name: string): Probe {
  * The API server reads a namespace that its informer lacks from the store, so a new one would prove nothing. The marker
  * is therefore a label on an existing one, which a webhook selects.
  */
-function probeNamespaces(name: string, baseline: ProbeSelection['baseline']): Probe | false {
+function probeNamespaces(name: string, savedObjects: ProbeSelection['savedObjects']): Probe | false {
   const key = `namespaces/${PROBE_NAMESPACE}`;
-  const decoded = decodeObject(baseline.get(REGISTRY + key) ?? new Uint8Array());
+  const decoded = decodeObject(savedObjects.get(REGISTRY + key) ?? new Uint8Array());
   // It has no metadata if it is encrypted.
   if (!decoded?.has('metadata')) return false;
   const { metadata, ...rest } = toPlainJson(decoded) as { metadata: { labels?: object } };
@@ -246,15 +246,15 @@ function probePriorityClasses(name: string): Probe {
 function probeDefinitions(
   name: string,
   keys: readonly string[],
-  baseline: ProbeSelection['baseline'],
+  savedObjects: ProbeSelection['savedObjects'],
   minorVersion: number,
 ): Probe {
   const expected = keys.map(key => {
-    const value = baseline.get(key);
+    const value = savedObjects.get(key);
     return { name: key.slice(DEFINITIONS.length), isServed: value !== undefined && isServed(value) };
   });
   // Before aggregated discovery, a version disappears with its API service, while its definition may still be served.
-  const needsMarker = minorVersion < 27 || keys.some(key => baseline.get(key) !== undefined);
+  const needsMarker = minorVersion < 27 || keys.some(key => savedObjects.get(key) !== undefined);
   const markerName = `${name}.${MARKER_GROUP}`;
   const schema = { openAPIV3Schema: { type: 'object' } };
   const marker = {

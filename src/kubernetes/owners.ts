@@ -8,12 +8,12 @@
 import type { EtcdClient } from '../client/client.js';
 import { realClock } from '../runtime/real-clock.js';
 import type { ApiClient } from './api-client.js';
-import type { Baseline, Differences } from './baseline.js';
 import { groupKindOf, groupOf, type StoredObject } from './controllers/objects.js';
 import { Discovery, formatPath } from './controllers/resources.js';
 import { toStoredObject } from './controllers/store-mirror.js';
 import type { InformerBarrier } from './informer-barrier.js';
 import { isRegistryKey, REGISTRY } from './registry.js';
+import type { Differences, SavedObjects } from './saved-objects.js';
 import { decodeObject } from './values/decoder.js';
 import { waitFor } from './wait.js';
 
@@ -25,19 +25,19 @@ const CUSTOM_RESOURCE_KEY = /^\/registry\/(?!api(extensions|registration)\.k8s\.
 export interface OwnerParts {
   readonly store: EtcdClient;
   readonly api: ApiClient;
-  readonly baseline: Baseline;
+  readonly savedObjects: SavedObjects;
   readonly barrier: InformerBarrier;
 }
 
 /** Reverts the topmost owners among `differences`. Resolves with false, and writes nothing, if no object must wait. */
 export async function revertOwners(
-  { store, api, baseline, barrier }: OwnerParts,
+  { store, api, savedObjects, barrier }: OwnerParts,
   { added, changed, replaced = [] }: Differences,
   signal: AbortSignal,
 ): Promise<boolean> {
   const keys = new Set([...added, ...changed]);
   if (keys.size < 2) return false;
-  const read = () => store.getAll({ prefix: REGISTRY }, { minModRevision: baseline.revision + 1 });
+  const read = () => store.getAll({ prefix: REGISTRY }, { minModRevision: savedObjects.revision + 1 });
   const { kvs, revision } = await waitFor('the store', read, { signal });
   const objects = new Map<string, StoredObject>();
   for (const { key, valueBytes, lease } of kvs.filter(isRegistryKey)) {
@@ -52,7 +52,7 @@ export async function revertOwners(
   const deleted = new Set([...added, ...replaced].filter(key => owners.has(key)));
   const restored = changed.filter(key => owners.has(key) && !deleted.has(key));
   barrier.add([...owners.keys()]);
-  await waitFor('the store', () => baseline.revert({ added: [...deleted], changed: restored }), { signal });
+  await waitFor('the store', () => savedObjects.revert({ added: [...deleted], changed: restored }), { signal });
   const written = [...deleted, ...restored].map(key => ({
     object: owners.get(key) as StoredObject,
     isDeleted: deleted.has(key),

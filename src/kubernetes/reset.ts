@@ -1,11 +1,11 @@
-/** Returns the store to a baseline, and repeats that until nothing that acted on the previous objects writes any more. */
+/** Restores the saved objects, and repeats that until nothing that acted on the previous objects writes any more. */
 import { escapeLine } from '../base/escape.js';
 import { StartError } from '../base/start-error.js';
 import type { EtcdClient } from '../client/client.js';
 import { realClock } from '../runtime/real-clock.js';
-import type { Baseline, Differences } from './baseline.js';
 import { DEFINITIONS, finishDeletion, isBeingDeleted } from './definitions.js';
 import { type OwnerParts, revertOwners } from './owners.js';
+import type { Differences, SavedObjects } from './saved-objects.js';
 import { waitFor } from './wait.js';
 
 const PASSES_MAX = 50;
@@ -19,8 +19,8 @@ export interface ResetParts extends OwnerParts {
 }
 
 export async function resetTo(parts: ResetParts, signal: AbortSignal): Promise<void> {
-  const { store, baseline, barrier, paused } = parts;
-  const compare = () => waitFor('the store', () => compareAfterDeletions(store, baseline, signal), { signal });
+  const { store, savedObjects, barrier, paused } = parts;
+  const compare = () => waitFor('the store', () => compareAfterDeletions(store, savedObjects, signal), { signal });
   // Idle controllers have paused by the next iteration of the event loop, and then one comparison suffices.
   const nextIteration = new Promise<false>(resolve => realClock.setImmediate(() => resolve(false)));
   const wasIdle = await Promise.race([paused.then(() => true), nextIteration]);
@@ -41,16 +41,20 @@ export async function resetTo(parts: ResetParts, signal: AbortSignal): Promise<v
     }
     // Before the writes, because one that fails at a leader change may still be applied.
     barrier.add(keys);
-    const reverted = waitFor('the store', () => baseline.revert(differences), { signal });
-    await barrier.wait(baseline, signal, reverted);
+    const reverted = waitFor('the store', () => savedObjects.revert(differences), { signal });
+    await barrier.wait(savedObjects, signal, reverted);
   }
 }
 
-async function compareAfterDeletions(store: EtcdClient, baseline: Baseline, signal: AbortSignal): Promise<Differences> {
-  const differences = await baseline.compare();
+async function compareAfterDeletions(
+  store: EtcdClient,
+  savedObjects: SavedObjects,
+  signal: AbortSignal,
+): Promise<Differences> {
+  const differences = await savedObjects.compare();
   const definitions = [...differences.added, ...differences.changed].filter(
-    key => key.startsWith(DEFINITIONS) && !isBeingDeleted(baseline.get(key)),
+    key => key.startsWith(DEFINITIONS) && !isBeingDeleted(savedObjects.get(key)),
   );
   const hasWaited = await Promise.all(definitions.map(key => finishDeletion(store, key, signal)));
-  return hasWaited.includes(true) ? await baseline.compare() : differences;
+  return hasWaited.includes(true) ? await savedObjects.compare() : differences;
 }

@@ -27,7 +27,7 @@ export class MetricsHistory {
   #timer: Timer;
   /** The actions since the previous sample. */
   readonly #marks: Mark[] = [];
-  /** The leader at the previous sample, as the text of its mark. Undefined until the baseline is taken. */
+  /** The leader at the previous sample, as the text of its mark. Undefined until the first sample. */
   #leadership: string | undefined;
 
   /** Begins after one interval, so that the lab of a short test never takes a sample. `emit` gets each sample. */
@@ -37,7 +37,7 @@ export class MetricsHistory {
     this.#timer = realClock.setTimeout(() => this.start(), SAMPLE_INTERVAL_MS).unref();
   }
 
-  /** Takes the baseline from which the first rates are computed, unless the sampling has already begun. */
+  /** Takes the sample from which the first rates are computed, unless the sampling has already begun. */
   start(): void {
     if (this.#leadership !== undefined) return;
     this.#timer.close();

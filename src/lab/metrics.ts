@@ -37,7 +37,7 @@ export class MetricsSampler {
   /** The highest term so far. A member that starts reports 0 at first. */
   #term = 0;
 
-  /** Returns the metrics since the previous call. The first result is only a baseline. */
+  /** Returns the metrics since the previous call. The first call only starts the interval. */
   read(cluster: Pick<Cluster, 'members'>): Omit<MetricsSample, 'marks'> {
     const members = listMembers(cluster);
     const intervals = new Map(

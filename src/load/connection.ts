@@ -8,9 +8,9 @@
  */
 import { FRAME_BYTES_DEFAULT, WINDOW_BYTES_DEFAULT, WINDOW_BYTES_LARGEST, writeUint32 } from '../http2/frames.js';
 import { GrpcCode } from '../wire/errors.js';
+import type { ConnectionContext } from './connection-set.js';
 import { type FrameHandler, FrameSocket, READ_BUFFER_BYTES } from './frame-socket.js';
 import { type PreparedRequest, RequestHead } from './frames.js';
-import type { ConnectionContext } from './pool.js';
 import type { RequestTemplate } from './request-templates.js';
 import type { TokenSource } from './route.js';
 import type { Sender } from './senders.js';

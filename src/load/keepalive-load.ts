@@ -7,8 +7,8 @@
 
 import { ProtoReader } from '../base/proto.js';
 import { GrpcCode } from '../wire/errors.js';
+import type { ConnectionContext } from './connection-set.js';
 import type { Driver, Load } from './driver.js';
-import type { ConnectionContext } from './pool.js';
 import type { ClusterAccess } from './route.js';
 import { type Sender, Senders } from './senders.js';
 import { StreamConnection } from './stream-connection.js';

@@ -1,9 +1,10 @@
-/** Distributes the requests in flight evenly over a pool of connections. */
+/** Distributes the requests in flight evenly over a set of connections. */
+
+import { type ConnectionContext, ConnectionSet, type ReplaceableConnection } from './connection-set.js';
 import type { Driver, Load } from './driver.js';
-import { type ConnectionContext, ConnectionPool, type PooledConnection } from './pool.js';
 import type { ClusterAccess } from './route.js';
 
-export interface Sender extends PooledConnection {
+export interface Sender extends ReplaceableConnection {
   readonly inFlight: number;
   /** The server's limit on concurrent requests. */
   readonly callsMax: number;
@@ -19,12 +20,12 @@ const OPTIONAL_CONNECTIONS_MAX = 200;
 
 export class Senders implements Load {
   readonly #driver: Driver;
-  readonly #pool: ConnectionPool<Sender>;
+  readonly #connectionSet: ConnectionSet<Sender>;
   #nextSlot = 0;
 
   private constructor(driver: Driver, access: ClusterAccess, create: SenderFactory) {
     this.#driver = driver;
-    this.#pool = new ConnectionPool({
+    this.#connectionSet = new ConnectionSet({
       access,
       create: (context, slot) => create(context, nowMs => this.#fill(slot, nowMs)),
       unreachable: message => driver.rejectPending(message, performance.now()),
@@ -42,25 +43,25 @@ export class Senders implements Load {
     create: SenderFactory,
   ): Promise<Senders> {
     const senders = new Senders(driver, access, create);
-    const pool = senders.#pool;
+    const connectionSet = senders.#connectionSet;
     const { outstanding, minOutstanding } = driver;
-    await pool.grow(Math.min(connections ?? access.endpoints.length, outstanding));
-    const callsMax = Math.max(1, Math.min(...pool.slots.map(sender => sender?.callsMax ?? Infinity)));
+    await connectionSet.grow(Math.min(connections ?? access.endpoints.length, outstanding));
+    const callsMax = Math.max(1, Math.min(...connectionSet.slots.map(sender => sender?.callsMax ?? Infinity)));
     const needed = Math.ceil(minOutstanding / callsMax);
-    if (needed > pool.slots.length && connections !== undefined) {
-      pool.close();
+    if (needed > connectionSet.slots.length && connections !== undefined) {
+      connectionSet.close();
       throw new Error(
         `the server allows ${callsMax} calls on a connection: ${minOutstanding} need ${needed} connections`,
       );
     }
     const wanted = Math.min(Math.ceil(outstanding / callsMax), connections ?? OPTIONAL_CONNECTIONS_MAX);
-    await pool.grow(Math.max(needed, wanted));
-    driver.outstanding = Math.min(outstanding, pool.slots.length * callsMax);
+    await connectionSet.grow(Math.max(needed, wanted));
+    driver.outstanding = Math.min(outstanding, connectionSet.slots.length * callsMax);
     return senders;
   }
 
   get connections(): number {
-    return this.#pool.slots.length;
+    return this.#connectionSet.slots.length;
   }
 
   pump(nowMs: number): void {
@@ -70,16 +71,16 @@ export class Senders implements Load {
   }
 
   expire(status: number, message: string): void {
-    for (const sender of this.#pool.slots)
+    for (const sender of this.#connectionSet.slots)
       if (sender !== undefined && sender.inFlight > 0) sender.fail(status, message);
   }
 
   close(): void {
-    this.#pool.close();
+    this.#connectionSet.close();
   }
 
   #fill(slot: number, nowMs: number): void {
-    const sender = this.#pool.slots[slot];
+    const sender = this.#connectionSet.slots[slot];
     if (sender === undefined) return;
     const [{ outstanding }, { connections }] = [this.#driver, this];
     const share = Math.floor(outstanding / connections) + (slot < outstanding % connections ? 1 : 0);

@@ -11,9 +11,9 @@
 import { ProtoError } from '../base/proto.js';
 import { FRAME_HEADER_BYTES, FrameType, WINDOW_BYTES_DEFAULT, writeFrameHeader, writeUint32 } from '../http2/frames.js';
 import { GrpcCode } from '../wire/errors.js';
+import type { ConnectionContext } from './connection-set.js';
 import { type FrameHandler, FrameSocket, READ_BUFFER_BYTES, windowUpdate } from './frame-socket.js';
 import { RequestHead } from './frames.js';
-import type { ConnectionContext } from './pool.js';
 
 /** Close to the window that grpc-go's bandwidth estimate reaches on a fast connection. */
 const STREAM_WINDOW_BYTES = 2 ** 20;

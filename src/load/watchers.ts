@@ -9,7 +9,7 @@
 import { createDeferred } from '../runtime/deferred.js';
 import { GrpcCode } from '../wire/errors.js';
 import { decode, encode } from '../wire/schema.js';
-import { type ConnectionContext, ConnectionPool, type PooledConnection } from './pool.js';
+import { type ConnectionContext, ConnectionSet, type ReplaceableConnection } from './connection-set.js';
 import { keyOf, type RequestShape } from './request-templates.js';
 import type { ClusterAccess } from './route.js';
 import { StreamConnection } from './stream-connection.js';
@@ -42,16 +42,16 @@ export async function openWatchers(
   listener: WatchListener,
 ): Promise<{ close(): void }> {
   const lastRevisions = new Float64Array(shape.watchers);
-  const pool = new ConnectionPool({
+  const connectionSet = new ConnectionSet({
     access,
     create: (context, slot) => new WatchConnection(context, slot, shape, lastRevisions, listener),
     lost: listener.lost,
   });
-  await pool.grow(shape.connections);
-  return pool;
+  await connectionSet.grow(shape.connections);
+  return connectionSet;
 }
 
-class WatchConnection implements PooledConnection {
+class WatchConnection implements ReplaceableConnection {
   readonly #connection: StreamConnection;
   readonly #shape: WatchShape;
   /** The revision up to which each watcher has its events; 0 until it is created. Shared by all connections. */

@@ -6,13 +6,13 @@ import { StartError } from '../base/start-error.js';
 import { makeDirectories } from '../host/data/files.js';
 import { isRegistryKey } from '../kubernetes/registry.js';
 import { LabError } from '../lab/error.js';
-import type { Baseline } from '../testing/core/baseline.js';
+import type { InitialState } from '../testing/core/initial-state.js';
 import { RunningCluster } from '../testing/core/running-cluster.js';
 import type { ReusableCluster } from './clusters.js';
 import type { LoanOptions } from './options.js';
 
 /** The state of a cluster after its start. */
-export const INITIAL: Baseline = {};
+export const INITIAL: InitialState = {};
 
 /** Any other failure of a start is that of an option, such as the path of a missing file. */
 const SYSTEM_FAILURES: readonly StartError['code'][] = [

@@ -5,7 +5,7 @@
  */
 import { Fixture } from './core/fixture.js';
 import { checkOptions } from './core/options.js';
-import { ClusterPool } from './core/pool.js';
+import { ClusterSlots } from './core/slots.js';
 import { findGlobalHooks, registerHooks } from './runners/hooks.js';
 import { registerJest } from './runners/jest.js';
 import { registerMocha } from './runners/mocha.js';
@@ -49,11 +49,11 @@ export interface UseClusterOptions extends FixtureOptions {
 export function useCluster(options: UseClusterOptions = {}): FixtureGetters {
   checkOptions(options);
   const { hooks, ...rest } = options;
-  const pool = new ClusterPool(rest);
-  const fixture = new Fixture(pool);
+  const slots = new ClusterSlots(rest);
+  const fixture = new Fixture(slots);
   const close = async (): Promise<void> => {
     await fixture.finish();
-    await pool.close();
+    await slots.close();
   };
   if (hooks !== undefined) registerHooks(hooks, fixture, close);
   else registerWithCurrentRunner(fixture, close);

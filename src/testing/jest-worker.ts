@@ -6,13 +6,13 @@ import { createRequire } from 'node:module';
 import { KvorumError } from 'kvorum';
 import { argumentError } from '../base/errors.js';
 import { Fixture } from './core/fixture.js';
-import { ClusterPool } from './core/pool.js';
+import { ClusterSlots } from './core/slots.js';
 import { FILE_OPTIONS_KEY, type FileOptions } from './jest-options.js';
 import { findGlobalHooks, registerHooks } from './runners/hooks.js';
 import { registerJest } from './runners/jest.js';
 import type { FixtureOptions } from './types.js';
 
-let current: { readonly key: string; readonly pool: ClusterPool } | undefined;
+let current: { readonly key: string; readonly slots: ClusterSlots } | undefined;
 /** The `require` of the test file that is running. The modules of earlier files have been torn down. */
 let requireInside: NodeJS.Require;
 
@@ -20,11 +20,11 @@ let requireInside: NodeJS.Require;
 export function installGlobals(global: object, require: NodeJS.Require): void {
   requireInside = require;
   const options = (Reflect.get(global, FILE_OPTIONS_KEY) as FileOptions | undefined) ?? { cluster: {} };
-  const pool = poolFor(options);
-  const fixture = new Fixture(pool);
+  const slots = findSlots(options);
+  const fixture = new Fixture(slots);
   const close = async (): Promise<void> => {
     await fixture.finish();
-    await pool.check().finally(() => pool.shrink());
+    await slots.check().finally(() => slots.shrink());
   };
   if (!registerJest(global, fixture, close)) {
     const hooks = findGlobalHooks(global);
@@ -45,15 +45,15 @@ export function installGlobals(global: object, require: NodeJS.Require): void {
   });
 }
 
-/** Returns the worker's pool. A file with other options, from a docblock or another project, replaces it. */
-function poolFor({ cluster, setupPath, kubernetesSetupPath }: FileOptions): ClusterPool {
+/** Returns the worker's slots. A file with other options, from a docblock or another project, replaces them. */
+function findSlots({ cluster, setupPath, kubernetesSetupPath }: FileOptions): ClusterSlots {
   const key = JSON.stringify([cluster, setupPath, kubernetesSetupPath]);
-  if (current?.key === key) return current.pool;
+  if (current?.key === key) return current.slots;
   const options: FixtureOptions = withSetup(cluster, setupPath);
   const { kubernetes } = options;
   const ofKubernetes = typeof kubernetes === 'object' && { kubernetes: withSetup(kubernetes, kubernetesSetupPath) };
-  current = { key, pool: new ClusterPool({ ...options, ...ofKubernetes }, current?.pool) };
-  return current.pool;
+  current = { key, slots: new ClusterSlots({ ...options, ...ofKubernetes }, current?.slots) };
+  return current.slots;
 }
 
 function withSetup<Options>(options: Options, path: string | undefined): Options {

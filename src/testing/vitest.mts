@@ -5,8 +5,8 @@
  */
 import { test as base, beforeEach, type TestAPI } from 'vitest';
 import { HOOK_TIMEOUT_MS } from './core/options.js';
-import { ClusterPool } from './core/pool.js';
 import { TestSession } from './core/session.js';
+import { ClusterSlots } from './core/slots.js';
 import { checkRunnerVersion } from './runners/version.js';
 import { outcomeOf } from './runners/vitest.js';
 import type { ClusterFixtures, FixtureOptions, KubernetesFixtures } from './types.js';
@@ -16,7 +16,7 @@ export type { ClusterFixtures, FixtureOptions, KubernetesFixtureOptions, Kuberne
 checkRunnerVersion('vitest', '3.2', import.meta.url);
 
 interface Fixtures extends ClusterFixtures, KubernetesFixtures {
-  readonly kvorumPool: ClusterPool;
+  readonly kvorumSlots: ClusterSlots;
   readonly kvorumSession: TestSession;
 }
 
@@ -33,20 +33,20 @@ interface Fixtures extends ClusterFixtures, KubernetesFixtures {
  * });
  */
 export function createTest(options: FixtureOptions = {}): TestAPI<ClusterFixtures & KubernetesFixtures> {
-  const pool = new ClusterPool(options);
+  const slots = new ClusterSlots(options);
   return base.extend<Fixtures>({
-    kvorumPool: [
-      // vitest may run this once more for each `test.extend()`. Closing a pool twice is harmless.
+    kvorumSlots: [
+      // vitest may run this once more for each `test.extend()`. Closing the slots twice is harmless.
       // biome-ignore lint/correctness/noEmptyPattern: vitest reads the dependencies from the pattern
       async ({}, use) => {
-        await use(pool);
-        await pool.close();
+        await use(slots);
+        await slots.close();
       },
       { scope: 'worker' },
     ],
     kvorumSession: [
-      async ({ kvorumPool, onTestFailed, onTestFinished, task }, use) => {
-        const session = await TestSession.begin(kvorumPool, { baseline: pool.initial, slot: pool.primary });
+      async ({ kvorumSlots, onTestFailed, onTestFinished, task }, use) => {
+        const session = await TestSession.begin(kvorumSlots, { initialState: slots.initial, slot: slots.primary });
         let log = '';
         onTestFailed(() => void process.stderr.write(log));
         let error: Error | undefined;

@@ -12,7 +12,7 @@ import type { PeerConnection } from '../../transport/control.js';
 import { createDoorbell, Doorbell, type DoorbellBuffer } from '../../transport/doorbell.js';
 import { type Faults, LinkFaultCells } from '../../transport/faults.js';
 import { createLink, type LinkBuffers, RING_BYTES_MIN } from '../../transport/layout.js';
-import { releaseLink, takeLink } from '../member/pool.js';
+import { releaseLink, takeLink } from '../member/idle.js';
 import type { Network } from './hosted-cluster.js';
 
 /** The size of each ring between two members: two full appends of the largest request. */
@@ -58,7 +58,7 @@ export class Mesh implements Network {
   }
 
   /**
-   * Returns the links to the pool after all threads have exited. They are replaced by small unused ones, in case a
+   * Releases the links for another cluster after all threads have exited. They are replaced by small unused ones, in case a
    * link is still requested.
    */
   close(): void {

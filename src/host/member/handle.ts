@@ -21,7 +21,7 @@ import {
 import { DiskFaultCells } from '../../transport/disk-faults.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import { MetricCells, Scalar } from '../../transport/metric-cells.js';
-import { releaseLink, takeLink } from './pool.js';
+import { releaseLink, takeLink } from './idle.js';
 import { MemberPort } from './port.js';
 import { ReadinessGate } from './readiness-gate.js';
 import type { MemberThread, MemberThreads } from './thread.js';

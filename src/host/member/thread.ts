@@ -3,14 +3,14 @@
  * and assigned a member later. Meanwhile the host binds ports and locks its directory.
  *
  * The host never terminates a thread that may have LMDB open, because that could hang or abort the process. It
- * exits on request. If its member has stopped gracefully, the thread is pooled for another one (pool.ts).
+ * exits on request. If its member has stopped gracefully, the thread is kept for another one (idle.ts).
  */
 
 import { createDeferred, type Deferred } from '../../runtime/deferred.js';
 import type { MemberBoot, MemberReport, RemoteMemberControl } from '../../transport/control.js';
 import { Doorbell } from '../../transport/doorbell.js';
 import type { ClusterOptions } from '../config/options.js';
-import { type Thread, takeThread } from './pool.js';
+import { type Thread, takeThread } from './idle.js';
 
 /** The threads of a cluster's members: one for each, or one for all. */
 export class MemberThreads {

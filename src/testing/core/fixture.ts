@@ -6,8 +6,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { KvorumError } from 'kvorum';
 import type { FixtureGetters } from '../types.js';
 import { createRunningSource } from './lazy-kubernetes.js';
-import type { ClusterPool, StartingPoint } from './pool.js';
 import { beginSetup, fixturesOf, type SetupSession, TestSession } from './session.js';
+import type { ClusterSlots, StartingPoint } from './slots.js';
 
 /** A suite or a test of a runner. */
 export interface Task {
@@ -37,7 +37,7 @@ export function bindToTask<Fn extends object>(fn: Fn, findTask: (args: unknown[]
 export class Fixture {
   /** Getters for the values of the calling test. */
   readonly values: FixtureGetters;
-  readonly #pool: ClusterPool;
+  readonly #slots: ClusterSlots;
   readonly #startingPoints = new WeakMap<Task, StartingPoint>();
   /** Includes tests that have ended, whose background work may still read a getter. */
   readonly #tests = new WeakMap<Task, TestSession>();
@@ -47,8 +47,8 @@ export class Fixture {
   #rootSetup: SetupSession | undefined;
   #root: StartingPoint | undefined;
 
-  constructor(pool: ClusterPool) {
-    this.#pool = pool;
+  constructor(slots: ClusterSlots) {
+    this.#slots = slots;
     const find = (): FixtureGetters => this.#findCaller();
     this.values = {
       get cluster() {
@@ -68,15 +68,15 @@ export class Fixture {
 
   /** Starts or resets the cluster for the beforeAll hooks that follow the fixture's own. */
   async open(): Promise<void> {
-    const root = { baseline: this.#pool.initial, slot: this.#pool.primary };
-    this.#rootSetup = await beginSetup(this.#pool, root);
+    const root = { initialState: this.#slots.initial, slot: this.#slots.primary };
+    this.#rootSetup = await beginSetup(this.#slots, root);
     this.#root = root;
   }
 
   /** Starts clusters for `count` concurrent tests, so that the start does not count against the tests' timeouts. */
   async startSpareClusters(count: number): Promise<void> {
-    const from = { baseline: this.#pool.initial, slot: undefined };
-    const sessions = await Promise.all(Array.from({ length: count }, () => TestSession.begin(this.#pool, from)));
+    const from = { initialState: this.#slots.initial, slot: undefined };
+    const sessions = await Promise.all(Array.from({ length: count }, () => TestSession.begin(this.#slots, from)));
     for (const session of sessions) session.end();
   }
 
@@ -92,10 +92,10 @@ export class Fixture {
 
   /** Resets a cluster for the beforeAll hooks of `suite`. */
   async beginSetup(suite: Task): Promise<void> {
-    this.#setups.set(suite, await beginSetup(this.#pool, await this.#findStartingPoint(suite)));
+    this.#setups.set(suite, await beginSetup(this.#slots, await this.#findStartingPoint(suite)));
   }
 
-  /** Makes the data that the hooks of `suite` wrote the baseline of its tests. Does nothing the second time. */
+  /** Makes the data that the hooks of `suite` wrote the initial state of its tests. Does nothing the second time. */
   async endSetup(suite: Task): Promise<void> {
     const setup = this.#setups.get(suite);
     if (setup === undefined) return;
@@ -111,7 +111,7 @@ export class Fixture {
   /** Resets a cluster for `test`. With `isConcurrent`, the cluster of the sequential tests is left to them. */
   async beginTest(test: Task, isConcurrent = false): Promise<TestSession> {
     const from = await this.#findStartingPoint(test);
-    const session = await TestSession.begin(this.#pool, isConcurrent ? { ...from, slot: undefined } : from);
+    const session = await TestSession.begin(this.#slots, isConcurrent ? { ...from, slot: undefined } : from);
     this.#tests.set(test, session);
     this.#activeTests.add(session);
     return session;
@@ -148,7 +148,7 @@ export class Fixture {
       this.#rootSetup = undefined;
     }
     const found = findInAncestors(task, this.#startingPoints) ?? this.#root;
-    return found ?? { baseline: this.#pool.initial, slot: this.#pool.primary };
+    return found ?? { initialState: this.#slots.initial, slot: this.#slots.primary };
   }
 
   #findCaller(): FixtureGetters {
@@ -167,8 +167,8 @@ export class Fixture {
     const [setup] = this.#setups.values();
     if (setup !== undefined) return setup.fixtures;
     const from = findInAncestors(task, this.#startingPoints);
-    const { running } = from?.slot ?? this.#pool.primary;
-    const kubernetes = (from?.kubernetes?.slot ?? this.#pool.kubernetesPool.primary).running?.kubernetes;
+    const { running } = from?.slot ?? this.#slots.primary;
+    const kubernetes = (from?.kubernetes?.slot ?? this.#slots.kubernetesSlots.primary).running?.kubernetes;
     if (running !== undefined && this.#root !== undefined)
       return fixturesOf(running.cluster, createRunningSource(kubernetes));
     throw new KvorumError(

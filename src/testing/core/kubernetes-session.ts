@@ -2,26 +2,26 @@
 import { KvorumError } from 'kvorum';
 import type { Kubernetes } from 'kvorum/kubernetes';
 import type { KubernetesSource } from './lazy-kubernetes.js';
-import type { ClusterPool, Slot, StartingPoint } from './pool.js';
 import type { RunningCluster } from './running-cluster.js';
+import type { ClusterSlots, Slot, StartingPoint } from './slots.js';
 
-/** A session in the pool of Kubernetes. It belongs to a session of the same kind, and begins at its first use. */
+/** A session in the slots of Kubernetes. It belongs to a session of the same kind, and begins at its first use. */
 export class KubernetesSession<Session extends { readonly running: RunningCluster; end(): unknown }>
   implements KubernetesSource
 {
   session: Session | undefined;
-  readonly #pool: ClusterPool;
+  readonly #slots: ClusterSlots;
   readonly #from: StartingPoint;
-  readonly #begin: (pool: ClusterPool, from: StartingPoint) => Promise<Session>;
+  readonly #begin: (slots: ClusterSlots, from: StartingPoint) => Promise<Session>;
   #begun: Promise<Session> | undefined;
   #hasEnded = false;
 
   constructor(
-    pool: ClusterPool,
+    slots: ClusterSlots,
     from: StartingPoint,
-    begin: (pool: ClusterPool, from: StartingPoint) => Promise<Session>,
+    begin: (slots: ClusterSlots, from: StartingPoint) => Promise<Session>,
   ) {
-    this.#pool = pool;
+    this.#slots = slots;
     this.#from = from;
     this.#begin = begin;
   }
@@ -32,15 +32,15 @@ export class KubernetesSession<Session extends { readonly running: RunningCluste
 
   /** A sequential test may use a client that a hook or an earlier test has created, so it always gets a reset. */
   async acquireIfExpected(slot: Slot): Promise<void> {
-    const { running, isBusy } = this.#pool.kubernetesPool.primary;
-    if (this.#pool.startsKubernetes || (slot === this.#pool.primary && running && !isBusy)) await this.acquire();
+    const { running, isBusy } = this.#slots.kubernetesSlots.primary;
+    if (this.#slots.startsKubernetes || (slot === this.#slots.primary && running && !isBusy)) await this.acquire();
   }
 
   async acquire(): Promise<Kubernetes> {
-    const pool = this.#pool.kubernetesPool;
-    const { baseline, slot } = this.#from.kubernetes ?? { baseline: pool.initial, slot: pool.primary };
-    const from = { baseline, slot: this.#from.slot && slot };
-    if (!this.#hasEnded) this.#begun ??= pool.abandoned.then(() => this.#begin(pool, from));
+    const slots = this.#slots.kubernetesSlots;
+    const { initialState, slot } = this.#from.kubernetes ?? { initialState: slots.initial, slot: slots.primary };
+    const from = { initialState, slot: this.#from.slot && slot };
+    if (!this.#hasEnded) this.#begun ??= slots.abandoned.then(() => this.#begin(slots, from));
     const session = await this.#begun;
     if (session === undefined || this.#hasEnded) throw endedError();
     this.session = session;
@@ -50,9 +50,9 @@ export class KubernetesSession<Session extends { readonly running: RunningCluste
   /** Returns the session for the caller to end. After a timeout, one that is still beginning ends when it has begun. */
   detach(): Session | undefined {
     const { session } = this;
-    const pool = this.#pool.kubernetesPool;
+    const slots = this.#slots.kubernetesSlots;
     if (session === undefined && this.#begun !== undefined) {
-      pool.abandoned = Promise.allSettled([pool.abandoned, this.#begun.then(late => late.end())]).then(() => {});
+      slots.abandoned = Promise.allSettled([slots.abandoned, this.#begun.then(late => late.end())]).then(() => {});
     }
     this.#hasEnded = true;
     return session;

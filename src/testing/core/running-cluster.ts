@@ -1,5 +1,5 @@
 /**
- * One cluster of a fixture, from its start to its close, with a checkpoint for each baseline that it can be reset to.
+ * One cluster of a fixture, from its start to its close, with a checkpoint for each initial state that it can be reset to.
  *
  *     reset: close the test's clients -> healAll, after which every member has caught up -> restore
  *
@@ -12,8 +12,8 @@ import { type AnyCheckpoint, CheckpointStack } from '../../runtime/checkpoint-st
 import { realClock } from '../../runtime/real-clock.js';
 import { retry, withTimeout } from '../../runtime/retry.js';
 import { ApiServerLog } from './api-server-log.js';
-import { type Baseline, takeSnapshot } from './baseline.js';
 import { ClusterLog } from './cluster-log.js';
+import { type InitialState, takeSnapshot } from './initial-state.js';
 import { Inputs } from './inputs.js';
 import { RecentRequests } from './recent-requests.js';
 
@@ -29,7 +29,7 @@ const RECOVERY_TIMEOUT_MS = 20_000;
 const RETRY_DELAY_MS = 20;
 
 interface Saved {
-  readonly baseline: Baseline;
+  readonly initialState: InitialState;
   readonly checkpoint: AnyCheckpoint;
   readonly membership: string;
 }
@@ -85,14 +85,14 @@ export class RunningCluster {
     }
   }
 
-  /** Whether the cluster has a checkpoint of `baseline`. */
-  has(baseline: Baseline): boolean {
-    return this.#find(baseline) !== undefined;
+  /** Whether the cluster has a checkpoint of `initialState`. */
+  has(initialState: InitialState): boolean {
+    return this.#find(initialState) !== undefined;
   }
 
-  /** Returns the checkpoint of a baseline that the cluster {@link has}. */
-  checkpointOf(baseline: Baseline): AnyCheckpoint {
-    return (this.#find(baseline) as Saved).checkpoint;
+  /** Returns the checkpoint of an initial state that the cluster {@link has}. */
+  checkpointOf(initialState: InitialState): AnyCheckpoint {
+    return (this.#find(initialState) as Saved).checkpoint;
   }
 
   /** Clears all faults, and waits until every member has caught up. */
@@ -100,15 +100,15 @@ export class RunningCluster {
     await limitRecovery(() => this.#heal());
   }
 
-  /** Records the current state as `baseline`. With `withSnapshot`, other clusters can start from it, too. */
-  async save(baseline: Baseline, withSnapshot: boolean): Promise<void> {
+  /** Records the current state as `initialState`. With `withSnapshot`, other clusters can start from it, too. */
+  async save(initialState: InitialState, withSnapshot: boolean): Promise<void> {
     const membership = this.#membership();
     const { cluster, kubernetes } = this;
     const checkpoint = await (kubernetes?.checkpoint() ?? cluster.host.checkpoints.create({ isProvisional: true }));
-    this.#saved.push({ baseline, checkpoint, membership });
+    this.#saved.push({ initialState, checkpoint, membership });
     if (!withSnapshot) return;
-    baseline.snapshot = await takeSnapshot(this.cluster);
-    baseline.hasCustomMembership = membership !== this.#initialMembership;
+    initialState.snapshot = await takeSnapshot(this.cluster);
+    initialState.hasCustomMembership = membership !== this.#initialMembership;
   }
 
   /** Returns a number that grows with every change of the replicated state. */
@@ -116,9 +116,9 @@ export class RunningCluster {
     return (await this.#client.status()).raftIndex;
   }
 
-  /** Restores `baseline` and clears all faults. Returns false if the cluster has to be replaced instead. */
-  async reset(baseline: Baseline): Promise<boolean> {
-    const saved = this.#find(baseline);
+  /** Restores `initialState` and clears all faults. Returns false if the cluster has to be replaced instead. */
+  async reset(initialState: InitialState): Promise<boolean> {
+    const saved = this.#find(initialState);
     if (saved === undefined) return false;
     try {
       return await limitRecovery(async () => {
@@ -197,8 +197,8 @@ export class RunningCluster {
     }
   }
 
-  #find(baseline: Baseline): Saved | undefined {
-    return this.#saved.entries.find(saved => saved.baseline === baseline);
+  #find(initialState: InitialState): Saved | undefined {
+    return this.#saved.entries.find(saved => saved.initialState === initialState);
   }
 
   /** Recovers the cluster. Returns false if it is closed or has another membership, and so perhaps no quorum. */

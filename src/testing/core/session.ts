@@ -2,16 +2,16 @@
 import { type Cluster, type EtcdClient, KvorumError } from 'kvorum';
 import { escapeLine } from '../../base/escape.js';
 import type { FixtureGetters, LazyKubernetes } from '../types.js';
-import type { Baseline } from './baseline.js';
+import type { InitialState } from './initial-state.js';
 import { endedError, KubernetesSession } from './kubernetes-session.js';
 import { createLazyKubernetes, type KubernetesSource } from './lazy-kubernetes.js';
-import type { ClusterPool, Slot, StartingPoint } from './pool.js';
 import type { RunningCluster, Scope } from './running-cluster.js';
+import type { ClusterSlots, Slot, StartingPoint } from './slots.js';
 
-async function acquire(pool: ClusterPool, { baseline, slot: preferred }: StartingPoint) {
-  const slot = pool.reserve(baseline, preferred);
+async function acquire(slots: ClusterSlots, { initialState, slot: preferred }: StartingPoint) {
+  const slot = slots.reserve(initialState, preferred);
   try {
-    return { slot, running: await pool.prepare(slot, baseline) };
+    return { slot, running: await slots.prepare(slot, initialState) };
   } catch (error) {
     slot.isBusy = false;
     throw error;
@@ -53,9 +53,9 @@ export class TestSession implements FixtureGetters {
     this.#scope = running.beginTest();
   }
 
-  static async begin(pool: ClusterPool, from: StartingPoint): Promise<TestSession> {
-    const { slot, running } = await acquire(pool, from);
-    const kubernetes = new KubernetesSession(pool, from, TestSession.begin);
+  static async begin(slots: ClusterSlots, from: StartingPoint): Promise<TestSession> {
+    const { slot, running } = await acquire(slots, from);
+    const kubernetes = new KubernetesSession(slots, from, TestSession.begin);
     const session = new TestSession(from, slot, running, kubernetes);
     try {
       await kubernetes.acquireIfExpected(slot);
@@ -102,7 +102,7 @@ export class TestSession implements FixtureGetters {
     return log === '' || name === undefined ? log : `Failed test: ${escapeLine(name)}\n\n${log}`;
   }
 
-  /** Closes the test's clients and returns the cluster to the pool. */
+  /** Closes the test's clients and frees its slot. */
   end(): void {
     if (this.#scope.isClosed) return;
     this.#kubernetes.detach()?.end();
@@ -112,28 +112,28 @@ export class TestSession implements FixtureGetters {
   }
 }
 
-/** The session of a suite's beforeAll hooks. Their clients stay open, and their data become the suite's baseline. */
+/** The session of a suite's beforeAll hooks. Their clients stay open, and their data become the suite's initial state. */
 export interface SetupSession {
   readonly running: RunningCluster;
   readonly fixtures: FixtureGetters;
-  /** Returns the cluster to the pool, and resolves with the starting point of the suite's tests. */
+  /** Frees the slot, and resolves with the starting point of the suite's tests. */
   end(): Promise<StartingPoint>;
 }
 
-export async function beginSetup(pool: ClusterPool, from: StartingPoint): Promise<SetupSession> {
-  const { slot, running } = await acquire(pool, from);
+export async function beginSetup(slots: ClusterSlots, from: StartingPoint): Promise<SetupSession> {
+  const { slot, running } = await acquire(slots, from);
   running.openSuiteScope();
   running.unfiredRules.take();
   const indexBefore = await running.raftIndex();
-  const kubernetes = new KubernetesSession(pool, from, beginSetup);
+  const kubernetes = new KubernetesSession(slots, from, beginSetup);
   const endCluster = async (): Promise<StartingPoint> => {
     try {
       if (running.cluster.closed) return { ...from, slot };
       await running.recover();
       if ((await running.raftIndex()) === indexBefore) return { ...from, slot };
-      const baseline: Baseline = {};
-      await running.save(baseline, true);
-      return { baseline, slot };
+      const initialState: InitialState = {};
+      await running.save(initialState, true);
+      return { initialState, slot };
     } finally {
       slot.isBusy = false;
     }

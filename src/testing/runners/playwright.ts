@@ -6,8 +6,8 @@
  * file's first describe block stay visible in the rest of the file.
  */
 import type { TestInfo } from '@playwright/test';
-import { ClusterPool, type StartingPoint } from '../core/pool.js';
 import { beginSetup, TestSession } from '../core/session.js';
+import { ClusterSlots, type StartingPoint } from '../core/slots.js';
 import type { FixtureGetters, FixtureOptions } from '../types.js';
 
 /** The result of one beforeAll hook. */
@@ -23,16 +23,16 @@ interface InternalTestInfo {
 }
 
 export class PlaywrightWorker {
-  readonly #pool: ClusterPool;
+  readonly #slots: ClusterSlots;
   #layers: Layer[] = [];
   /** The latest test that has begun. */
   #test: TestInfo | undefined;
   #isInTest = false;
 
   constructor(options: FixtureOptions) {
-    this.#pool = new ClusterPool(options);
+    this.#slots = new ClusterSlots(options);
     // A Playwright fixture has a timeout of its own, so Kubernetes can wait for its first use.
-    this.#pool.startsKubernetes = false;
+    this.#slots.startsKubernetes = false;
   }
 
   /** Records that `use` runs a test, and not a beforeAll or afterAll hook. */
@@ -48,7 +48,7 @@ export class PlaywrightWorker {
     const path = info.titlePath.slice(0, -1);
     this.#layers = this.#layers.filter(({ suitePath }) => countCommon(suitePath, path) === suitePath.length);
     if (!this.#isInTest && info !== this.#test) return await this.#provideToBeforeAll(info, path, use);
-    const session = await TestSession.begin(this.#pool, this.#startingPoint);
+    const session = await TestSession.begin(this.#slots, this.#startingPoint);
     await use(session);
     const hasPassed = this.#isInTest && info.status === 'passed' && info.expectedStatus === 'passed';
     const error = hasPassed ? session.checkRules() : undefined;
@@ -59,11 +59,11 @@ export class PlaywrightWorker {
   }
 
   close(): Promise<void> {
-    return this.#pool.close();
+    return this.#slots.close();
   }
 
   get #startingPoint(): StartingPoint {
-    return this.#layers.at(-1)?.startingPoint ?? { baseline: this.#pool.initial, slot: this.#pool.primary };
+    return this.#layers.at(-1)?.startingPoint ?? { initialState: this.#slots.initial, slot: this.#slots.primary };
   }
 
   async #provideToBeforeAll(info: TestInfo, path: string[], use: (fixtures: FixtureGetters) => Promise<void>) {
@@ -72,7 +72,7 @@ export class PlaywrightWorker {
     const repeated = this.#layers.findIndex(layer => hookLocation !== undefined && layer.hookLocation === hookLocation);
     const [previous] = repeated < 0 ? [] : this.#layers.splice(repeated);
     const suitePath = previous?.suitePath ?? path.slice(0, countCommon(this.#test?.titlePath ?? [], path) + 1);
-    const session = await beginSetup(this.#pool, this.#startingPoint);
+    const session = await beginSetup(this.#slots, this.#startingPoint);
     await use(session.fixtures);
     this.#layers.push({ suitePath, hookLocation, startingPoint: await session.end() });
   }

@@ -4,14 +4,14 @@
  * A cluster that cannot be reset is replaced in its slot, on the same ports. Only the first cluster of the first slot
  * uses `dataDir`, and only the first slot uses the configured addresses.
  *
- * Kubernetes has a second pool, because a cluster cannot be restored to a checkpoint under an API server.
+ * Kubernetes has separate slots, because a cluster cannot be restored to a checkpoint under an API server.
  */
 import { type ClusterOptions, KvorumError } from 'kvorum';
 import type { Kubernetes } from 'kvorum/kubernetes';
 import { findBaseDirectory, withBaseDirectory } from '../../runtime/base-directory.js';
 import { type PortReservation, reservePort } from '../../runtime/port-reservation.js';
 import type { FixtureOptions, KubernetesFixtureOptions } from '../types.js';
-import { type Baseline, withSnapshotFile } from './baseline.js';
+import { type InitialState, withSnapshotFile } from './initial-state.js';
 import { checkOptions, portOf, withFreePorts, withSamePorts, withTemporaryData } from './options.js';
 import { RunningCluster } from './running-cluster.js';
 
@@ -27,18 +27,18 @@ export interface Slot {
 
 /** Where the tests of a suite start. */
 export interface StartingPoint {
-  readonly baseline: Baseline;
+  readonly initialState: InitialState;
   /** The slot that the suite's hooks used, which their clients are connected to. */
   readonly slot: Slot | undefined;
-  /** The same in the pool of Kubernetes, if a hook has used that. */
+  /** The same in the slots of Kubernetes, if a hook has used them. */
   readonly kubernetes?: StartingPoint | undefined;
   /** The message for the hooks' rules that have not fired. It fails the suite's tests, which run without those rules. */
   readonly unfiredRules?: string | undefined;
 }
 
-export class ClusterPool {
+export class ClusterSlots {
   /** The state after `setup`. */
-  readonly initial: Baseline = {};
+  readonly initial: InitialState = {};
   /** The slot of sequential tests. */
   readonly primary: Slot = { reservations: [], isBusy: false };
   /** Whether every session has Kubernetes from its beginning. */
@@ -49,15 +49,15 @@ export class ClusterPool {
   readonly #options: ClusterOptions;
   readonly #setup: FixtureOptions['setup'];
   readonly #kubernetesOptions: KubernetesFixtureOptions;
-  /** Set in the second pool, whose clusters run Kubernetes. */
+  /** Set in the slots whose clusters run Kubernetes. */
   #controlPlane: KubernetesFixtureOptions | undefined;
-  #kubernetesPool: ClusterPool | undefined;
+  #kubernetesSlots: ClusterSlots | undefined;
   /** Settles when `initial` has its snapshot, if it needs one. */
   #firstStart: Promise<RunningCluster> | undefined;
-  #predecessor: ClusterPool | undefined;
+  #predecessor: ClusterSlots | undefined;
 
   /** Starts nothing yet. `predecessor` is closed before the first start, because it may use the same ports. */
-  constructor(options: FixtureOptions, predecessor?: ClusterPool) {
+  constructor(options: FixtureOptions, predecessor?: ClusterSlots) {
     checkOptions(options);
     this.#predecessor = predecessor;
     const { setup, kubernetes = false, ...clusterOptions } = options;
@@ -68,47 +68,48 @@ export class ClusterPool {
     this.#kubernetesOptions = withBaseDirectory(typeof kubernetes === 'object' ? kubernetes : {}, base);
   }
 
-  /** The pool of the `kubernetes` fixture. */
-  get kubernetesPool(): ClusterPool {
-    if (this.#kubernetesPool === undefined) {
+  /** The slots of the `kubernetes` fixture. */
+  get kubernetesSlots(): ClusterSlots {
+    if (this.#kubernetesSlots === undefined) {
       const base = findBaseDirectory(this.#options);
-      this.#kubernetesPool = new ClusterPool(withBaseDirectory(this.#kubernetesOptions.cluster ?? {}, base));
-      this.#kubernetesPool.#controlPlane = this.#kubernetesOptions;
+      this.#kubernetesSlots = new ClusterSlots(withBaseDirectory(this.#kubernetesOptions.cluster ?? {}, base));
+      this.#kubernetesSlots.#controlPlane = this.#kubernetesOptions;
     }
-    return this.#kubernetesPool;
+    return this.#kubernetesSlots;
   }
 
   /** Marks a slot as busy and returns it: `preferred` if it is idle. Without `preferred`, never the primary slot. */
-  reserve(baseline: Baseline, preferred: Slot | undefined): Slot {
+  reserve(initialState: InitialState, preferred: Slot | undefined): Slot {
     const idle = this.#slots.filter(slot => !slot.isBusy && (slot !== this.primary || preferred !== undefined));
-    const found = idle.find(slot => slot === preferred) ?? idle.find(slot => slot.running?.has(baseline)) ?? idle[0];
+    const found =
+      idle.find(slot => slot === preferred) ?? idle.find(slot => slot.running?.has(initialState)) ?? idle[0];
     const slot = found ?? { reservations: [], isBusy: true };
     if (found === undefined) this.#slots.push(slot);
     slot.isBusy = true;
     return slot;
   }
 
-  /** Returns the cluster of a reserved slot in the state `baseline`, after a reset, a replacement or a start. */
-  async prepare(slot: Slot, baseline: Baseline): Promise<RunningCluster> {
+  /** Returns the cluster of a reserved slot in `initialState`, after a reset, a replacement or a start. */
+  async prepare(slot: Slot, initialState: InitialState): Promise<RunningCluster> {
     await this.#closePredecessor();
     const previous = slot.running;
     // A snapshot does not depend on the files, and a file that only the first start needed may have been deleted.
-    const isOutdated = baseline.snapshot === undefined && previous?.inputs.check() === 'changed';
-    if (previous !== undefined && !isOutdated && (await previous.reset(baseline))) return previous;
+    const isOutdated = initialState.snapshot === undefined && previous?.inputs.check() === 'changed';
+    if (previous !== undefined && !isOutdated && (await previous.reset(initialState))) return previous;
     slot.running = undefined;
     await previous?.close();
-    const running = await this.#start(slot, baseline);
+    const running = await this.#start(slot, initialState);
     slot.running = running;
     slot.endpoints = running.initialEndpoints;
     // The first test sees a restored cluster, like every other test.
-    await running.reset(baseline);
+    await running.reset(initialState);
     return running;
   }
 
   /** Ends a test file: closes the clients of its hooks, and rejects if the members of a cluster differ. */
   async check(): Promise<void> {
-    await this.#kubernetesPool?.abandoned;
-    const slots = [...this.#slots, ...(this.#kubernetesPool === undefined ? [] : this.#kubernetesPool.#slots)];
+    await this.#kubernetesSlots?.abandoned;
+    const slots = [...this.#slots, ...(this.#kubernetesSlots === undefined ? [] : this.#kubernetesSlots.#slots)];
     const clusters = slots.flatMap(({ running }) => running ?? []);
     for (const running of clusters) running.closeSuiteScopes();
     await Promise.all(clusters.map(running => running.compareMembers()));
@@ -116,15 +117,15 @@ export class ClusterPool {
 
   /** Closes the clusters of concurrent tests. */
   async shrink(): Promise<void> {
-    await Promise.all([...this.#slots.splice(1).map(slot => this.#vacate(slot)), this.#kubernetesPool?.shrink()]);
+    await Promise.all([...this.#slots.splice(1).map(slot => this.#vacate(slot)), this.#kubernetesSlots?.shrink()]);
   }
 
-  /** Checks and closes all clusters. The pool starts new ones if it is used again. */
+  /** Checks and closes all clusters. A later use starts new ones. */
   async close(): Promise<void> {
     try {
       await this.check();
     } finally {
-      const primaries = [this.primary, this.#kubernetesPool?.primary].filter(slot => slot !== undefined);
+      const primaries = [this.primary, this.#kubernetesSlots?.primary].filter(slot => slot !== undefined);
       await Promise.all([this.shrink(), ...primaries.map(slot => this.#vacate(slot)), this.#closePredecessor()]);
     }
   }
@@ -142,28 +143,28 @@ export class ClusterPool {
     await running?.close();
   }
 
-  async #start(slot: Slot, baseline: Baseline): Promise<RunningCluster> {
+  async #start(slot: Slot, initialState: InitialState): Promise<RunningCluster> {
     const options = slot === this.primary ? this.#options : withFreePorts(this.#options);
     if (this.#firstStart === undefined) {
-      this.#firstStart = this.#startWith(slot, options, baseline).catch(error => {
+      this.#firstStart = this.#startWith(slot, options, initialState).catch(error => {
         this.#firstStart = undefined;
         throw error;
       });
       return await this.#firstStart;
     }
     if (this.#hasExternalData) await this.#firstStart;
-    if (baseline.hasCustomMembership === true) {
+    if (initialState.hasCustomMembership === true) {
       throw new KvorumError(
         'KVORUM_MEMBERSHIP_CHANGED',
         'cannot start another cluster with the members that a hook added or removed; use the members option instead',
       );
     }
-    return await withSnapshotFile(baseline, async path => {
+    return await withSnapshotFile(initialState, async path => {
       const temporary = withTemporaryData(options, path);
-      if (slot.endpoints === undefined) return await this.#startWith(slot, temporary, baseline);
-      return await this.#startWith(slot, withSamePorts(temporary, slot.endpoints), baseline).catch(error => {
+      if (slot.endpoints === undefined) return await this.#startWith(slot, temporary, initialState);
+      return await this.#startWith(slot, withSamePorts(temporary, slot.endpoints), initialState).catch(error => {
         if (error?.code !== 'KVORUM_ADDRESS_IN_USE') throw error;
-        return this.#startWith(slot, temporary, baseline);
+        return this.#startWith(slot, temporary, initialState);
       });
     });
   }
@@ -173,20 +174,20 @@ export class ClusterPool {
     return this.#options.dataDir !== undefined || this.#options.from !== undefined;
   }
 
-  async #startWith(slot: Slot, options: ClusterOptions, baseline: Baseline): Promise<RunningCluster> {
+  async #startWith(slot: Slot, options: ClusterOptions, initialState: InitialState): Promise<RunningCluster> {
     const { setup: setupKubernetes, port, ...shared } = this.#controlPlane ?? {};
     const controlPlane = this.#controlPlane && (slot === this.primary ? { ...shared, port } : shared);
     const running = await RunningCluster.start(options, controlPlane);
     try {
       const { cluster } = running;
       slot.reservations.push(...(await reservePorts(cluster.endpoints)));
-      const isNew = baseline.snapshot === undefined;
+      const isNew = initialState.snapshot === undefined;
       if (isNew) await this.#setup?.({ cluster, client: cluster.client(), endpoints: cluster.endpoints });
       if (isNew) await setupKubernetes?.({ kubernetes: running.kubernetes as Kubernetes });
       const unfiredRules = running.takeUnfiredSetupRules();
       if (unfiredRules !== '') throw new KvorumError('KVORUM_RULE_NOT_FIRED', unfiredRules);
       await running.recover();
-      await running.save(baseline, isNew && this.#hasExternalData);
+      await running.save(initialState, isNew && this.#hasExternalData);
       return running;
     } catch (error) {
       await running.close();

@@ -43,7 +43,7 @@ const ADDRESSES = `${REGISTRY}ipaddresses/`;
  */
 const DERIVED_LABEL = 'kube-aggregator.kubernetes.io/automanaged';
 
-export class Baseline {
+export class SavedObjects {
   readonly revision: number;
   readonly #store: EtcdClient;
   /** The oldest first. */
@@ -55,7 +55,7 @@ export class Baseline {
     this.#objects = objects;
   }
 
-  static async take(store: EtcdClient): Promise<Baseline> {
+  static async take(store: EtcdClient): Promise<SavedObjects> {
     const { kvs, revision } = await readRestorableObjects(store);
     const objects = new Map(
       kvs.map(({ key, valueBytes: value, modRevision, createRevision }) => [
@@ -63,7 +63,7 @@ export class Baseline {
         { value, modRevision, createRevision },
       ]),
     );
-    return new Baseline(store, objects, revision);
+    return new SavedObjects(store, objects, revision);
   }
 
   has(key: string): boolean {
@@ -97,8 +97,8 @@ export class Baseline {
     };
   }
 
-  /** Returns the keys that only one of the baselines has, or that were written between them. */
-  listChangesSince(previous: Baseline): string[] {
+  /** Returns the keys that only one of the two sets has, or that were written between them. */
+  listChangesSince(previous: SavedObjects): string[] {
     const keys = new Set([...previous.#objects.keys(), ...this.#objects.keys()]);
     return [...keys].filter(key => this.#objects.get(key)?.modRevision !== previous.#objects.get(key)?.modRevision);
   }

@@ -5,7 +5,7 @@
 import { GrpcCode } from '../wire/errors.js';
 import { type ClusterAccess, createRoute, type Route } from './route.js';
 
-export interface PooledConnection {
+export interface ReplaceableConnection {
   /** Resolves when the connection is usable. Rejects if it fails first. */
   ready(): Promise<void>;
   /** Closes the connection and reports it as failed. */
@@ -13,7 +13,7 @@ export interface PooledConnection {
   close(): void;
 }
 
-/** What a connection needs from its pool. */
+/** What a connection needs from its set. */
 export interface ConnectionContext {
   readonly route: Route;
   /** Empty without authentication. */
@@ -22,7 +22,7 @@ export interface ConnectionContext {
   readonly failed: (status: number, message: string) => void;
 }
 
-interface PoolOptions<Connection> {
+interface ConnectionSetOptions<Connection> {
   readonly access: ClusterAccess;
   readonly create: (context: ConnectionContext, slot: number) => Connection;
   /** Called when a connection that was ready has failed. */
@@ -33,15 +33,15 @@ interface PoolOptions<Connection> {
 
 const RETRY_DELAY_MS = 50;
 
-export class ConnectionPool<Connection extends PooledConnection> {
+export class ConnectionSet<Connection extends ReplaceableConnection> {
   /** The connections by slot. A slot is undefined while it reconnects. */
   readonly slots: (Connection | undefined)[] = [];
-  readonly #options: PoolOptions<Connection>;
+  readonly #options: ConnectionSetOptions<Connection>;
   readonly #routes: readonly Route[];
   readonly #opening = new Set<Connection>();
   #isClosed = false;
 
-  constructor(options: PoolOptions<Connection>) {
+  constructor(options: ConnectionSetOptions<Connection>) {
     this.#options = options;
     this.#routes = options.access.endpoints.map(endpoint => createRoute(endpoint, options.access.tls));
   }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cluster } from 'kvorum';
 
-export interface Baseline {
+export interface InitialState {
   /** The snapshot that a new cluster starts from. Without one, a new cluster runs `setup`. */
   snapshot?: Uint8Array;
   /** Whether a hook added or removed members, which a snapshot does not reproduce. */
@@ -19,8 +19,8 @@ export function takeSnapshot(cluster: Cluster): Promise<Uint8Array> {
   });
 }
 
-/** Calls `use` with the path of a file that contains the baseline's snapshot, if it has one. */
-export function withSnapshotFile<T>({ snapshot }: Baseline, use: (path?: string) => Promise<T>): Promise<T> {
+/** Calls `use` with the path of a file that contains the initial state's snapshot, if it has one. */
+export function withSnapshotFile<T>({ snapshot }: InitialState, use: (path?: string) => Promise<T>): Promise<T> {
   if (snapshot === undefined) return use();
   return withTemporaryFile(async path => {
     await writeFile(path, snapshot);
@@ -29,7 +29,7 @@ export function withSnapshotFile<T>({ snapshot }: Baseline, use: (path?: string)
 }
 
 async function withTemporaryFile<T>(use: (path: string) => Promise<T>): Promise<T> {
-  const directory = await mkdtemp(join(tmpdir(), 'kvorum-baseline-'));
+  const directory = await mkdtemp(join(tmpdir(), 'kvorum-snapshot-'));
   try {
     return await use(join(directory, 'snapshot.db'));
   } finally {

@@ -1,14 +1,14 @@
 /**
- * Pools the loaded threads and the ring memory of closed clusters for the next cluster in this process. A test suite
+ * Keeps the loaded threads and the ring memory of closed clusters for the next cluster in this process. A test suite
  * with one cluster per test then spends a tenth of the time on starts.
  *
- *     thread   loading ──> in use ──its store is closed──> pooled ──> in use by another member
+ *     thread   loading ──> in use ──its store is closed──>  idle  ──> in use by another member
  *                             \──killed, died──> exited      \──idle timeout──> exited
  *
- * Rings are pooled because of glibc. From the second allocation on, it takes such large blocks from its heap, zeroes
+ * Rings are kept because of glibc. From the second allocation on, it takes such large blocks from its heap, zeroes
  * every page, and rarely returns them to the system.
  *
- * Invariant: nothing in the pool is in use. A thread is only pooled if its members have closed their files and none has
+ * Invariant: no idle thread or ring is in use. A thread is only kept if its members have closed their files and none has
  * failed, and a ring only when the members at both ends have stopped.
  */
 import * as Comlink from 'comlink';
@@ -68,7 +68,7 @@ export class Thread {
 
   /**
    * Allocates a slot for a member and returns its control interface. `ended` is called once, when the member has
-   * stopped, with the error that stopped it, if any. After its last member the thread is pooled or exits.
+   * stopped, with the error that stopped it, if any. After its last member the thread is kept or exits.
    */
   run(isShared: boolean, ended: (failure: Error | undefined) => void): RemoteMemberControl {
     const number = ++this.#lastNumber;
@@ -106,40 +106,40 @@ export class Thread {
   }
 }
 
-/** The number of threads that have not exited, whether in use or pooled. */
+/** The number of threads that have not exited, whether in use or idle. */
 let liveThreads = 0;
 const threads: Thread[] = [];
 const rings: LinkBuffers[] = [];
-let pooledRingBytes = 0;
+let idleRingBytes = 0;
 let idleTimer: Timer | undefined;
 
-/** Returns the most recently pooled thread, or a new one. */
+/** Returns the thread that has become idle last, or a new one. */
 export function takeThread(position: number): Thread {
   return threads.pop() ?? new Thread(position);
 }
 
-/** Pools a thread whose members have closed their files. */
+/** Keeps a thread whose members have closed their files. */
 function releaseThread(thread: Thread): void {
-  assert(!threads.includes(thread), 'a thread must not be pooled twice');
+  assert(!threads.includes(thread), 'a thread must not be kept twice');
   threads.push(thread);
   if (threads.length > THREADS_MAX) threads.shift()?.end();
   restartIdleTimer();
 }
 
-/** Returns a pooled or new link whose rings have this capacity. */
+/** Returns an idle or new link whose rings have this capacity. */
 export function takeLink(capacityBytes: number): LinkBuffers {
   const at = rings.findLastIndex(link => ringBytes(link) === capacityBytes);
   if (at < 0) return createLink(capacityBytes);
   const [link] = rings.splice(at, 1) as [LinkBuffers];
-  pooledRingBytes -= capacityBytes;
+  idleRingBytes -= capacityBytes;
   clearLink(link);
   return link;
 }
 
-/** Pools a link that neither of its threads will use again. */
+/** Keeps a link that neither of its threads will use again. */
 export function releaseLink(link: LinkBuffers): void {
-  if (pooledRingBytes + ringBytes(link) > RING_BYTES_MAX) return;
-  pooledRingBytes += ringBytes(link);
+  if (idleRingBytes + ringBytes(link) > RING_BYTES_MAX) return;
+  idleRingBytes += ringBytes(link);
   rings.push(link);
   restartIdleTimer();
 }
@@ -148,7 +148,7 @@ function restartIdleTimer(): void {
   idleTimer ??= realClock.setTimeout(() => {
     idleTimer = undefined;
     rings.length = 0;
-    pooledRingBytes = 0;
+    idleRingBytes = 0;
     for (const thread of threads.splice(0)) thread.end();
   }, IDLE_TIMEOUT_MS);
   idleTimer.refresh().unref();
