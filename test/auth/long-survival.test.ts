@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../support/directory.js';
 import { ETCD_RELEASES, requireEtcd, startEtcd } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import type { Message } from '../support/messages.js';
-import { startRestartableCluster } from '../support/restartable-cluster.js';
+import { startSubject } from '../support/subject.js';
 import { signingKeys } from './signing-keys.js';
 
 const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
@@ -142,7 +142,8 @@ test('tokens behave as in etcd after a member is killed and restarted', async t 
  * The restarted member may or may not accept an earlier simple token: it does if it replays the login from its log.
  */
 async function afterRestart(t: TestContext, family: Family, authToken: string): Promise<Partial<Outcome>[]> {
-  const cluster = await startRestartableCluster(family, { bcryptCost: 4, authToken });
+  const flags = ['--bcrypt-cost=4', `--auth-token=${authToken}`];
+  const cluster = await startSubject(family, { members: 3, flags, kvorumFlags: ['--lab'] });
   t.after(cluster.stop);
   const [other, restarted] = cluster.endpoints as [string, string];
   await prepare(other);

@@ -9,7 +9,7 @@ import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, type
 import { startTestCluster } from '../support/cluster.js';
 import type { Family } from '../support/differential.js';
 import { requireEtcd } from '../support/etcd.js';
-import { type RestartableCluster, startRestartableCluster } from '../support/restartable-cluster.js';
+import { type Subject, startSubject } from '../support/subject.js';
 import { FAST_ELECTIONS } from '../support/timeouts.js';
 import { eventually, eventuallyResolves, withDeadline } from '../support/wait.js';
 
@@ -41,7 +41,7 @@ test('etcd3 fails over when the leader is killed', async t => {
 });
 
 async function scenarios(t: TestContext, family: Family): Promise<void> {
-  const cluster = await startRestartableCluster(family);
+  const cluster = await startSubject(family, { members: 3, kvorumFlags: ['--lab'] });
   const clients: Etcd3[] = [];
   const connect = (...members: number[]): Etcd3 => {
     const hosts = members.length === 0 ? [...cluster.endpoints] : members.map(member => cluster.endpoints[member]!);
@@ -211,7 +211,7 @@ async function transactions(client: Etcd3, other: Etcd3): Promise<void> {
 }
 
 /** Kills two members in turn. Every watch must see exactly the events of the history, in order. */
-async function reconnecting(cluster: RestartableCluster, connect: (...members: number[]) => Etcd3): Promise<void> {
+async function reconnecting(cluster: Subject, connect: (...members: number[]) => Etcd3): Promise<void> {
   const writers = cluster.endpoints.map((_, member) => connect(member));
   const header = (await writers[0]!.put('r/start').value('0')).header;
   // A watch starts at its member's revision. A linearizable read waits until a member has applied the put.

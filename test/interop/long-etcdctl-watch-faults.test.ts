@@ -9,7 +9,7 @@ import { ControlSession } from '../support/control-session.js';
 import type { Family } from '../support/differential.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { findEtcd, requireEtcd } from '../support/etcd.js';
-import { startRestartableCluster } from '../support/restartable-cluster.js';
+import { startSubject } from '../support/subject.js';
 import { eventually } from '../support/wait.js';
 
 const FAMILIES: readonly Family[] = ['etcd', 'kvorum'];
@@ -63,7 +63,7 @@ async function endAll(watches: readonly ControlSession[]): Promise<void> {
 for (const family of FAMILIES) {
   test(`${family}: every etcdctl watch continues after the leader is killed`, async t => {
     if ((await requireEtcd(t)) === undefined) return;
-    const cluster = await startRestartableCluster(family);
+    const cluster = await startSubject(family, { members: 3, kvorumFlags: ['--lab'] });
     t.after(() => cluster.stop());
     const control = new Etcdctl((await findEtcd())!.control, cluster.endpoints);
     const watches = [0, 1, 2, 0, 1, 2].map(first => control.watch(first));

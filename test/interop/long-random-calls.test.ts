@@ -12,8 +12,8 @@ import { startTestCluster } from '../support/cluster.js';
 import { requireEtcd, startEtcdWithLearner } from '../support/etcd.js';
 import { GrpcClient } from '../support/grpc-client.js';
 import { requireEvents } from '../support/required-events.js';
-import { startRestartableCluster } from '../support/restartable-cluster.js';
 import { seeds } from '../support/seeds.js';
+import { startSubjects } from '../support/subject.js';
 import { encodeUnusually } from '../support/unusual-encoding.js';
 import { eventually } from '../support/wait.js';
 import { generateRequest, LEASE } from './random-requests.js';
@@ -113,9 +113,11 @@ test('random calls get the responses of etcd at a learner', async t => {
 
 test('random calls that require a leader get the responses of etcd without one', async t => {
   if ((await requireEtcd(t)) === undefined) return;
-  const clusters = await Promise.all(
-    (['etcd', 'kvorum'] as const).map(family => startRestartableCluster(family, { bcryptCost: 4 })),
-  );
+  const clusters = await startSubjects(['etcd', 'kvorum'], {
+    members: 3,
+    flags: ['--bcrypt-cost=4'],
+    kvorumFlags: ['--lab'],
+  });
   await using servers = await ServerGroup.connect(clusters);
   await Promise.all(clusters.flatMap(cluster => [cluster.kill(1), cluster.kill(2)]));
   const metadata = { hasleader: 'true' };

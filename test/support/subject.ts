@@ -3,7 +3,9 @@
  *
  * kvorum is started through its command in a separate process, so that tests cover the whole program.
  */
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
+import { KVORUM, readOutput } from './command.js';
 import type { Family } from './differential.js';
 import { removeDirectory, temporaryDirectory } from './directory.js';
 import { startEtcd } from './etcd.js';
@@ -18,6 +20,10 @@ export interface Subject {
   readonly endpoints: readonly string[];
   /** The server processes. */
   readonly pids: readonly number[];
+  /** Kills a member, as kill -9 does. kvorum needs `--lab` in `kvorumFlags`. */
+  kill(member: number): Promise<void>;
+  /** Restarts a killed member on the same address, and resolves when it serves clients. */
+  restart(member: number): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -42,14 +48,8 @@ export const RARE_ELECTIONS_FLAGS = ['--election-timeout=5000'];
 /** Starts a cluster and resolves when it serves clients. */
 export async function startSubject(family: Family, options: SubjectOptions): Promise<Subject> {
   if (family === 'kvorum') return startKvorumSubject(options);
-  const cluster = await startEtcd(options);
-  return {
-    family,
-    name: `etcd ${cluster.binaries.version}`,
-    endpoints: cluster.endpoints,
-    pids: cluster.members.map(member => member.pid),
-    stop: cluster.stop,
-  };
+  const { binaries, members, ...cluster } = await startEtcd(options);
+  return { ...cluster, family, name: `etcd ${binaries.version}`, pids: members.map(member => member.pid) };
 }
 
 /** Starts several clusters concurrently. If one fails to start, the others are stopped. */
@@ -71,10 +71,21 @@ async function startKvorumSubject(options: SubjectOptions): Promise<Subject> {
   const flags = ['--members', String(options.members), '--listen-client-urls', urls, ...storage, ...extraFlags];
   const env = temporaryDirectoryVariables(directory);
   const { command, endpoints } = await startKvorumServer(undefined, flags, { env });
-  const stop = async () => {
-    await command.stop();
-    removeDirectory(directory);
+  const runLabAction = async (action: string, member: number): Promise<void> => {
+    assert.ok(flags.includes('--lab'), `cannot ${action} a member without the lab; add --lab to kvorumFlags`);
+    const lab = (await command.waitForLine('KVORUM_LAB=', 'stdout')).replace('KVORUM_LAB=', '');
+    await readOutput(process.execPath, [KVORUM, 'lab', action, `m${member + 1}`, '--lab', lab]);
   };
-  const addresses = endpoints.map(endpoint => endpoint.replace(/^https?:\/\//, ''));
-  return { family: 'kvorum', name: 'kvorum', endpoints: addresses, pids: [command.pid], stop };
+  return {
+    family: 'kvorum',
+    name: 'kvorum',
+    endpoints: endpoints.map(endpoint => endpoint.replace(/^https?:\/\//, '')),
+    pids: [command.pid],
+    kill: member => runLabAction('kill', member),
+    restart: member => runLabAction('start', member),
+    stop: async () => {
+      await command.stop();
+      removeDirectory(directory);
+    },
+  };
 }
