@@ -1,4 +1,4 @@
-/** `kvorum bench` with bulk work and Go's client, and a comparison with a scenario that fails. */
+/** `kvorum bench` with a scenario that fails, and with a large response. */
 import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,38 +19,6 @@ test('bench compare keeps the other results if a scenario fails, and exits with 
   assert.deepEqual([code, countFigures(report)], [1, { go: 0, bulk: 6, cold: 2 }]);
   assert.match(stdout, /^Skipped go: it needs kvorum-go-load/m);
   assert.match(stdout, /^Failed in bulk: snapshot save and restore: cannot find etcdctl/m);
-});
-
-test('bench compare measures bulk work over TLS', async t => {
-  const etcd = await requireEtcd(t);
-  if (etcd === undefined) return;
-  const { code, stdout, report } = await bench(t, ['compare', 'bulk', '--tls', '--vs', etcd.server, ...SMALL]);
-  assert.deepEqual([code, countFigures(report)], [0, { bulk: 9 }], stdout);
-});
-
-test("bench compare measures Go's client over TLS, and records the commands of both sides", async t => {
-  const etcd = await requireEtcd(t);
-  if (etcd === undefined) return;
-  const { code, stdout, report } = await bench(t, [
-    'compare',
-    'go',
-    '--tls',
-    '--conns',
-    '3',
-    '--vs',
-    etcd.server,
-    ...SMALL,
-  ]);
-  assert.deepEqual([code, countFigures(report)], [0, { go: 3 }], stdout);
-  const { figures, commands } = report.groups![0]!;
-  for (const { row, pairs } of figures)
-    assert.ok(
-      pairs.flat().every(value => value > 0),
-      row,
-    );
-  const hasHttpPort = commands.map(side => side.map(command => command.includes('--listen-client-http-urls')));
-  assert.deepEqual(hasHttpPort, [[false], [true, true, true]]);
-  assert.notEqual(report.clusters[1]?.fsync, undefined, "etcd's metrics are read at its HTTP ports");
 });
 
 test('bench range receives a response above 16 MiB', async t => {

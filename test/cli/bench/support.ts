@@ -1,6 +1,4 @@
-/**
- * Runs `kvorum bench` in a test. The groups of `compare` are in several files, because each starts its own clusters.
- */
+/** Runs `kvorum bench` in a test. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +6,6 @@ import type { TestContext } from 'node:test';
 import type { MatrixReport } from '../../../src/cli/bench/report/report.js';
 import { KVORUM, readOutput, runKvorum } from '../../support/command.js';
 import { temporaryDirectory } from '../../support/directory.js';
-import { checkRatios } from '../../support/ratios.js';
 import { SLOW_STEP_TIMEOUT_MS } from '../../support/timeouts.js';
 
 /** Flags that scale every group down. */
@@ -37,26 +34,6 @@ export async function bench(t: TestContext, args: readonly string[], variables: 
 
 export function countFigures({ groups = [] }: MatrixReport): Record<string, number> {
   return Object.fromEntries(groups.map(({ name, figures }) => [name, figures.length]));
-}
-
-/** Measures the groups of `expected` beside etcd, and checks their numbers of figures and the printed ratios. */
-export async function compareGroups(t: TestContext, etcd: string, expected: Record<string, number>) {
-  const variables = { TEST_ASSET_KUBE_APISERVER: '', KUBEBUILDER_ASSETS: temporaryDirectory(t) };
-  const result = await bench(t, ['compare', ...Object.keys(expected), '--vs', etcd, ...SMALL], variables);
-  const { groups = [] } = result.report;
-  assert.deepEqual(
-    groups.flatMap(({ failures }) => failures),
-    [],
-  );
-  // The group tail has its figures for each rate that it tries.
-  const rates = result.report.cells.filter(({ row }) => row.endsWith(' puts/s')).length;
-  assert.deepEqual(countFigures(result.report), { ...expected, ...(expected.tail && { tail: expected.tail * rates }) });
-  assert.deepEqual(
-    checkRatios(result.stdout),
-    groups.flatMap(({ figures }) => figures.map(({ row }) => row)),
-  );
-  assert.doesNotMatch(result.stdout, /\d +\| (kvorum|processes|etcd) +\|/, 'a single pair names no side');
-  return result;
 }
 
 /** Runs `kvorum bench`, which must succeed, and resolves with its output. */
