@@ -3,9 +3,11 @@
  *
  *     npm run soak -- [--minutes 60] [--releases 20,22,24,26]
  *
- * The memory soak takes a tenth of the time. For the rest, all test files run in random order and with new seeds, again
- * and again: the integration tests on this release of Node.js, and the others on every release. Other releases come
- * from conda-forge. The files that are running when the time is over still finish.
+ * The files that CI leaves out run first, without a time limit, so that even the shortest soak runs each of them.
+ *
+ * The memory soak then takes a tenth of the time. For the rest, all test files run in random order and with new seeds,
+ * again and again: the integration tests on this release of Node.js, and the others on every release. Other releases
+ * come from conda-forge. The files that are running when the time is over still finish.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -32,9 +34,11 @@ if (!/^\d+(,\d+)*$/.test(values.releases))
   exitWithError(`--releases must be major versions of Node.js, such as 20,26, got ${values.releases}`);
 
 const nodes = values.releases.split(',').map(Number).map(findNode);
+const report = new Report();
+console.log('The files that only the soak runs:\n');
+await runJobs(listSoakOnlyJobs(), report);
 const endMs = performance.now() + minutes * 60_000;
 const isMemoryStable = runMemorySoak();
-const report = new Report();
 const isTimeOver = (): boolean => performance.now() >= endMs;
 for (let pass = 1; !isTimeOver(); pass++) {
   const jobs = shuffle(listSoakJobs());
@@ -42,7 +46,7 @@ for (let pass = 1; !isTimeOver(); pass++) {
   while (jobs.length > 0 && !isTimeOver()) await runJobs(jobs.splice(0, BATCH_SIZE), report, isTimeOver);
 }
 const havePassed = report.finish();
-if (!isMemoryStable) console.log('\nThe memory soak has failed; its output is at the top.');
+if (!isMemoryStable) console.log('\nThe memory soak has failed; its output precedes pass 1.');
 process.exitCode = havePassed && isMemoryStable ? 0 : 1;
 
 function exitWithError(message: string): never {
@@ -70,7 +74,10 @@ function runMemorySoak(): boolean {
 }
 
 function listSoakJobs(): Job[] {
-  const withNewSeeds = () => [...listJobs(['integration'], `${randomInt(2 ** 30)}-`), ...listSoakOnlyJobs()];
+  const withNewSeeds = (seeds = `${randomInt(2 ** 30)}-`) => [
+    ...listJobs(['integration'], seeds),
+    ...listSoakOnlyJobs(seeds),
+  ];
   const isLong = ({ name }: Job): boolean => tierOf(name) === 'integration';
   const onEveryRelease = nodes.flatMap(node =>
     [...listJobs(NPM_ONLY_TIERS), ...withNewSeeds().filter(job => !isLong(job))].map(job => ({ ...job, ...node })),

@@ -107,7 +107,7 @@ jobs:
   soak:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
-    timeout-minutes: 210
+    timeout-minutes: 230
     steps:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7

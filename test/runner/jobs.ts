@@ -1,9 +1,20 @@
-/** The jobs of each tier. */
+/** The jobs of each tier, and those that only the soak runs. */
 import { readdirSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { packageRoot } from '../support/package-root.js';
 import { runsInIntegration, type Tier, tierOf } from '../support/tier.js';
 import type { Job } from './run-file.js';
+
+/** Slow tests of the tools around kvorum. No test of the cluster, the client or stored data belongs here. */
+const SOAK_ONLY_FILES = [
+  'cli/bench/long-compare-groups',
+  'package/long-bundlers',
+  'package/long-npm-install',
+  'package/long-package-managers',
+  'simulator/client/long-mutants',
+  'simulator/long-mutants',
+  'simulator/long-slow-disk-mutants',
+];
 
 /** The files that the integration tier repeats with all members on one thread. */
 const ONE_THREAD_FILES = [
@@ -43,7 +54,7 @@ export function listTestFiles(root = packageRoot): string[] {
 
 /** Returns the jobs of these tiers. `seeds` is the value of SEEDS in the integration tier. */
 export function listJobs(tiers: readonly Tier[], seeds = 'many'): Job[] {
-  const files = listTestFiles();
+  const files = listTestFiles().filter(name => !SOAK_ONLY_FILES.includes(name));
   return tiers.flatMap(tier => {
     if (tier !== 'integration') return files.filter(name => tierOf(name) === tier).map(name => createJob(name));
     const seeded = files.filter(runsInIntegration).map(name => createJob(name, { SEEDS: seeds }));
@@ -51,9 +62,10 @@ export function listJobs(tiers: readonly Tier[], seeds = 'many'): Job[] {
   });
 }
 
-/** Returns the jobs that only the soak runs. */
-export function listSoakOnlyJobs(): Job[] {
-  return MORE_ONE_THREAD_FILES.map(createOneThreadJob);
+/** Returns the jobs that are in no tier. `seeds` is the value of SEEDS. */
+export function listSoakOnlyJobs(seeds = 'many'): Job[] {
+  const seeded = SOAK_ONLY_FILES.map(name => createJob(name, { SEEDS: seeds }));
+  return [...seeded, ...MORE_ONE_THREAD_FILES.map(createOneThreadJob)];
 }
 
 function createOneThreadJob(name: string): Job {

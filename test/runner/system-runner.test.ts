@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directory.js';
 import { needsLinux, needsPosix } from '../support/platform.js';
@@ -102,12 +103,20 @@ test(
   },
 );
 
-test('every file that the runner names exists, and every test file is in a tier', () => {
+test('every file that the runner names exists, and every test file is in a tier or in the soak', () => {
   const files = listTestFiles();
   const jobs = [...listJobs(TIERS), ...listSoakOnlyJobs()];
   assert.deepEqual([...new Set(jobs.map(({ name }) => name))].sort(), files);
   assert.deepEqual(
     CPU_BOUND.filter(prefix => !files.some(name => name.startsWith(prefix))),
+    [],
+  );
+});
+
+test('no tier runs a job that is meant only for the soak', () => {
+  const inTiers = listJobs(TIERS);
+  assert.deepEqual(
+    listSoakOnlyJobs().filter(job => inTiers.some(other => isDeepStrictEqual(job, other))),
     [],
   );
 });
