@@ -1,6 +1,7 @@
 /**
  * Decides which files run at the same time. CPU-bound files run first, one per core, so that they do not starve a cluster
- * with real timeouts. The other files spend much of their time waiting, so more of them run at once.
+ * with real timeouts. The other files spend much of their time waiting, so more of them run at once. The
+ * few that hardly compute would leave cores idle there, so they start next to the CPU-bound files, one at a time.
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -39,21 +40,33 @@ export const CPU_BOUND = [
   'crash/long-log-cuts',
 ];
 
+/** Name prefixes of the slow files that use about a quarter of a core, because they wait for scrapes or reconnects. */
+export const MOSTLY_IDLE = [
+  'cli/dashboards/long',
+  'dashboards/long-application',
+  'dashboards/long-prometheus',
+  'interop/long-etcdctl-watch-faults',
+];
+
 /** Runs the jobs, and adds each result to the report as it arrives. No job starts once `isTimeOver` returns true. */
 export async function runJobs(jobs: readonly Job[], report: Report, isTimeOver = () => false): Promise<void> {
   // Slow files start first, so that none of them is left running alone at the end.
   const ordered = jobs.toSorted((a, b) => recordedSecondsOf(b) - recordedSecondsOf(a));
   const computing = ordered.filter(isCpuBound);
-  const waiting = ordered.filter(job => !isCpuBound(job));
-  const run = async (queue: Job[], filesPerCore: number): Promise<void> => {
-    const drain = async (): Promise<void> => {
-      while (queue.length > 0 && !isTimeOver()) report.add(await runFile(queue.shift() as Job));
-    };
-    const length = Math.min(CONCURRENT_FILES_MAX, filesPerCore * availableParallelism());
-    await Promise.all(Array.from({ length }, drain));
+  const idle = ordered.filter(isMostlyIdle);
+  const waiting = ordered.filter(job => !isCpuBound(job) && !isMostlyIdle(job));
+  const drain = async (queue: Job[]): Promise<void> => {
+    while (queue.length > 0 && !isTimeOver()) report.add(await runFile(queue.shift() as Job));
   };
-  await run(computing, 1);
-  await run(waiting, WAITING_FILES_PER_CORE);
+  const run = async (queue: Job[], filesPerCore: number): Promise<void> => {
+    const length = Math.min(CONCURRENT_FILES_MAX, filesPerCore * availableParallelism());
+    await Promise.all(Array.from({ length }, () => drain(queue)));
+  };
+  const runPhases = async (): Promise<void> => {
+    await run(computing, 1);
+    await run([...idle.splice(0), ...waiting], WAITING_FILES_PER_CORE);
+  };
+  await Promise.all([drain(idle), runPhases()]);
 }
 
 /** Returns the seconds that a job adds to a run on one core, by its recorded duration. */
@@ -63,4 +76,8 @@ export function estimateCoreSeconds(job: Job): number {
 
 function isCpuBound({ name }: Job): boolean {
   return CPU_BOUND.some(prefix => name.startsWith(prefix));
+}
+
+function isMostlyIdle({ name }: Job): boolean {
+  return MOSTLY_IDLE.some(prefix => name.startsWith(prefix));
 }

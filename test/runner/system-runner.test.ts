@@ -13,7 +13,7 @@ import { eventually } from '../support/wait.js';
 import { listJobs, listSoakOnlyJobs, listTestFiles } from './jobs.js';
 import { Report } from './report.js';
 import { type RunFileOptions, runFile } from './run-file.js';
-import { CPU_BOUND } from './schedule.js';
+import { CPU_BOUND, MOSTLY_IDLE, runJobs } from './schedule.js';
 
 /** Runs a test file with this source, and returns the report's text and verdict. */
 async function runSource(t: TestContext, source: string, options?: RunFileOptions) {
@@ -103,12 +103,36 @@ test(
   },
 );
 
+test('an idle file runs next to a CPU-bound file, and every job runs once', async t => {
+  const directory = temporaryDirectory(t);
+  const marker = JSON.stringify(join(directory, 'started'));
+  const wait = JSON.stringify(new URL('../support/wait.js', import.meta.url));
+  const bodies = {
+    [`${CPU_BOUND[0]}/a`]: `eventually(() => fs.existsSync(${marker}))`,
+    [`${MOSTLY_IDLE[0]}-a`]: `fs.writeFileSync(${marker}, '')`,
+    [`${MOSTLY_IDLE[0]}-b`]: '{}',
+    [`${MOSTLY_IDLE[0]}-c`]: '{}',
+    other: '{}',
+  };
+  const imports = `import fs from 'node:fs'; import { test } from 'node:test'; import { eventually } from ${wait};`;
+  const jobs = Object.entries(bodies).map(([name, body], at) => {
+    const file = join(directory, `${at}.test.mjs`);
+    writeFileSync(file, `${imports} test('a', () => ${body});`);
+    return { name, file, variables: {} };
+  });
+  const lines: string[] = [];
+  const report = new Report(line => lines.push(line));
+  await runJobs(jobs, report);
+  assert.ok(report.finish(), lines.join('\n'));
+  assert.deepEqual(report.results.map(({ job }) => job.name).sort(), Object.keys(bodies).sort());
+});
+
 test('every file that the runner names exists, and every test file is in a tier or in the soak', () => {
   const files = listTestFiles();
   const jobs = [...listJobs(TIERS), ...listSoakOnlyJobs()];
   assert.deepEqual([...new Set(jobs.map(({ name }) => name))].sort(), files);
   assert.deepEqual(
-    CPU_BOUND.filter(prefix => !files.some(name => name.startsWith(prefix))),
+    [...CPU_BOUND, ...MOSTLY_IDLE].filter(prefix => !files.some(name => name.startsWith(prefix))),
     [],
   );
 });
