@@ -8,6 +8,8 @@ import type { Job } from './run-file.js';
 /** Slow tests of the tools around kvorum. No test of the cluster, the client or stored data belongs here. */
 const SOAK_ONLY_FILES = [
   'cli/bench/long-compare-groups',
+  'cli/bench/long-experiments',
+  'console/long-random-recordings',
   'package/long-bundlers',
   'package/long-npm-install',
   'package/long-package-managers',
