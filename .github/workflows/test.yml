@@ -110,6 +110,9 @@ jobs:
     timeout-minutes: 230
     steps:
       - uses: actions/checkout@v7
+        with:
+          # test/docs/release.ts reads the files of the last release.
+          fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
           node-version: 20

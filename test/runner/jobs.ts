@@ -10,6 +10,7 @@ const SOAK_ONLY_FILES = [
   'cli/bench/long-compare-groups',
   'cli/bench/long-experiments',
   'console/long-random-recordings',
+  'docs/long-release-examples',
   'package/long-bundlers',
   'package/long-npm-install',
   'package/long-package-managers',
