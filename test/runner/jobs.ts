@@ -9,6 +9,8 @@ import type { Job } from './run-file.js';
 const SOAK_ONLY_FILES = [
   'cli/bench/long-compare-groups',
   'cli/bench/long-experiments',
+  'cli/dashboards/long-docker',
+  'cli/drill/long-generated',
   'console/long-random-recordings',
   'docs/long-release-examples',
   'package/long-bundlers',
