@@ -107,9 +107,12 @@ jobs:
   soak:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
-    timeout-minutes: 210
+    timeout-minutes: 230
     steps:
       - uses: actions/checkout@v7
+        with:
+          # test/docs/release.ts reads the files of the last release.
+          fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
           node-version: 20
