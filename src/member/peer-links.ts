@@ -13,7 +13,7 @@
  * Keep-alives also measure the round-trip time for metrics, like the probes of etcd's rafthttp: the peer responds
  * immediately.
  *
- * The records of a peer in another process pass a PeerGuard first. An invalid one is dropped, and the host closes the
+ * The records of a peer in another process pass a PeerValidator first. An invalid one is dropped, and the host closes the
  * connection.
  *
  * Peers are addressed by member id. The host knows them by position.
@@ -48,11 +48,11 @@ export interface PeerHandler {
   snapshotAck(from: MemberId, transferId: number, sequence: number): void;
   peerCall(from: MemberId, method: number, callId: number, payload: Uint8Array): void;
   peerReply(from: MemberId, callId: number, errorCode: number, payload: Uint8Array): void;
-  readonly guard: PeerGuard;
+  readonly validator: PeerValidator;
 }
 
 /** Checks the records of remote peers. A returned string is the reason why the record is invalid. */
-export interface PeerGuard {
+export interface PeerValidator {
   /** Decodes a Raft message. */
   admit(from: MemberId, payload: Uint8Array): Message | string;
   /** Checks a record that is neither a Raft message nor a snapshot chunk. */
@@ -324,7 +324,7 @@ export class PeerLinks {
     const handler = this.#handler;
     let problem: string | undefined;
     if (kind === EnvelopeKind.Raft) {
-      const message = handler.guard.admit(peer.id, payload);
+      const message = handler.validator.admit(peer.id, payload);
       if (typeof message !== 'string') {
         handler.raft(message, aux === 1);
         this.#consumedBytes += totalEntryBytes(message.entries);
@@ -334,7 +334,7 @@ export class PeerLinks {
     } else if (kind === EnvelopeKind.SnapshotChunk) {
       problem = handler.snapshotChunk(peer.id, id, aux, payload, true);
     } else {
-      problem = handler.guard.check(peer.id, kind, aux, id, payload);
+      problem = handler.validator.check(peer.id, kind, aux, id, payload);
       if (problem === undefined) handle(peer.id, handler, kind, aux, id, payload);
     }
     this.#consumedBytes += weighRecord(kind, payload);
@@ -395,7 +395,7 @@ export class PeerLinks {
       peer.silent = false;
       peer.connectedSinceMs ??= nowMs;
       if (peer.rejection === undefined) continue;
-      this.#handler.guard.reject(peer.position, peer.rejection);
+      this.#handler.validator.reject(peer.position, peer.rejection);
       peer.rejection = undefined;
     }
     return more;

@@ -291,7 +291,7 @@ export class RaftLog implements LogStorage {
     this.#checkUsable();
     assert(!this.#bootstrapped, 'log bootstrapped twice');
     this.#checkEntries(entries);
-    this.#guard(() => {
+    this.#failOnError(() => {
       this.#tail.acceptUnrecorded(entries);
       this.#hardState = hardState;
       this.#confStates = [{ index: 0, confState }];
@@ -325,7 +325,7 @@ export class RaftLog implements LogStorage {
   /** Stores {@link uncertainTerm}. Durable on return. A StorageError is fatal. */
   setUncertainTerm(term: number): void {
     this.#checkUsable();
-    this.#guard(() => this.#uncertainTerm.write(term));
+    this.#failOnError(() => this.#uncertainTerm.write(term));
   }
 
   /**
@@ -367,7 +367,7 @@ export class RaftLog implements LogStorage {
     if (isDeepStrictEqual(confState, confStateAt(this.#confStates, index))) return;
     const scratch = this.#beginRecord();
     const type = writeConfStateRecord(scratch, { index, confState });
-    this.#guard(() => {
+    this.#failOnError(() => {
       this.#makeSpace(scratch.length - WAL_RECORD_HEADER_BYTES);
       this.#writeRecord(type, []);
     });
@@ -412,7 +412,7 @@ export class RaftLog implements LogStorage {
     assert(index >= commit, 'snapshot is older than the commit index', { index, commit });
     assert(stateGeneration !== this.#stateGeneration, 'a snapshot has a new directory', { stateGeneration });
     this.writeDeferred();
-    this.#guard(() => {
+    this.#failOnError(() => {
       this.#tail.restart(index);
       this.#compactedTerm = term;
       this.#confStates = [{ index, confState }];
@@ -430,7 +430,7 @@ export class RaftLog implements LogStorage {
   switchState(stateGeneration: number): void {
     this.#checkUsable();
     assert(stateGeneration !== this.#stateGeneration, 'the state moves to another directory', { stateGeneration });
-    this.#guard(() => {
+    this.#failOnError(() => {
       this.#stateGeneration = stateGeneration;
       this.#move(0, 0);
     });
@@ -496,7 +496,7 @@ export class RaftLog implements LogStorage {
     const isLongIdle = nowMs - this.#activityMs >= SHRINK_AFTER_MS && this.#deferred.length === 0;
     if (this.#wal.waitsForMove && !isLongIdle) {
       // Under load the other file is rarely free. If it stayed short, every entry would be moved before its compaction.
-      if (!this.#isMoveDue) return this.#freeSpace.mayGrow && this.#guard(() => this.#wal.growIfDue(scale));
+      if (!this.#isMoveDue) return this.#freeSpace.mayGrow && this.#failOnError(() => this.#wal.growIfDue(scale));
       const flushesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
       return this.#tryMove(() => (flushesSome ? this.#move(0, 0, scale) : this.#moveBatch(scale)));
     }
@@ -507,7 +507,7 @@ export class RaftLog implements LogStorage {
     if (garbage >= REMOVE_ENTRIES_MAX * scale) return this.#tryMove(() => this.#move(0, 0, scale));
     // When disk space is low, the next writes depend on the files' current capacity.
     if (!this.#freeSpace.mayGrow) return false;
-    return this.#guard(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue(scale)));
+    return this.#failOnError(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue(scale)));
   }
 
   /**
@@ -524,7 +524,7 @@ export class RaftLog implements LogStorage {
     while (this.#tail.waiting.length > 0 || this.#hardStateDirty) {
       if (!this.#tryMove(() => this.#moveBatch())) break;
     }
-    this.#guard(() => this.#wal.shrink());
+    this.#failOnError(() => this.#wal.shrink());
   }
 
   /** Flushes and closes the log. After a failure it is only closed. */
@@ -549,7 +549,7 @@ export class RaftLog implements LogStorage {
   #write(entries: readonly Entry[], hardState: HardState | undefined): void {
     const stored = hardState ?? (this.#hardStateDirty ? this.#hardState : undefined);
     if (entries.length === 0 && stored === undefined) return;
-    this.#guard(() => this.#appendRecord(entries, stored));
+    this.#failOnError(() => this.#appendRecord(entries, stored));
     if (hardState !== undefined) this.#hardState = hardState;
     this.#hardStateDirty = false;
     this.#bootstrapped = true;
@@ -706,7 +706,7 @@ export class RaftLog implements LogStorage {
 
   /** Attempts a move that can be postponed. Returns false if there is no space for it. */
   #tryMove(move: () => void): boolean {
-    return this.#guard(() => {
+    return this.#failOnError(() => {
       try {
         move();
         return true;
@@ -750,7 +750,7 @@ export class RaftLog implements LogStorage {
   }
 
   /** Runs a write. Any error in it is fatal. */
-  #guard<T>(write: () => T): T {
+  #failOnError<T>(write: () => T): T {
     try {
       return write();
     } catch (error) {

@@ -29,7 +29,7 @@ import { EtcdErrorCode } from '../../wire/errors.js';
 import { Method } from '../../wire/methods.js';
 import type { Batcher } from '../batching/batcher.js';
 import { type MemberLimits, type OpenMember, type OpenState, openMember } from '../open.js';
-import type { PeerGuard, PeerHandler } from '../peer-links.js';
+import type { PeerHandler, PeerValidator } from '../peer-links.js';
 import { PeerRequest } from '../pending/peer-calls.js';
 import { type Message, MessageType } from '../raft/types.js';
 import type { Disk } from '../store/disk.js';
@@ -43,7 +43,7 @@ import { Leadership } from './leadership.js';
 import type { LoopMember } from './loop.js';
 import type { MemberMetrics } from './metrics.js';
 import { ReadyProcessor } from './ready.js';
-import { createPeerGuard } from './remote-peers.js';
+import { createPeerValidator } from './remote-peers.js';
 import { createServices, type Services } from './services.js';
 import { Snapshots } from './snapshots.js';
 import { publishRaft } from './status-cells.js';
@@ -51,7 +51,7 @@ import { warnIfUncertain } from './uncertainty.js';
 
 export class Member implements LoopMember, PeerHandler {
   readonly metrics: MemberMetrics;
-  readonly guard: PeerGuard;
+  readonly validator: PeerValidator;
   readonly #open: OpenMember;
   readonly #services: Services;
   readonly #leadership: Leadership;
@@ -82,7 +82,7 @@ export class Member implements LoopMember, PeerHandler {
     const committed = new CommittedEntries(services, leadership);
     const snapshots = new Snapshots(services, committed);
     this.metrics = services.metrics;
-    this.guard = createPeerGuard(services);
+    this.validator = createPeerValidator(services);
     this.#open = open;
     this.#defersElections = boot.defersElections === true;
     this.#doorbell = new Doorbell(boot.doorbell);

@@ -10,7 +10,7 @@ import { releaseContexts } from './context.js';
 import { bypassFakeTimers, NODE_TIMERS, NODE_TIMERS_PROMISES } from './fake-timers.js';
 import { Patches } from './patches.js';
 import { emptyUuidCache, redirectRandom } from './random.js';
-import { guardOpenHandles } from './real-io.js';
+import { forbidOpenHandles } from './real-io.js';
 import { REPORTS_TIMERS, redirectUnreportedTimers } from './timer-functions.js';
 
 type Exports = readonly (readonly [module: object, values: object])[];
@@ -41,7 +41,7 @@ export async function withSimulatedNode<Result>(work: () => Promise<Result>): Pr
     redirectUnreportedTimers(patches);
     redirectClocks(patches);
     redirectRandom(patches);
-    guardOpenHandles(patches);
+    forbidOpenHandles(patches);
     catchUncaughtErrors(patches);
     // Where the timer functions are redirected, the named imports need the redirected ones.
     syncNamedImports(REPORTS_TIMERS ? TIMER_EXPORTS : []);

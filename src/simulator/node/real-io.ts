@@ -42,9 +42,9 @@ export const REMEDY = {
 } as const;
 
 /** Reports a scenario's operations on handles that are already open. */
-export function guardOpenHandles(patches: Patches): void {
+export function forbidOpenHandles(patches: Patches): void {
   const { stdout, stderr } = process;
-  const guard = (target: object, key: string, operation: string, remedy: string): void => {
+  const forbid = (target: object, key: string, operation: string, remedy: string): void => {
     const report: Redirect = ({ run, args, receiver, original }) => {
       if (receiver !== stdout && receiver !== stderr) run.fail(realIoError(operation, remedy, report));
       // The owner of the handle outlives the run, so its timers have to be real.
@@ -57,15 +57,15 @@ export function guardOpenHandles(patches: Patches): void {
   for (const stream of new Set([stdout, stderr, _stdout, _stderr])) {
     patches.redirect(stream, 'write', ({ args, original }) => outside(() => original(...args)));
   }
-  guard(Socket.prototype, 'write', 'a write to a socket or pipe', REMEDY.client);
-  guard(UdpSocket.prototype, 'send', 'a UDP datagram', REMEDY.mock);
-  guard(MessagePort.prototype, 'postMessage', 'a message to a worker thread or port', REMEDY.mock);
+  forbid(Socket.prototype, 'write', 'a write to a socket or pipe', REMEDY.client);
+  forbid(UdpSocket.prototype, 'send', 'a UDP datagram', REMEDY.mock);
+  forbid(MessagePort.prototype, 'postMessage', 'a message to a worker thread or port', REMEDY.mock);
   // The synchronous functions create the same async resource, but do not call this method.
-  guard(findOwner(Gzip.prototype, '_transform'), '_transform', 'asynchronous zlib', REMEDY.sync);
+  forbid(findOwner(Gzip.prototype, '_transform'), '_transform', 'asynchronous zlib', REMEDY.sync);
   for (const key of ['setTimeout', 'setInterval', 'setImmediate']) {
-    guard(realClock, key, 'a call to a real cluster', 'use world.cluster.client()');
+    forbid(realClock, key, 'a call to a real cluster', 'use world.cluster.client()');
   }
-  guard(emptyScope, 'runInAsyncScope', 'a call to a real cluster', 'use world.cluster');
+  forbid(emptyScope, 'runInAsyncScope', 'a call to a real cluster', 'use world.cluster');
 }
 
 function findOwner(object: object, key: string): object {
