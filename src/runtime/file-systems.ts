@@ -5,19 +5,24 @@ import { platform } from './platform.js';
 
 /** The magic numbers of tmpfs and ramfs. */
 const IN_MEMORY = [0x01021994, 0x858458f6];
-/** The magic numbers of btrfs, ZFS and bcachefs. */
-const COPY_ON_WRITE = [0x9123683e, 0x2fc12fc1, 0xca451a4e];
 
 /** Returns whether the files in `directory` are only in memory, as on tmpfs; undefined if it cannot be examined. */
 export function isInMemory(directory: string): boolean | undefined {
-  return hasType(directory, IN_MEMORY);
+  return platform.identifiesFileSystems && inspectFileSystem(directory)?.isInMemory;
 }
 
-/** Returns whether overwriting a file in `directory` needs free space. */
-export function copiesOnWrite(directory: string): boolean {
-  return platform.usuallyCopiesOnWrite || hasType(directory, COPY_ON_WRITE) === true;
+/** Returns the free bytes for this process on the disk of `directory`; Infinity if the system does not report them. */
+export function readFreeBytes(directory: string): number {
+  return inspectFileSystem(directory)?.freeBytes ?? Number.POSITIVE_INFINITY;
 }
 
-function hasType(directory: string, types: readonly number[]): boolean | undefined {
-  return attempt(() => platform.identifiesFileSystems && types.includes(statfsSync(directory).type));
+function inspectFileSystem(directory: string): { isInMemory: boolean; freeBytes: number | undefined } | undefined {
+  const found = attempt(() => statfsSync(directory));
+  if (found === undefined) return undefined;
+  // `bsize` is the preferred size of a transfer, which virtiofs sets to 256 blocks. Node.js 20 reports no `frsize`.
+  const blockBytes = (found as { frsize?: number }).frsize || found.bsize;
+  // Root may use the reserved blocks. If it turns out that it may not, a write is rejected.
+  const freeBlocks = process.geteuid?.() === 0 ? found.bfree : found.bavail;
+  const freeBytes = found.blocks === 0 ? undefined : freeBlocks * blockBytes;
+  return { isInMemory: IN_MEMORY.includes(found.type), freeBytes };
 }

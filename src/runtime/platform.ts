@@ -36,8 +36,6 @@ export const platform = {
   reportsErrno: !isWindows,
   /** The type in statfs(2) is a documented constant for each kind of file system. */
   identifiesFileSystems: isLinux,
-  /** The default file system needs new blocks to overwrite a file, as APFS does. */
-  usuallyCopiesOnWrite: isLikeMacos,
   /** Absolute paths begin with a slash, so the same path is valid in a Linux container. */
   hasPosixPaths: !isWindows,
 

@@ -187,6 +187,16 @@ export class SimulatedCluster {
       this.#handleCrash(member, error as Error);
       return false;
     }
+    const sleep = (durationMs: number): void => {
+      member.busyMs = Math.max(member.busyMs, this.time.nowMs) + durationMs;
+    };
+    member.disk.space.start({
+      clock: { wallMs: this.time.clock.wallMs, sleep },
+      electionTimeoutMs: this.settings.electionTimeoutMs,
+      rejections: member.rejections,
+      spare: member.disk.spare,
+      keepsSpare: true,
+    });
     member.ticker = new Ticker(member.running, new Doorbell(member.bell), boot, nowMs);
     member.wasBootstrapped = true;
     if (member.running.uncertain) member.uncertainStarts += 1;

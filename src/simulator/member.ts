@@ -10,6 +10,7 @@ import { type MemberIdentity, StatusCells } from '../transport/control.js';
 import { createDoorbell, type DoorbellBuffer } from '../transport/doorbell.js';
 import type { LinkBuffers } from '../transport/layout.js';
 import { MetricCells } from '../transport/metric-cells.js';
+import { RejectedWrites } from '../transport/rejected-writes.js';
 import type { BlockingTurn, Drive } from './blocking-syncs.js';
 import { SimulatedDisk } from './disk/disk.js';
 
@@ -18,6 +19,7 @@ export class SimulatedMember {
   readonly identity: MemberIdentity;
   readonly directory: string;
   readonly disk: SimulatedDisk;
+  readonly rejections = new RejectedWrites();
   readonly bell: DoorbellBuffer = createDoorbell();
   readonly bellCell = new Int32Array(this.bell.memory);
   readonly port: MemberPort;

@@ -1,30 +1,48 @@
 /**
- * The last write of any member of a cluster that the system has rejected for lack of space. A member that writes nothing
- * would not notice that, and would accept requests that its leader cannot append.
- *
- * Any member writes the two cells. If two disks are full at once, a reader may miss a rejection, but another follows.
+ * For each disk of a cluster, the write that makes it count as full (member/store/space-policy.ts). A member that writes
+ * nothing would not notice a rejection, and would accept requests that its leader cannot append. Any member writes the
+ * cells of its disk.
  */
 const DEVICE = 0;
 const WALL_MS = 1;
+const PROBE_BYTES = 2;
+const CELLS_PER_DISK = 3;
+/** Further disks share the cells of the last one. */
+const DISKS_MAX = 32;
 
 export class RejectedWrites {
   readonly buffer: SharedArrayBuffer;
-  readonly #cells: BigUint64Array;
+  readonly #cells: BigInt64Array;
 
-  constructor(buffer = new SharedArrayBuffer(16)) {
+  /** Selects the cells of the disk whose `stat` has this `device`. */
+  constructor(buffer = new SharedArrayBuffer(DISKS_MAX * CELLS_PER_DISK * 8), device?: bigint) {
     this.buffer = buffer;
-    this.#cells = new BigUint64Array(buffer);
+    let cells = new BigInt64Array(buffer);
+    // 0 marks unused cells.
+    const id = BigInt.asIntN(64, (device ?? -1n) + 1n);
+    while (cells.length > CELLS_PER_DISK && ![0n, id].includes(Atomics.compareExchange(cells, DEVICE, 0n, id))) {
+      cells = cells.subarray(CELLS_PER_DISK);
+    }
+    this.#cells = cells;
   }
 
-  /** `device` is that of `stat`. */
-  record(device: bigint, wallMs: number): void {
-    Atomics.store(this.#cells, DEVICE, device);
+  /** The time of the last rejection or probe; 0 unless the disk counts as full. */
+  get wallMs(): number {
+    return Number(Atomics.load(this.#cells, WALL_MS));
+  }
+
+  /** The largest probe that a rejection has asked for since the disk counts as full. */
+  get probeBytes(): number {
+    return Number(Atomics.load(this.#cells, PROBE_BYTES));
+  }
+
+  record(wallMs: number, probeBytes: number): void {
+    if (this.wallMs === 0 || probeBytes > this.probeBytes) Atomics.store(this.#cells, PROBE_BYTES, BigInt(probeBytes));
     Atomics.store(this.#cells, WALL_MS, BigInt(wallMs));
   }
 
-  /** Returns the time of the last rejection, or 0 unless that was on this device. */
-  readWallMs(device: bigint): number {
-    const wallMs = Atomics.load(this.#cells, WALL_MS);
-    return Atomics.load(this.#cells, DEVICE) === device ? Number(wallMs) : 0;
+  /** Changes {@link wallMs}. Returns false, and changes nothing, if another member has changed it first. */
+  replace(fromMs: number, toMs: number): boolean {
+    return Atomics.compareExchange(this.#cells, WALL_MS, BigInt(fromMs), BigInt(toMs)) === BigInt(fromMs);
   }
 }

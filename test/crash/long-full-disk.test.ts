@@ -19,6 +19,13 @@ const MOUNTS = {
   'larger tmpfs': 'mount -t tmpfs -o size=200m none "$0"',
   ext4: mountImage('200m', 'mkfs.ext4 -q -m0'),
   btrfs: `${mountImage('300m', 'mkfs.btrfs -q')} && ${LEAVE_100_MB}`,
+  // As in a container. The type of the file system is that of overlayfs.
+  'overlayfs over btrfs': [
+    mountImage('300m', 'mkfs.btrfs -q'),
+    LEAVE_100_MB,
+    'mkdir "$0/lower" "$0/upper" "$0/work"',
+    'mount -t overlay -o "lowerdir=$0/lower,upperdir=$0/upper,workdir=$0/work" none "$0"',
+  ].join(' && '),
   // The free space is ample, and says nothing about the quota.
   'btrfs with a quota': [
     mountImage('4g', 'mkfs.btrfs -q'),
@@ -39,7 +46,7 @@ function mountImage(size: string, format: string, options = 'loop'): string {
 
 /** Runs a scenario of full-disk.ts; temporary directories are on the small disk, too. */
 async function onSmallDisk(t: TestContext, kind: keyof typeof MOUNTS, scenario: string, other = ''): Promise<void> {
-  if (!requireMounts(t) || (kind.startsWith('btrfs') && !requirePeer(t, 'mkfs.btrfs'))) return;
+  if (!requireMounts(t) || (kind.includes('btrfs') && !requirePeer(t, 'mkfs.btrfs'))) return;
   // The image of a disk is a sibling of the mount point.
   const directory = join(temporaryDirectory(t), 'disk');
   mkdirSync(directory);
@@ -87,6 +94,10 @@ for (const kind of ['btrfs', 'btrfs with a quota', 'ext4 with reserved blocks'] 
     await onSmallDisk(t, kind, 'gradual');
   });
 }
+
+test('on overlayfs over btrfs, a cluster rejects writes and serves reads while the space is used up', async t => {
+  await onSmallDisk(t, 'overlayfs over btrfs', 'sudden');
+});
 
 test('a start on a used-up quota reports the lack of space', async t => {
   await onSmallDisk(t, 'btrfs with a quota', 'quota');

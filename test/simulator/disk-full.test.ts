@@ -37,17 +37,20 @@ const WRITES: Readonly<Record<string, (fixture: LoadFixture, follower: Simulated
     fixture.call(fixture.leader, 'Put', { key: KEY, value: Buffer.alloc(400 << 10) }),
 };
 
-for (const [name, write] of Object.entries(WRITES)) {
-  test(`a follower whose disk has just filled up survives ${name}, and catches up later`, () =>
-    withLoadFixture(fixture => {
-      const follower = fixture.followers[0]!;
-      fixture.call(follower, 'Put');
-      follower.disk.fill(0);
-      write(fixture, follower);
-      fixture.wait(1_000);
-      follower.disk.heal();
-      assert.equal(fixture.puts(1), fixture.call(follower, 'Range'));
-    }));
+for (const kind of ['reported', 'quota', 'copy-on-write'] as const) {
+  for (const [name, write] of Object.entries(WRITES)) {
+    test(`a follower whose disk has just filled up (${kind}) survives ${name}, and catches up later`, () =>
+      withLoadFixture(fixture => {
+        const follower = fixture.followers[0]!;
+        fixture.call(follower, 'Put');
+        follower.disk.fill(0, kind);
+        write(fixture, follower);
+        fixture.wait(1_000);
+        follower.disk.heal();
+        fixture.until(() => follower.disk.hasSpare);
+        assert.equal(fixture.puts(1), fixture.call(follower, 'Range'));
+      }));
+  }
 }
 
 test('a follower whose disk fills up at the end of a snapshot discards it, and gets another', t =>

@@ -15,6 +15,14 @@ const LOGGED_EVENTS = [
   ['power cuts during a slow fsync', 'loses its power during an fsync'],
 ] as const;
 
+export const FULL_DISK_EVENTS = [
+  'commits delayed by a full disk',
+  'commits rejected despite free space',
+  'writes repeated after a rejection',
+  'failed probes of a full disk',
+  'successful probes of a full disk',
+] as const;
+
 export const EVENTS = [
   ...LOGGED_EVENTS.map(([event]) => event),
   'responses to Range',
@@ -57,7 +65,7 @@ export const EVENTS = [
   'further slices of compactions',
   'further slices of hashes',
   'further slices of defragmentations',
-  'commits delayed by a full disk',
+  ...FULL_DISK_EVENTS,
   'learners added',
   'learners promoted',
   'members updated',

@@ -8,7 +8,7 @@
  */
 import { Prng } from '../../src/base/prng.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
-import { ProcessKill } from '../../src/simulator/disk/disk.js';
+import { type FullDiskKind, ProcessKill } from '../../src/simulator/disk/disk.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
 import { Method } from '../../src/wire/methods.js';
 import { encodeMessage } from '../support/messages.js';
@@ -31,6 +31,7 @@ const IDLE_MS = { min: 5_000, spread: 8_000 } as const;
 /** The faults that a storm or an idle time may start. */
 const NESTED_KINDS = FAULT_KINDS.filter(kind => kind !== 'storm' && !kind.endsWith('replacement'));
 const MEMBERS_MAX = 5;
+const FULL_DISK_KINDS = ['reported', 'reported', 'quota', 'copy-on-write'] as const;
 const PAGE_DAMAGES = [
   ['missing entries', 'pages with missing entries'],
   ['unreadable page', 'unreadable pages'],
@@ -159,7 +160,10 @@ export class Faults {
       context.later(20, () => this.#cluster.start(member));
       context.later(20 + prng.nextBelow(500), () => context.cutPowerAndRestart(member, 100));
     },
-    'full disk': prng => this.#fillDisk(this.#context.pickMember(), prng.nextBelow(2) * prng.nextBelow(300 << 10)),
+    'full disk': prng => {
+      const member = this.#context.pickMember();
+      this.#fillDisk(member, prng.nextBelow(2) * prng.nextBelow(300 << 10), FULL_DISK_KINDS[prng.nextBelow(4)]);
+    },
     'full disk in a membership change': () => {
       this.#fillDisk(this.#context.pickFollower(), 0);
       updateMember(this.#context);
@@ -264,9 +268,12 @@ export class Faults {
     return this.#cluster.up.length === this.#cluster.present.length && this.areOver;
   }
 
-  #fillDisk(member: SimulatedMember | undefined, freeBytes: number): void {
-    member?.disk.fill(freeBytes);
-    this.#context.later(3_000, () => member?.disk.heal());
+  #fillDisk(member: SimulatedMember | undefined, freeBytes: number, kind: FullDiskKind = 'reported'): void {
+    if (member === undefined) return;
+    // Without a whole spare file, a member on a full copy-on-write disk is allowed to fail.
+    const hasSpare = member.disk.hasSpare && !member.disk.isFilled;
+    member.disk.fill(freeBytes, kind === 'copy-on-write' && !hasSpare ? 'quota' : kind);
+    this.#context.later(3_000, () => member.disk.heal());
   }
 
   #beginOneOf(kinds: readonly FaultKind[], prng: Prng): void {

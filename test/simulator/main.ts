@@ -3,6 +3,7 @@
  *
  *   --seed N --count N   first seed and number of runs
  *   --calls N            client calls per run
+ *   --full-disks         adds a full disk after every 20 calls
  *   --trace              prints every event
  *   --shrink             finds the smallest plan that fails in the same way
  *   --plan JSON          runs one plan, as printed by --shrink
@@ -28,6 +29,7 @@ const { values } = parseArgs({
     plant: { type: 'string' },
     stats: { type: 'boolean', default: false },
     figures: { type: 'boolean', default: false },
+    'full-disks': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     shrink: { type: 'boolean', default: false },
   },
@@ -52,6 +54,7 @@ if (mutantName === 'all') {
     seed,
     count: Number(values.count),
     calls: Number(values.calls ?? DEFAULT_CALLS),
+    hasFullDisks: values['full-disks'],
     overrides: recorded?.plan,
     expected: recorded?.by,
   });

@@ -648,6 +648,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     plan: repeated('full disk in a membership change'),
     seed: 1,
   },
+  'a rejected write keeps the spare file': {
+    file: 'store/space-policy',
+    from: 'this.#recordRejection(bytes);',
+    to: '',
+    by: ['disk'],
+    plan: repeated('full disk'),
+    seed: 1,
+  },
   'hashes starve a compaction': {
     file: 'mvcc/background',
     from: 'this.#isHashNext || !mayCompact',

@@ -127,6 +127,14 @@ export interface Plan {
   readonly syncMs: number | readonly number[];
 }
 
+/** Returns the plan with an additional full disk after every 20 calls. */
+export function addFullDisks(plan: Plan): Plan {
+  const added = Array.from({ length: Math.floor(plan.calls / 20) }, (_, at): Fault => {
+    return { kind: 'full disk', after: 5 + 20 * at, seed: 1_000 * plan.seed + at };
+  });
+  return { ...plan, faults: [...plan.faults, ...added].sort((a, b) => a.after - b.after) };
+}
+
 /** Generates the plan for a seed: by default, 200 calls and a few faults. */
 export function generatePlan(seed: number, calls = 200): Plan {
   const prng = new Prng(seed + 4_000_003);

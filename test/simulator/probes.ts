@@ -9,10 +9,12 @@ import { PeerLinks } from '../../src/member/peer-links.js';
 import { Raft } from '../../src/member/raft/raft.js';
 import { MessageType, Role } from '../../src/member/raft/types.js';
 import { Defragmenter } from '../../src/member/store/defragmenter.js';
+import { SpacePolicy } from '../../src/member/store/space-policy.js';
 import { StateStore } from '../../src/member/store/state-store.js';
 import { ChunkKind } from '../../src/member/transfer/snapshots.js';
 import type { SimulatedCluster } from '../../src/simulator/cluster.js';
 import type { SimulatedMember } from '../../src/simulator/member.js';
+import { RejectedWrites } from '../../src/transport/rejected-writes.js';
 import type { EventCounts } from '../support/required-events.js';
 import type { EventName } from './events.js';
 import type { Trigger } from './plan.js';
@@ -58,6 +60,8 @@ export class Probes {
       if (happened) this.#events.count(event);
     };
     const fire = (trigger: Trigger, id?: bigint): void => void this.#fired.set(trigger, id);
+    let rejections = 0;
+    const probed = new Set<RejectedWrites>();
     return [
       wrap(PeerLinks.prototype, 'sendChunk', (call, _, to, _transferId, sequence, chunk) => {
         if (!call() || chunk[0] !== ChunkKind.message) return;
@@ -83,6 +87,27 @@ export class Probes {
         const before = store.durableAppliedIndex;
         countIf(!call(), 'commits delayed by a full disk');
         if (store.durableAppliedIndex > before) fire('a commit of the store');
+      }),
+      wrap(SpacePolicy.prototype, 'tryWrite', (call, _, _write, bytes = 0) =>
+        countIf(!call() && bytes > 0, 'commits rejected despite free space'),
+      ),
+      wrap(SpacePolicy.prototype, 'writeUrgently', call => {
+        const before = rejections;
+        call();
+        countIf(rejections > before, 'writes repeated after a rejection');
+      }),
+      wrap(RejectedWrites.prototype, 'record', (call, cells) => {
+        call();
+        rejections += 1;
+        probed.delete(cells);
+      }),
+      wrap(RejectedWrites.prototype, 'replace', (call, cells, _, toMs) => {
+        call();
+        // A probe sets the time, and clears it if it succeeds.
+        countIf(toMs === 0, 'successful probes of a full disk');
+        countIf(toMs !== 0 && probed.has(cells), 'failed probes of a full disk');
+        if (toMs === 0) probed.delete(cells);
+        else probed.add(cells);
       }),
       wrap(Batcher.prototype, 'tryHoldAcks', call => countIf(call(), 'acknowledgements held')),
       wrap(Batcher.prototype, 'releaseProposals', call => countIf(!call(), 'proposals delayed')),

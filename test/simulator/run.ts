@@ -1,5 +1,5 @@
 /** Executes the runs that the flags of main.ts select. */
-import { generatePlan, type Plan } from './plan.js';
+import { addFullDisks, generatePlan, type Plan } from './plan.js';
 import { shrink } from './shrink.js';
 import { identifyChecker } from './verdict.js';
 import { runWorkload, type TraceLog } from './workload.js';
@@ -14,6 +14,7 @@ export interface RunOptions {
   readonly overrides?: Partial<Plan> | undefined;
   /** With a mutant: the search continues until one of these checkers finds it. */
   readonly expected?: readonly string[] | undefined;
+  readonly hasFullDisks: boolean;
   readonly trace: boolean;
   readonly shrink: boolean;
 }
@@ -31,8 +32,9 @@ export function run(options: RunOptions): number {
   let simulatedMs = 0;
   const failures: string[] = [];
   for (let seed = first; seed < first + count; seed += 1) {
-    const runPlan =
-      plan === undefined ? { ...generatePlan(seed, calls), ...options.overrides } : (JSON.parse(plan) as Plan);
+    const generated = { ...generatePlan(seed, calls), ...options.overrides };
+    const chosen = plan === undefined ? generated : (JSON.parse(plan) as Plan);
+    const runPlan = options.hasFullDisks ? addFullDisks(chosen) : chosen;
     try {
       const outcome = runWorkload(runPlan, log);
       simulatedMs += outcome.simulatedMs;
@@ -42,7 +44,7 @@ export function run(options: RunOptions): number {
       failures.push(checker);
       print(failures.length <= MAX_DETAILED_FAILURES ? formatError(error) : (error as Error).message.slice(0, 200));
       const extraFlags = ` --calls ${calls}${mutant === undefined ? '' : ` --mutant '${mutant}'`}`;
-      print(`npm run simulate -- --seed ${seed}${extraFlags}`);
+      print(`npm run simulate -- --seed ${seed}${extraFlags}${options.hasFullDisks ? ' --full-disks' : ''}`);
       if (options.shrink) print(`npm run simulate -- --trace --plan '${JSON.stringify(shrink(runPlan))}'`);
       if (options.expected?.includes(checker)) {
         print(`found by ${checker} with seed ${seed} after ${cpuSeconds(cpu)} CPU s`);

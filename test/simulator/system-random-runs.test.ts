@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { requireEvents } from '../support/required-events.js';
 import { seeds } from '../support/seeds.js';
-import { EVENTS } from './events.js';
-import { FAULT_KINDS, generatePlan, type Plan } from './plan.js';
+import { EVENTS, FULL_DISK_EVENTS } from './events.js';
+import { addFullDisks, FAULT_KINDS, generatePlan, type Plan } from './plan.js';
 import { runWorkload } from './workload.js';
 
 test('a leader whose last WAL record has a flipped bit loses no acknowledged write', () => {
@@ -26,6 +26,14 @@ test('a sole member starts after every power cut, and loses no acknowledged writ
       seed: 100 * seed + at,
     }));
     const plan = { ...generatePlan(seed, 200), members: 1, syncMs: [], faults, limits: { walFileBytes: 16 << 10 } };
+    reached.countAll(Object.entries(runWorkload(plan).events));
+  }
+});
+
+test('members survive full disks, also those whose free space predicts no rejected write', t => {
+  const reached = requireEvents(t, FULL_DISK_EVENTS);
+  for (const seed of seeds(4, 60)) {
+    const plan = addFullDisks({ ...generatePlan(seed, 200), thinkTimeMs: 200, faults: [] });
     reached.countAll(Object.entries(runWorkload(plan).events));
   }
 });

@@ -1,8 +1,9 @@
 /** The disk space of a format migration, in which the old and the new files of all members exist at the same time. */
-import { lstatSync, readdirSync, statfsSync } from 'node:fs';
+import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { UNFINISHED_FOLDER } from '../../base/format.js';
 import { StartError } from '../../base/start-error.js';
+import { readFreeBytes } from '../../runtime/file-systems.js';
 import { findMemberFile } from './member-directory.js';
 
 const MIB = 2 ** 20;
@@ -13,9 +14,7 @@ const BLOCK_BYTES = 512;
 
 /** Throws StartError if there is not enough space to migrate these member directories in `path`. */
 export function checkMigrationSpace(path: string, members: readonly string[]): void {
-  const { bavail, blocks, bsize } = statfsSync(path);
-  if (blocks === 0) return; // the file system does not report its size
-  const freeBytes = bavail * bsize;
+  const freeBytes = readFreeBytes(path);
   const neededBytes = members.reduce((sum, member) => sum + migrationBytes(member), MARGIN_BYTES);
   if (freeBytes >= neededBytes) return;
   throw new StartError(

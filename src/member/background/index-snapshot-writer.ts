@@ -197,7 +197,7 @@ export class IndexSnapshotWriter {
     this.#sliceRecords = this.#records.begun;
     const indexSnapshot = state.applier.mvcc.createIndexSnapshot();
     try {
-      if (disk.hasAmpleSpace(this.#directory, indexSnapshot.bytes)) {
+      if (disk.space.hasAmpleSpace(this.#directory, indexSnapshot.bytes)) {
         const file = new IndexSnapshotFile(disk.files, this.#directory);
         this.#pending = { indexSnapshot, file };
       }
@@ -233,7 +233,7 @@ export class IndexSnapshotWriter {
     const { indexSnapshot, file } = this.#pending;
     try {
       // Other files grow on the same disk, so its space is checked for every slice.
-      if (!this.#open.disk.hasAmpleSpace(this.#directory, 0)) return this.abandon();
+      if (!this.#open.disk.space.hasAmpleSpace(this.#directory, 0)) return this.abandon();
       for (let bytes = 0; bytes < bytesMax; ) {
         const chunk = indexSnapshot.next();
         if (chunk === undefined) {

@@ -94,7 +94,7 @@ export function openLog(options: RaftLogOptions): OpenedLog {
     const found = isBeginning && read.stamp.formatVersion < stamp.formatVersion ? undefined : read;
     if (found !== undefined) checkStamp(stamp, found.stamp, directory);
     const fileBytesMax = options.walFileBytes ?? WAL_FILE_BYTES_DEFAULT;
-    const walOptions = { files, directory, stamp, fileBytesMax, wrote: options.wrote };
+    const walOptions = { files, space: disk.space, directory, stamp, fileBytesMax, wrote: options.wrote };
     if (stampCopy !== undefined && found === undefined) throw lostLogError(directory);
     const meta = found ?? initialMeta(options);
     const commitFirst = () => environment.commit(meta, { remove: [], append: options.initial?.entries ?? [] });

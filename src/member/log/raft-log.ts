@@ -45,7 +45,6 @@ import { STAMP_FILE, type Stamp } from '../store/stamp.js';
 import { asStorageError, damagedFile, isOutOfSpace, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { ConfStateHistory } from './conf-state-history.js';
 import { confStateAt, confStatesFrom, confStatesUpTo, withConfState } from './conf-state-history.js';
-import { FreeSpaceTracker } from './free-space.js';
 import { Scratch } from './log-codec.js';
 import type { LogEnvironment, LogMeta } from './log-environment.js';
 import {
@@ -97,6 +96,12 @@ const SHRINK_AFTER_MS = 30_000;
  * Space in a WAL file that is reserved for writes that cannot wait: hundreds of votes, and new leaders' first entries.
  */
 const WAL_RESERVE_BYTES = 16 << 10;
+/** How long an answer of the space policy stays valid. */
+const SPACE_CHECK_INTERVAL_MS = 100;
+/** The WAL files grow only if clients may add this much, so they stay small on a small disk. */
+const GROWTH_ADMISSIBLE_BYTES_MIN = 16 << 20;
+/** On a full disk, clients may write this much to the WAL between two moves, for deletions. Every member has that space. */
+const BYTES_WHILE_FULL_MAX = 48 << 10;
 
 export class RaftLog implements LogStorage {
   readonly stamp: Stamp;
@@ -113,7 +118,6 @@ export class RaftLog implements LogStorage {
   readonly #walReserveBytes: number;
   readonly #scratch = new Scratch(SCRATCH_BYTES);
   readonly #tail: LogTail;
-  readonly #freeSpace: FreeSpaceTracker;
   #hardState: HardState;
   /** Whether the hard state has changed since the last write. */
   #hardStateDirty = false;
@@ -132,6 +136,13 @@ export class RaftLog implements LogStorage {
   #presentEnd: number;
   /** Whether the next move must be that of a switch to another state, for which space is reserved. */
   #isSwitchReserved = false;
+  /** The last answer of the space policy, and its time. Until the first, the disk is neither full nor has space to grow. */
+  #admissibleBytes = 1;
+  #spaceCheckedMs = Number.NEGATIVE_INFINITY;
+  /** Whether a move has run out of space since that answer. */
+  #areMovesBlocked = false;
+  /** The bytes written to the WAL since the disk became full, or since the last move. */
+  #bytesWhileFull = 0;
   #activitySequence = 0;
   #activityMs = 0;
   #state: 'open' | 'failed' | 'closed' = 'open';
@@ -159,7 +170,6 @@ export class RaftLog implements LogStorage {
     this.#isDurable = options.disk.durable;
     this.#environment = environment;
     this.#wal = wal;
-    this.#freeSpace = new FreeSpaceTracker(environment);
     this.#moveEntriesMax = options.moveEntriesMax ?? MOVE_ENTRIES_MAX_DEFAULT;
     this.#walReserveBytes = Math.min(WAL_RESERVE_BYTES, (options.walFileBytes ?? Number.POSITIVE_INFINITY) / 4);
     this.#hardState = meta.hardState;
@@ -336,7 +346,7 @@ export class RaftLog implements LogStorage {
     this.#checkUsable();
     this.#checkEntries(entries);
     const bytes = this.#deferredBytes + recordedBytes(entries);
-    const hasSpace = this.#freeSpace.mayGrow && bytes <= bytesMax && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
+    const hasSpace = this.#mayGrow && bytes <= bytesMax && this.#wal.hasSpaceFor(bytes + RECORD_PARTS_BYTES);
     const continues = entries.length > 0 ? entries[0]!.index > this.lastIndex() : this.#deferred.length > 0;
     if (!hasSpace || !continues || this.#changesTermOrVote(hardState ?? this.#hardState)) return false;
     this.#tail.acceptUnrecorded(entries);
@@ -485,18 +495,23 @@ export class RaftLog implements LogStorage {
   flushIfDue(nowMs: number, stepScale = 1): boolean {
     this.#checkUsable();
     this.#isSwitchReserved = false;
-    this.#freeSpace.checkIfDue(nowMs);
-    if (this.#freeSpace.areMovesBlocked) return false;
+    if (nowMs - this.#spaceCheckedMs >= SPACE_CHECK_INTERVAL_MS) {
+      if (this.#admissibleBytes > 0) this.#bytesWhileFull = 0;
+      this.#admissibleBytes = this.#environment.admissibleBytes();
+      this.#spaceCheckedMs = nowMs;
+      this.#areMovesBlocked = false;
+    }
+    if (this.#areMovesBlocked) return false;
     if (this.#activitySequence !== this.#wal.nextSequence) {
       this.#activitySequence = this.#wal.nextSequence;
       this.#activityMs = nowMs;
     }
     const garbage = this.#garbage;
-    const scale = this.#freeSpace.mayGrow ? stepScale : 1;
+    const scale = this.#mayGrow ? stepScale : 1;
     const isLongIdle = nowMs - this.#activityMs >= SHRINK_AFTER_MS && this.#deferred.length === 0;
     if (this.#wal.waitsForMove && !isLongIdle) {
       // Under load the other file is rarely free. If it stayed short, every entry would be moved before its compaction.
-      if (!this.#isMoveDue) return this.#freeSpace.mayGrow && this.#failOnError(() => this.#wal.growIfDue(scale));
+      if (!this.#isMoveDue) return this.#mayGrow && this.#failOnError(() => this.#wal.growIfDue(scale));
       const flushesSome = this.#tail.waiting.countUpTo(this.firstIndex() - 1) > 0;
       return this.#tryMove(() => (flushesSome ? this.#move(0, 0, scale) : this.#moveBatch(scale)));
     }
@@ -506,7 +521,7 @@ export class RaftLog implements LogStorage {
     }
     if (garbage >= REMOVE_ENTRIES_MAX * scale) return this.#tryMove(() => this.#move(0, 0, scale));
     // When disk space is low, the next writes depend on the files' current capacity.
-    if (!this.#freeSpace.mayGrow) return false;
+    if (!this.#mayGrow) return false;
     return this.#failOnError(() => (isLongIdle ? this.#wal.shrink() : this.#wal.growIfDue(scale)));
   }
 
@@ -515,7 +530,8 @@ export class RaftLog implements LogStorage {
    * rejected.
    */
   get isBackedUp(): boolean {
-    return this.#freeSpace.mustRejectWrites(this.#wal.waitsForMove);
+    if (this.#admissibleBytes <= 0) return this.#bytesWhileFull >= BYTES_WHILE_FULL_MAX;
+    return this.#areMovesBlocked && this.#wal.waitsForMove;
   }
 
   /** Moves everything to LMDB, as far as it fits, and shrinks the WAL files. A StorageError is fatal. */
@@ -587,7 +603,7 @@ export class RaftLog implements LogStorage {
   #hasSpaceFor(pending: readonly Proposal[], entries: readonly Proposal[], bytes: number): boolean {
     const mayMove = () => this.#tail.waiting.length > 0 || this.#wal.waitsForMove;
     while (bytes > this.#walSpaceBytes) {
-      if (this.#freeSpace.areMovesBlocked || this.#isSwitchReserved) return false;
+      if (this.#areMovesBlocked || this.#isSwitchReserved) return false;
       if (mayMove()) this.#tryMove(() => this.#moveBatch());
       else return this.#tryMove(() => this.#environment.reserve([...pending, ...entries], this.#garbage));
     }
@@ -597,6 +613,10 @@ export class RaftLog implements LogStorage {
   /** The bytes of entries that the WAL can take without a move to LMDB, and so without free disk space. */
   get #walSpaceBytes(): number {
     return this.#wal.payloadBytesMax - this.#walReserveBytes;
+  }
+
+  get #mayGrow(): boolean {
+    return this.#admissibleBytes >= GROWTH_ADMISSIBLE_BYTES_MIN;
   }
 
   #makeSpace(payloadBytes: number): void {
@@ -611,7 +631,7 @@ export class RaftLog implements LogStorage {
   }
 
   #writeRecord(type: number, entries: readonly Entry[]): void {
-    this.#freeSpace.recordWrite(this.#scratch.length);
+    this.#bytesWhileFull += this.#scratch.length;
     const sequence = this.#wal.append(this.#scratch, type);
     if (this.#isDurable && this.#isSoleVoter) this.#wal.markComplete();
     this.#tail.accept(entries, sequence);
@@ -687,7 +707,7 @@ export class RaftLog implements LogStorage {
     this.#hardStateDirty = false;
     this.#compactionDirty = false;
     this.#isSwitchReserved = false;
-    this.#freeSpace.recordMove();
+    this.#bytesWhileFull = 0;
   }
 
   #metaWith(flushedSequence: number, lastIndex: number): LogMeta {
@@ -713,7 +733,7 @@ export class RaftLog implements LogStorage {
       } catch (error) {
         // A lack of space leaves the environment unchanged.
         if (!isOutOfSpace(error)) throw error;
-        this.#freeSpace.blockMoves();
+        this.#areMovesBlocked = true;
         return false;
       }
     });

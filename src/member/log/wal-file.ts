@@ -41,8 +41,10 @@ import { assert, fail } from '../../base/assert.js';
 import { crc32c, crc32cAround } from '../../base/crc32c.js';
 import { attempt, isNoSpaceError } from '../../runtime/file-errors.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
-import type { Files } from '../store/files.js';
+import type { Disk } from '../store/disk.js';
+import { checkFullWrite, type Files, fillWithZeros, writeFully } from '../store/files.js';
 import { getUint64, setUint64, viewOf } from '../store/numbers.js';
+import type { SpacePolicy } from '../store/space-policy.js';
 import { checkStamp, decodeStamp, encodeStamp, STAMP_BYTES, type Stamp } from '../store/stamp.js';
 import { StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { Scratch } from './log-codec.js';
@@ -57,7 +59,6 @@ const MAGIC = 0x6c776b76;
 const FORMAT = 1;
 /** The smallest page size of any supported system. */
 const PAGE_BYTES = 4096;
-const FILL_CHUNK_BYTES = 1 << 20;
 
 export interface WalHeader {
   readonly generation: number;
@@ -157,6 +158,7 @@ export function readLeadingRecords(files: Files, file: string, stamp: Stamp): Wa
 export class WalFile {
   readonly path: string;
   readonly #files: Files;
+  readonly #space: SpacePolicy;
   readonly #handle: number;
   readonly #stamp: Stamp;
   readonly #wrote: WalObserver | undefined;
@@ -169,10 +171,17 @@ export class WalFile {
   #previousCrc = 0;
   #position = WAL_RECORDS_START;
 
-  constructor(files: Files, file: string, stamp: Stamp, capacityBytes: number, wrote?: WalObserver) {
+  constructor(
+    { files, space }: Pick<Disk, 'files' | 'space'>,
+    file: string,
+    stamp: Stamp,
+    capacityBytes: number,
+    wrote?: WalObserver,
+  ) {
     this.path = file;
     this.#wrote = wrote;
     this.#files = files;
+    this.#space = space;
     this.#stamp = stamp;
     this.#capacityBytes = capacityBytes & ~7;
     this.#handle = files.open(file, false);
@@ -190,10 +199,7 @@ export class WalFile {
 
   /** Extends the file with zeros. Durable on return. Returns false if the disk is full. */
   grow(bytes: number): boolean {
-    try {
-      fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes);
-    } catch (error) {
-      if (!isNoSpaceError(error)) throw error;
+    if (!this.#space.tryWrite(() => fillWithZeros(this.#files, this.#handle, this.#capacityBytes, bytes))) {
       // Under a quota of btrfs this needs space too. The zeros may stay, as they do after a kill.
       attempt(() => this.#files.truncate(this.#handle, this.#capacityBytes));
       return false;
@@ -222,14 +228,14 @@ export class WalFile {
 
   /** Rewrites bytes that were read from the file in place. Durable on return. */
   rewrite({ position, bytes }: WalSpan): void {
-    writeFully(this.#files, this.#handle, bytes, bytes.length, position);
+    this.#overwrite(bytes, bytes.length, position);
     this.#files.datasync(this.#handle);
   }
 
   /** Starts a new use of the file, which invalidates its current content. Durable on return. */
   reset(header: WalHeader): void {
     const block = encodeHeader(this.#stamp, header);
-    writeFully(this.#files, this.#handle, block, block.length, 0);
+    this.#overwrite(block, block.length, 0);
     this.#files.datasync(this.#handle);
     this.adopt(header);
   }
@@ -276,7 +282,7 @@ export class WalFile {
     view.setUint32(16, this.#generation, true);
     setUint64(view, 24, sequence);
     view.setUint32(0, crc32c(this.#markContent, this.#seed), true);
-    writeFully(this.#files, this.#handle, this.#mark, this.#mark.length, this.#position);
+    this.#overwrite(this.#mark, this.#mark.length, this.#position);
   }
 
   close(): void {
@@ -287,29 +293,20 @@ export class WalFile {
     const position = this.#position;
     const isInOnePage = (position % PAGE_BYTES) + total <= PAGE_BYTES;
     if (isInOnePage && scratch.gaps.length === 0) {
-      writeFully(this.#files, this.#handle, scratch.bytes, total, position);
+      this.#overwrite(scratch.bytes, total, position);
       return;
     }
     const payload = splitPayload(scratch, total);
-    const written = this.#files.writeChunks(this.#handle, payload, position + WAL_RECORD_HEADER_BYTES);
-    checkFullWrite(written, total - WAL_RECORD_HEADER_BYTES);
-    writeFully(this.#files, this.#handle, scratch.bytes, WAL_RECORD_HEADER_BYTES, position);
+    this.#space.writeUrgently(() => {
+      const written = this.#files.writeChunks(this.#handle, payload, position + WAL_RECORD_HEADER_BYTES);
+      checkFullWrite(written, total - WAL_RECORD_HEADER_BYTES);
+      writeFully(this.#files, this.#handle, scratch.bytes, WAL_RECORD_HEADER_BYTES, position);
+    });
   }
-}
 
-function fillWithZeros(files: Files, handle: number, start: number, length: number): void {
-  const zeros = new Uint8Array(Math.min(FILL_CHUNK_BYTES, length));
-  for (let done = 0; done < length; done += zeros.length) {
-    writeFully(files, handle, zeros, Math.min(zeros.length, length - done), start + done);
+  #overwrite(bytes: Uint8Array, length: number, position: number): void {
+    this.#space.writeUrgently(() => writeFully(this.#files, this.#handle, bytes, length, position));
   }
-}
-
-function writeFully(files: Files, handle: number, bytes: Uint8Array, length: number, position: number): void {
-  checkFullWrite(files.write(handle, bytes, length, position), length);
-}
-
-function checkFullWrite(written: number, length: number): void {
-  if (written !== length) throw new Error(`short write: ${written} of ${length} bytes`);
 }
 
 /** Returns the payload of a record of `length` bytes in chunks, with the data that belong into the gaps. */

@@ -17,6 +17,7 @@ import { assert } from '../../base/assert.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
 import type { RequiredFile } from '../store/disk.js';
 import type { Files } from '../store/files.js';
+import type { SpacePolicy } from '../store/space-policy.js';
 import type { Stamp } from '../store/stamp.js';
 import { damagedFile, StorageError, StorageErrorKind } from '../store/storage-error.js';
 import type { Scratch } from './log-codec.js';
@@ -44,6 +45,7 @@ const GROW_FROM_RATIO = 0.25;
 
 export interface WriteAheadLogOptions {
   readonly files: Files;
+  readonly space: SpacePolicy;
   readonly directory: string;
   readonly stamp: Stamp;
   /** The size to which each of the two files grows under load, including its header. */
@@ -155,7 +157,7 @@ export class WriteAheadLog {
     this.#fileBytesMax = options.fileBytesMax;
     this.#wals = WAL_NAMES.map((name, at) => {
       const file = join(options.directory, name);
-      return new WalFile(options.files, file, options.stamp, recovered.files[at]!.fileBytes, options.wrote);
+      return new WalFile(options, file, options.stamp, recovered.files[at]!.fileBytes, options.wrote);
     });
     this.#lastSequences = recovered.files.map(file => file.lastSequence);
     this.#current = recovered.newest;

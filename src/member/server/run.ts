@@ -5,9 +5,12 @@
  *     new ──start──> running <──pause, resume──> paused
  *                       `──stop, crash, an error in a turn──> ended
  */
+import { statSync } from 'node:fs';
 import { assert } from '../../base/assert.js';
 import type { KeySpan } from '../../base/key-ranges.js';
 import { IDENTITY_CHECK_INTERVAL_MS } from '../../runtime/file-identity.js';
+import { readFreeBytes } from '../../runtime/file-systems.js';
+import { sleepSync } from '../../runtime/sleep-sync.js';
 import type {
   KeyRevision,
   LogEntry,
@@ -29,7 +32,8 @@ import { classifyMemberError, classifyOpenError } from '../store/damage.js';
 import { faultyDisk } from '../store/faulty-disk.js';
 import { chooseDisk } from '../store/lmdb-disk.js';
 import { ownedDisk } from '../store/owned-disk.js';
-import { SpaceGuard } from '../store/space-guard.js';
+import { SpacePolicy } from '../store/space-policy.js';
+import { SpareFile } from '../store/spare-file.js';
 import type { FileCheck } from './file-check.js';
 import { Loop } from './loop.js';
 import { Member } from './member.js';
@@ -63,16 +67,22 @@ export class MemberRun implements MemberControl {
     assert(this.#member === undefined, 'a run is started only once');
     storeGate.enter();
     try {
-      const disk = chooseDisk(boot, this.#sharesThread);
-      const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
-      const guard = new SpaceGuard(owned ?? disk, boot.directory, new RejectedWrites(boot.rejectedWrites));
       const doorbell = new Doorbell(boot.doorbell);
       // An injected delay must cause the elections and lease expiries that it would cause with etcd (stalls.ts).
       const faults = new DiskFaultCells(boot.diskFaults, () => doorbell.endTurn());
-      const member = new Member(boot, faultyDisk(guard.disk, faults));
+      const space = new SpacePolicy({ readFreeBytes, hasFullFault: () => faults.isFull });
+      const disk = chooseDisk(boot, space, this.#sharesThread);
+      const owned = boot.lockFile && ownedDisk(disk, boot.lockFile);
+      const member = new Member(boot, faultyDisk(owned ?? disk, faults));
       this.#member = member;
-      void this.ended.then(() => guard.freeSpare());
-      guard.start(owned !== undefined);
+      void this.ended.then(() => space.stop());
+      space.start({
+        clock: { wallMs: Date.now, sleep: sleepSync },
+        electionTimeoutMs: boot.settings.electionTimeoutMs,
+        rejections: new RejectedWrites(boot.rejectedWrites, statSync(boot.directory, { bigint: true }).dev),
+        spare: new SpareFile((owned ?? disk).files, boot.directory),
+        keepsSpare: owned !== undefined,
+      });
       const files = owned && member.createFileCheck(owned);
       if (files !== undefined) this.#watchFiles(files);
       this.#loop = new Loop(member, doorbell, boot, this.#sharesThread);

@@ -21,7 +21,6 @@ import type { Files } from './files.js';
 import { encodeStamp, type Stamp } from './stamp.js';
 import { stateDirectory } from './state-directory.js';
 import type { StateStore } from './state-store.js';
-import { StorageError, StorageErrorKind } from './storage-error.js';
 import { APPLIED_KEY, beforeRevision, CHECKSUM_BYTES, mainOf, RECORD_PREFIX, STAMP_KEY, subOf } from './tables.js';
 
 /** Selects the records up to a revision that are copied (mvcc/retained-revisions.ts). */
@@ -87,8 +86,7 @@ export class Defragmenter {
     this.#files = disk.files;
     this.directory = stateDirectory(options.directory, options.generation);
     this.#files.remove(this.directory);
-    const problem = disk.checkSpace(options.directory, store.sizeInUseBytes());
-    if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
+    disk.space.requireSpace(options.directory, store.sizeInUseBytes(), 'file');
     this.#environment = disk.open({
       what: 'state',
       directory: this.directory,

@@ -8,7 +8,9 @@
  * works, and what arrives meanwhile is the next batch.
  */
 import { join } from 'node:path';
+import type { DiskFaultCells } from '../../transport/disk-faults.js';
 import type { Files } from './files.js';
+import type { SpacePolicy } from './space-policy.js';
 
 /** Returns the path of the data file of the environment in `directory`. */
 export function dataFileIn(directory: string): string {
@@ -28,15 +30,12 @@ export interface Disk {
   /** If false, nothing is synced. For data that may be lost with the machine. */
   readonly durable: boolean;
   readonly files: Files;
+  readonly space: SpacePolicy;
   /**
    * Throws StorageError: `corrupt` if the environment is damaged, `inconsistent` if it must exist and does not,
    * `noSpace` if a new one does not fit, and `io` if it cannot be opened for another reason.
    */
   open(options: EnvironmentOptions): Environment;
-  /** Returns the reason why `bytes` of new data do not fit in the directory, or undefined if they do. */
-  checkSpace(directory: string, bytes: number): string | undefined;
-  /** Whether optional data of `bytes` would leave plenty of free space. */
-  hasAmpleSpace(directory: string, bytes: number): boolean;
   /** Tells a disk that shares its flushes that `members`, including this one, are about to sync their WALs. */
   announceAppends?(members: number): void;
 }
@@ -55,6 +54,8 @@ export interface EnvironmentOptions {
   readonly pageBytes?: number | undefined;
   /** Whether the open environment may still change files by their path (owned-disk.ts). By default it may. */
   readonly ownsPath?: (() => boolean) | undefined;
+  /** The injected faults that delay or fail its commits (faulty-disk.ts). */
+  readonly faults?: DiskFaultCells | undefined;
 }
 
 /** Returns false to stop the scan. The visitor may keep the key; the value is only valid during the call. */
@@ -98,9 +99,7 @@ export interface Environment {
    * which nothing has changed although `changes` may have run, or `io`, after which the environment is unusable.
    */
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals?: number): void;
-  /** Throws `mapFull` or `noSpace` if a commit of this size would. */
-  requireSpace(bytesEstimate: number, removals?: number): void;
-  /** Like `requireSpace`, and reserves the space for the next commit of this size. */
+  /** Reserves the space for the next commit of this size, even if the disk fills up. Throws `mapFull` or `noSpace`. */
   reserve(bytesEstimate: number, removals: number): void;
   /** Opens a view of the last commit. It must be closed with done(). */
   holdView(): View;

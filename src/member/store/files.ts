@@ -10,6 +10,8 @@ import { readWholeFile } from '../../runtime/file-errors.js';
 import { type SyncMode, syncData, syncDirectory } from '../../runtime/file-sync.js';
 import { renamePath } from '../../runtime/rename.js';
 
+const FILL_CHUNK_BYTES = 1 << 20;
+
 export interface Files {
   /** Opens a file for reading and writing; `create` creates or truncates it. Returns a handle. */
   open(file: string, create: boolean): number;
@@ -70,13 +72,29 @@ export function writeTemporaryFile(files: Files, file: string, bytes: Uint8Array
   const temporary = `${file}.new`;
   const handle = files.open(temporary, true);
   try {
-    const written = files.write(handle, bytes, bytes.length, 0);
-    if (written !== bytes.length) throw new Error(`wrote ${written} of ${bytes.length} bytes to ${temporary}`);
+    writeFully(files, handle, bytes, bytes.length, 0);
     files.datasync(handle, mode);
   } finally {
     files.close(handle);
   }
   return temporary;
+}
+
+/** Writes `length` zeros at `start`, so that the file has blocks for them. */
+export function fillWithZeros(files: Files, handle: number, start: number, length: number): void {
+  const zeros = new Uint8Array(Math.min(FILL_CHUNK_BYTES, length));
+  for (let done = 0; done < length; done += zeros.length) {
+    writeFully(files, handle, zeros, Math.min(zeros.length, length - done), start + done);
+  }
+}
+
+/** Like `files.write`, but throws after a short write. */
+export function writeFully(files: Files, handle: number, bytes: Uint8Array, length: number, position: number): void {
+  checkFullWrite(files.write(handle, bytes, length, position), length);
+}
+
+export function checkFullWrite(written: number, length: number): void {
+  if (written !== length) throw new Error(`short write: ${written} of ${length} bytes`);
 }
 
 /** Continues after a short write, because only the next call reports its cause, such as a full disk. */

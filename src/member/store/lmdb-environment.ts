@@ -10,7 +10,7 @@
  *     of dirty pages per commit and an exact count of the pages in use.
  *   - the map starts small, and LMDB doubles it when the file outgrows it. Earlier maps stay valid for open views. LMDB
  *     crashes if it cannot grow the map, so a commit that might not fit is rejected before it begins.
- *   - likewise for the disk: LMDB never writes unless there is enough free space (disk-space.ts).
+ *   - likewise for the disk: LMDB never writes unless there is enough free space (space-policy.ts).
  *   - the only writable map is that of the lock file, which is therefore kept off the disk (lock-file.ts).
  *   - LMDB crashes on a damaged file, so every existing file is validated before it is opened (lmdb-check.ts).
  *   - LMDB can split a page into halves that do not fit, so some puts are preceded by a larger one (page-split.ts).
@@ -28,19 +28,19 @@
  *   - A process has one LmdbEnvironment for each file, and awaits close() before it opens the file again.
  *   - A thread is never terminated inside lmdb (transport/store-gate.ts, transport/termination-lock.ts).
  */
-import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, ftruncateSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { allDbs, type RootDatabaseOptionsWithPath } from 'lmdb';
 import { assert } from '../../base/assert.js';
 import { compareBytes, plainBytes } from '../../base/bytes.js';
 import { attempt, findErrorCode, isNoSpaceError } from '../../runtime/file-errors.js';
 import { syncData } from '../../runtime/file-sync.js';
+import { readFreeBytes } from '../../runtime/file-systems.js';
 import { platform } from '../../runtime/platform.js';
 import { setCloseOnExec } from '../../runtime/system-calls.js';
 import { addressSpaceLimit, addressSpaceShortage } from '../../transport/address-space.js';
 import type { SharedFlush } from '../../transport/shared-flush.js';
 import { dataFileIn, type Environment, type EnvironmentOptions, type View, type Visitor, type Writer } from './disk.js';
-import { admissibleBytes, checkSpace, explainRejection, FileReservation, RejectedWriteError } from './disk-space.js';
-import { nodeFiles } from './files.js';
+import { fillWithZeros, nodeFiles } from './files.js';
 import { checkLmdbFile } from './lmdb-check.js';
 import { hasCommit, META_PAGES } from './lmdb-meta.js';
 import { lockFileIn, withLockFile } from './lock-file.js';
@@ -49,7 +49,8 @@ import { removeEnvironment } from './remove-environment.js';
 import { beginRead, type Database, openDatabase } from './semaphores.js';
 import { syncShared } from './shared-sync.js';
 import { initialMapBytes, pageBytesFor } from './sizes.js';
-import { canWrite } from './space-probe.js';
+import { CommitSpace, RejectedWriteError, type SpacePolicy } from './space-policy.js';
+import { SpareFile } from './spare-file.js';
 import { asStorageError, StorageError, StorageErrorKind } from './storage-error.js';
 
 declare module 'lmdb' {
@@ -67,7 +68,8 @@ const MAPS_GROWING_TOGETHER = 3;
 const MAP_HEADROOM_BYTES = 128 << 20;
 /** A disk that has just caused a short write has less space than this, even if seven members have freed their spares. */
 const SHORT_WRITE_PROBE_BYTES = 48 << 20;
-const NOTHING_RESERVED = { bytes: 0, removals: 0 };
+/** The increment by which the file is extended in advance. */
+const PREALLOCATION_STEP_BYTES = 128 << 10;
 /** Free space that a new environment needs. */
 const NEW_ENVIRONMENT_BYTES = 128 << 10;
 /** Keys are used as they are. Keys that were read are Uint8Arrays with their own memory, not Buffers. */
@@ -121,7 +123,9 @@ export class LmdbEnvironment implements Environment {
   #mappedBytes: number;
   readonly #writer: Writer;
   readonly #ownsPath: () => boolean;
-  readonly #reservation: FileReservation;
+  readonly #faults: EnvironmentOptions['faults'];
+  readonly #policy: SpacePolicy;
+  readonly #space: CommitSpace;
   /** The data file, if commits need a full sync of their own. */
   readonly #syncDescriptor: number | undefined;
   readonly #sharedFlush: SharedFlush | undefined;
@@ -135,15 +139,20 @@ export class LmdbEnvironment implements Environment {
   #entries = 0;
   #lastCommit = 0;
   #statsAreCurrent = false;
-  /** The space reserved for the next commit. */
-  #reserved = NOTHING_RESERVED;
+  /** The data file, once it was extended in advance, and the size that it had then. */
+  #preallocated: { readonly descriptor: number; bytes: number } | undefined;
   /** The number of open views. The file is closed after the last of them. */
   #views = 0;
   #closed: Promise<void> | undefined;
   #lastViewDone: () => void = () => {};
 
   /** Validates and opens an environment, or creates it. Throws StorageError as Disk.open describes. */
-  static open(options: EnvironmentOptions, durable: boolean, sharedFlush?: SharedFlush): LmdbEnvironment {
+  static open(
+    options: EnvironmentOptions,
+    policy: SpacePolicy,
+    durable: boolean,
+    sharedFlush?: SharedFlush,
+  ): LmdbEnvironment {
     const { what, directory, mapSizeBytes } = options;
     try {
       const path = dataFileIn(directory);
@@ -159,12 +168,12 @@ export class LmdbEnvironment implements Environment {
       // Validating a large file takes seconds.
       if (options.ownsPath?.() === false) throw new StorageError(StorageErrorKind.Inconsistent, `${path} is missing`);
       if (file === undefined) mkdirSync(directory, { recursive: true, mode: 0o700 });
-      const problem = file === undefined ? checkSpace(directory, NEW_ENVIRONMENT_BYTES) : undefined;
-      if (problem !== undefined) throw new StorageError(StorageErrorKind.NoSpace, problem);
+      if (file === undefined) policy.requireSpace(directory, NEW_ENVIRONMENT_BYTES, 'file');
       // LMDB's own error for a denied access would have neither the code nor the path.
       if (file !== undefined) closeSync(openSync(path, 'r+'));
       return new LmdbEnvironment(
         { ...options, mapSizeBytes: Math.max(mapSizeBytes, doubledBytes) },
+        policy,
         mappedBytes,
         durable,
         sharedFlush,
@@ -174,14 +183,22 @@ export class LmdbEnvironment implements Environment {
     }
   }
 
-  private constructor(options: EnvironmentOptions, mappedBytes: number, durable: boolean, sharedFlush?: SharedFlush) {
+  private constructor(
+    options: EnvironmentOptions,
+    policy: SpacePolicy,
+    mappedBytes: number,
+    durable: boolean,
+    sharedFlush?: SharedFlush,
+  ) {
     this.#sharedFlush = sharedFlush;
     this.#what = options.what;
     this.directory = options.directory;
     this.#mapSizeBytes = options.mapSizeBytes;
     this.#mappedBytes = mappedBytes;
     this.#ownsPath = options.ownsPath ?? (() => true);
-    this.#reservation = new FileReservation(options.directory, dataFileIn(options.directory), this.#ownsPath);
+    this.#faults = options.faults;
+    this.#policy = policy;
+    this.#space = new CommitSpace(policy, this);
     const pageSize = pageBytesFor(options);
     const lmdbOptions = {
       noSubdir: false,
@@ -259,26 +276,9 @@ export class LmdbEnvironment implements Environment {
    */
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals = 0): void {
     if (this.#state !== 'open') this.#throwUnusable();
-    const reserved = this.#reserved;
-    this.#reserved = NOTHING_RESERVED;
-    if (bytesEstimate > reserved.bytes || removals > reserved.removals) this.#takeSpace(bytesEstimate, removals, false);
-    this.#filler ??= createFiller(this.pageBytes());
-    this.#readStats();
-    this.#state = 'writing';
-    try {
-      this.#sharedFlush?.announceCommit();
-      this.#database.transactionSync(() => changes(this.#writer));
-      this.#syncMetaPage();
-    } catch (error) {
-      this.#state = 'failed';
-      const canRepeat = attempt(() => this.#lacksSpace(error) && this.#recover());
-      if (!canRepeat) throw asStorageError(error, `commit of the ${this.#what} failed`);
-      this.#state = 'open';
-      this.#reserved = reserved;
-      throw new RejectedWriteError(this.directory);
-    }
-    this.#state = 'open';
-    this.#statsAreCurrent = false;
+    this.#space.commit(bytesEstimate, removals, () => this.#write(changes));
+    // Outside the transaction, whose semaphore other members may be waiting for (semaphores.ts).
+    this.#faults?.delay();
   }
 
   /** A read transaction that sees the last commit for as long as it is held; release it with done(). */
@@ -348,7 +348,7 @@ export class LmdbEnvironment implements Environment {
         : new Promise((resolve, reject) => {
             this.#lastViewDone = () => this.#database.close().then(resolve, reject);
           });
-    this.#reservation.close();
+    if (this.#preallocated !== undefined) closeSync(this.#preallocated.descriptor);
     if (this.#syncDescriptor !== undefined) closeSync(this.#syncDescriptor);
     return this.#closed;
   }
@@ -363,15 +363,9 @@ export class LmdbEnvironment implements Environment {
     else void closed.then(remove);
   }
 
-  /** Throws what a commit of this size would throw before it begins: `mapFull` or `noSpace`. */
-  requireSpace(bytesEstimate: number, removals = 0): void {
-    this.#takeSpace(bytesEstimate, removals, false);
-  }
-
-  /** Like `requireSpace`, and reserves the space for the next commit of this size, even if the disk fills up. */
   reserve(bytesEstimate: number, removals: number): void {
-    this.#takeSpace(bytesEstimate, removals, true);
-    this.#reserved = { bytes: bytesEstimate, removals };
+    if (this.#state !== 'open') this.#throwUnusable();
+    this.#space.reserve(bytesEstimate, removals);
   }
 
   /** Number of bytes that clients may add before this must be called again. Far less than the free space. */
@@ -379,24 +373,61 @@ export class LmdbEnvironment implements Environment {
     this.#readStats();
     const mapBytes = this.#checkMapGrowth(0) === undefined ? this.#mapSizeBytes : this.#mappedBytes;
     const addressable = mapBytes - (this.#pagesAllocated + PAGE_RESERVE) * this.#pageBytes;
-    return Math.min(addressable / 4, admissibleBytes(this.directory));
+    return Math.min(addressable / 4, this.#policy.admissibleBytes(this.directory));
   }
 
   /** Why a client may not add `bytes`, in one line. */
   explainRejection(bytes: number): string {
     const full = `the map of the ${this.#what} in ${this.directory} is nearly full`;
     const remedy = this.#checkMapGrowth(0) ?? 'start the member again for a larger one';
-    return explainRejection(this.directory, bytes) ?? `${full}; ${remedy}`;
+    return this.#policy.explainRejection(this.directory, bytes) ?? `${full}; ${remedy}`;
   }
 
-  #takeSpace(bytesEstimate: number, removals: number, isRequired: boolean): void {
-    if (this.#state !== 'open') this.#throwUnusable();
+  measureCommit(bytesEstimate: number, removals: number): number {
     this.#readStats();
     this.#requireAddresses(bytesEstimate);
     // Each changed page is written elsewhere; the old page is free for later commits.
     const changed = Math.min(removals, this.#treePages);
-    const pages = Math.ceil((bytesEstimate * 2) / this.#pageBytes) + changed + PAGES_OF_ANY_COMMIT;
-    this.#reservation.take(pages * this.#pageBytes, (this.#pagesAllocated + pages) * this.#pageBytes, isRequired);
+    return (Math.ceil((bytesEstimate * 2) / this.#pageBytes) + changed + PAGES_OF_ANY_COMMIT) * this.#pageBytes;
+  }
+
+  preallocate(bytes: number): void {
+    const end = Math.ceil((this.sizeBytes() + bytes) / PREALLOCATION_STEP_BYTES) * PREALLOCATION_STEP_BYTES;
+    // The member's next check of its files reports the loss.
+    if (this.#preallocated === undefined && !this.#ownsPath()) return;
+    this.#preallocated ??= { descriptor: openSync(dataFileIn(this.directory), 'r+'), bytes: 0 };
+    if (end <= this.#preallocated.bytes) return;
+    const { descriptor } = this.#preallocated;
+    const { size } = fstatSync(descriptor);
+    try {
+      if (size < end) fillWithZeros(nodeFiles, descriptor, size, end - size);
+    } catch (error) {
+      attempt(() => ftruncateSync(descriptor, size));
+      throw error;
+    }
+    this.#preallocated.bytes = Math.max(size, end);
+  }
+
+  #write(changes: (writer: Writer) => void): void {
+    this.#filler ??= createFiller(this.pageBytes());
+    this.#readStats();
+    this.#state = 'writing';
+    try {
+      this.#sharedFlush?.announceCommit();
+      this.#database.transactionSync(() => {
+        changes(this.#writer);
+        this.#faults?.failIfDue();
+      });
+      this.#syncMetaPage();
+    } catch (error) {
+      this.#state = 'failed';
+      const canRepeat = attempt(() => this.#lacksSpace(error) && this.#recover());
+      if (!canRepeat) throw asStorageError(error, `commit of the ${this.#what} failed`);
+      this.#state = 'open';
+      throw new RejectedWriteError(this.directory);
+    }
+    this.#state = 'open';
+    this.#statsAreCurrent = false;
   }
 
   #syncMetaPage(): void {
@@ -408,9 +439,12 @@ export class LmdbEnvironment implements Environment {
   /** Returns whether LMDB has failed for lack of space. Any other error may have followed a successful commit. */
   #lacksSpace(error: unknown): boolean {
     if (typeof Object(error).code !== 'number' || !this.#ownsPath()) return false;
+    if (findErrorCode(error) !== 'EIO') return isNoSpaceError(error);
     // LMDB reports a short write as EIO.
-    if (findErrorCode(error) === 'EIO') return !canWrite(nodeFiles, this.directory, SHORT_WRITE_PROBE_BYTES);
-    return isNoSpaceError(error);
+    const probe = new SpareFile(nodeFiles, this.directory);
+    const fits = SHORT_WRITE_PROBE_BYTES <= readFreeBytes(this.directory) && probe.extend(SHORT_WRITE_PROBE_BYTES);
+    probe.free();
+    return !fits;
   }
 
   /** Returns whether the environment works, and has the same commit as before the one that has failed. */

@@ -11,16 +11,16 @@
  * closing one would remove the locks of the other. The set is therefore created here, exclusively. If its key is taken,
  * the file is replaced by one with another inode.
  */
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { attempt } from '../../runtime/file-errors.js';
+import { attempt, isNoSpaceError } from '../../runtime/file-errors.js';
 import { isInMemory } from '../../runtime/file-systems.js';
 import { platform } from '../../runtime/platform.js';
 import { type CallResult, loadMacosCalls, type MacosCalls } from '../../runtime/system-calls.js';
 import { dataFileIn } from './disk.js';
-import { createPreallocatedFile, RejectedWriteError } from './disk-space.js';
 import { semaphoresUnavailable } from './semaphores.js';
+import { RejectedWriteError } from './space-policy.js';
 
 /** The full size of the file, which holds at least 126 readers. */
 const FILE_BYTES = 12288;
@@ -69,7 +69,7 @@ function createInMemory(directory: string): string | undefined {
       // Some systems create no file through a link.
       closeSync(openSync(dataFileIn(directory), 'a', 0o600));
       symlinkSync(resolve(dataFileIn(directory)), dataFileIn(temporary));
-      return createPreallocatedFile(lockFileIn(temporary), FILE_BYTES);
+      return createLockFile(temporary);
     });
     if (isComplete) return temporary;
     removeTemporary(temporary);
@@ -94,7 +94,19 @@ function prepareLockFile(directory: string): void {
 
 function replaceLockFile(directory: string): void {
   rmSync(lockFileIn(directory), { force: true });
-  if (!createPreallocatedFile(lockFileIn(directory), FILE_BYTES)) throw new RejectedWriteError(directory);
+  if (!createLockFile(directory)) throw new RejectedWriteError(directory);
+}
+
+/** Creates the file with all its blocks. Returns false, and leaves no file, if the disk is full. */
+function createLockFile(directory: string): boolean {
+  try {
+    writeFileSync(lockFileIn(directory), new Uint8Array(FILE_BYTES), { mode: 0o600 });
+    return true;
+  } catch (error) {
+    if (!isNoSpaceError(error)) throw error;
+    rmSync(lockFileIn(directory), { force: true });
+    return false;
+  }
 }
 
 function chooseInode(calls: MacosCalls, directory: string): void {

@@ -114,7 +114,7 @@ const SPACE_CHECK_INTERVAL_MS = 100;
  * For requests of at least this size the free space is checked again, because a few of them fill a WAL file.
  */
 const LARGE_REQUEST_BYTES = 16 * 1024;
-/** This many bytes may always be in flight to the disks, which have a reserve for them (disk-space.ts). */
+/** This many bytes may always be in flight to the disks, which have a reserve for them (space-policy.ts). */
 const RESERVED_FOR_WRITES_BYTES = 256 * 1024;
 /** A buffer that waits for space grows with the writes that other members admit. Beyond this the member must stop. */
 const WAITING_BYTES_MAX = 256 << 20;

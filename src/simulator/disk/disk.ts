@@ -18,6 +18,7 @@ import { WAL_RECORD_HEADER_BYTES, WAL_RECORDS_START } from '../../member/log/wal
 import type { Disk, Environment, EnvironmentOptions } from '../../member/store/disk.js';
 import type { Files } from '../../member/store/files.js';
 import { viewOf } from '../../member/store/numbers.js';
+import { SpacePolicy } from '../../member/store/space-policy.js';
 import { StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
 import type { SyncMode } from '../../runtime/file-sync.js';
 import { SimulatedEnvironment, SimulatedTree } from './environment.js';
@@ -35,11 +36,14 @@ export class ProcessKill extends Error {
   override readonly name = 'ProcessKill';
 }
 
-/** Free space that commits and log files leave for each other. */
-const MARGIN_BYTES = 64 << 10;
-/** Free space that client writes leave for commits and log files. Each client byte is written several times. */
-const RESERVE_BYTES = 256 << 10;
-const WRITE_AMPLIFICATION = 16;
+/**
+ * How a full disk behaves. A `quota` is not part of the reported free space. A disk that is `copy-on-write` also hides its
+ * limit, and needs free space to overwrite a file.
+ */
+export type FullDiskKind = 'reported' | 'quota' | 'copy-on-write';
+
+/** The space policy's unit. Runs write little, so it is smaller than on a real disk. */
+const SPACE_UNIT_BYTES = 64 << 10;
 /** The name of a complete index snapshot ends with its checksum (member/store/index-snapshot-file.ts). */
 const INDEX_SNAPSHOT = /index-([0-9a-f]{8})$/;
 const UNFINISHED_INDEX_SNAPSHOT = 'index-new';
@@ -78,13 +82,29 @@ export class SimulatedDisk implements Disk {
   ignoresSyncs = false;
   /** Whether corruption was injected. */
   isCorrupted = false;
-  capacityBytes = Number.POSITIVE_INFINITY;
+  #capacityBytes = Number.POSITIVE_INFINITY;
+  #fullKind: FullDiskKind = 'reported';
+  #spareBytes = 0;
+  /** The policy of the current run of the member. */
+  space = this.#createPolicy();
   /** Called for each successful fsync, with the name of its file. */
   onSync: (name: string) => void = () => {};
 
   constructor(prng: Prng) {
     this.#prng = prng;
   }
+
+  /** The spare file, of which only the size matters. */
+  readonly spare = {
+    extend: (bytes: number): boolean => {
+      if (bytes - this.#spareBytes > this.#freeBytes()) return false;
+      this.#spareBytes = Math.max(this.#spareBytes, bytes);
+      return true;
+    },
+    free: (): void => {
+      this.#spareBytes = 0;
+    },
+  };
 
   readonly files: Files = {
     open: (file, create) => {
@@ -186,8 +206,7 @@ export class SimulatedDisk implements Disk {
     let tree = this.#names.get(name);
     if (!(tree instanceof SimulatedTree)) {
       if (options.mustExist === true) throw new StorageError(StorageErrorKind.Inconsistent, `${name} is missing`);
-      const shortage = this.checkSpace(directory, MARGIN_BYTES);
-      if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
+      this.space.requireSpace(directory, 0, 'file');
       this.#call();
       tree = new SimulatedTree();
       this.#change({ directory, remove: undefined, set: [name, tree] });
@@ -196,18 +215,20 @@ export class SimulatedDisk implements Disk {
     return new SimulatedEnvironment(this, tree, options);
   }
 
-  checkSpace(directory: string, bytes: number): string | undefined {
-    if (this.capacityBytes === Number.POSITIVE_INFINITY) return undefined;
-    return this.#freeBytes() >= bytes + MARGIN_BYTES ? undefined : `no space left on the disk of ${directory}`;
+  /** Whether the free space is limited. */
+  get isFilled(): boolean {
+    return this.#capacityBytes !== Number.POSITIVE_INFINITY;
   }
 
-  hasAmpleSpace(_directory: string, bytes: number): boolean {
-    return this.#freeBytes() >= bytes + RESERVE_BYTES;
+  get hasSpare(): boolean {
+    return this.#spareBytes > 0;
   }
 
-  /** Returns how many bytes clients may write before the free space is checked again. */
-  admissibleBytes(): number {
-    return (this.#freeBytes() - RESERVE_BYTES) / WRITE_AMPLIFICATION;
+  /** Throws ENOSPC unless a write of `bytes` fits, of which `addedBytes` extend its file. */
+  requireBlocks(bytes: number, addedBytes: number): void {
+    const neededBytes = this.#fullKind === 'copy-on-write' ? bytes : addedBytes;
+    if (neededBytes > 0 && neededBytes > this.#freeBytes())
+      throw systemError('ENOSPC', 'no space left on device, write');
   }
 
   get isWritingIndexSnapshot(): boolean {
@@ -256,8 +277,9 @@ export class SimulatedDisk implements Disk {
   }
 
   /** Limits the free space to `bytes`. */
-  fill(bytes: number): void {
-    this.capacityBytes = this.#usedBytes() + bytes;
+  fill(bytes: number, kind: FullDiskKind = 'reported'): void {
+    this.#capacityBytes = this.#usedBytes() + bytes;
+    this.#fullKind = kind;
   }
 
   /** Cancels scheduled power cuts and failures, ignored syncs and the space limit. */
@@ -267,12 +289,14 @@ export class SimulatedDisk implements Disk {
     this.#tearsNextRecord = false;
     this.#killsInLargeRecord = false;
     this.ignoresSyncs = false;
-    this.capacityBytes = Number.POSITIVE_INFINITY;
+    this.#capacityBytes = Number.POSITIVE_INFINITY;
   }
 
   /** Simulates a process crash: closes all files and keeps all writes. */
   abandon(): void {
     this.#handles.clear();
+    this.spare.free();
+    this.space = this.#createPolicy();
   }
 
   /** Simulates a power cut and a reboot. Open file handles become invalid. */
@@ -287,7 +311,7 @@ export class SimulatedDisk implements Disk {
     for (const content of new Set(this.#names.values())) {
       if (content instanceof SimulatedFile) content.cutPower(this.#prng, this.mayTear);
     }
-    this.#handles.clear();
+    this.abandon();
   }
 
   /** Returns a copy in which all visible data is synced. Environments share their trees; files are copied. */
@@ -361,8 +385,7 @@ export class SimulatedDisk implements Disk {
     // An index snapshot is written in hundreds of chunks and never synced. Only the first takes time and can fail.
     const isCut =
       (this.#handles.get(handle)!.name !== UNFINISHED_INDEX_SNAPSHOT || position === 0) && this.#countCall();
-    const longer = position + length - file.length;
-    if (longer > 0 && longer > this.#freeBytes()) throw systemError('ENOSPC', 'no space left on device, write');
+    this.requireBlocks(length, position + length - file.length);
     file.write(bytes, length, position);
     if (isCut) throw new PowerCut('in a write');
   }
@@ -373,16 +396,19 @@ export class SimulatedDisk implements Disk {
     return this.#handles.get(handle)!.name.startsWith('wal-') && position >= WAL_RECORDS_START && hasContent;
   }
 
+  #createPolicy(): SpacePolicy {
+    const readFreeBytes = (): number => (this.#fullKind === 'reported' ? this.#freeBytes() : Number.POSITIVE_INFINITY);
+    return new SpacePolicy({ readFreeBytes, unitBytes: SPACE_UNIT_BYTES });
+  }
+
   #freeBytes(): number {
-    return this.capacityBytes === Number.POSITIVE_INFINITY
-      ? this.capacityBytes
-      : this.capacityBytes - this.#usedBytes();
+    return this.isFilled ? this.#capacityBytes - this.#usedBytes() : Number.POSITIVE_INFINITY;
   }
 
   #usedBytes(): number {
-    let bytes = 0;
+    let bytes = this.#spareBytes;
     for (const content of this.#names.values()) {
-      bytes += content instanceof SimulatedFile ? content.length : content.pages * 4096;
+      bytes += content instanceof SimulatedFile ? content.length : content.fileBytes;
     }
     return bytes;
   }

@@ -7,7 +7,9 @@ import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import type { Environment, EnvironmentOptions, View, Visitor, Writer } from '../../member/store/disk.js';
 import type { Files } from '../../member/store/files.js';
+import { CommitSpace, RejectedWriteError, type SpacePolicy } from '../../member/store/space-policy.js';
 import { asStorageError, StorageError, StorageErrorKind } from '../../member/store/storage-error.js';
+import { isNoSpaceError } from '../../runtime/file-errors.js';
 import { checkReadable, type DamageableTree } from './page-damage.js';
 import { EMPTY_ROOT, type TreeRoot, TreeWriter, treeGet, treeLast, treeScan } from './tree.js';
 
@@ -27,13 +29,15 @@ export class SimulatedTree implements DamageableTree {
   unreadable: DamageableTree['unreadable'];
   /** The largest size that the environment has ever had. */
   pages = 0;
+  /** The size of its file, including the blocks that were allocated in advance. */
+  fileBytes = 0;
 }
 
 /** The operations that an environment needs from the simulated disk that holds it. */
 interface BackingDisk {
   readonly files: Files;
-  checkSpace(directory: string, bytes: number): string | undefined;
-  admissibleBytes(): number;
+  readonly space: SpacePolicy;
+  requireBlocks(bytes: number, addedBytes: number): void;
   commit(tree: SimulatedTree, root: TreeRoot): void;
 }
 
@@ -42,6 +46,7 @@ export class SimulatedEnvironment implements Environment {
   readonly #what: EnvironmentOptions['what'];
   readonly #mapSizeBytes: number;
   readonly #disk: BackingDisk;
+  readonly #space: CommitSpace;
   readonly #tree: SimulatedTree;
   #root: TreeRoot;
   #state: 'open' | 'writing' | 'failed' | 'closed' = 'open';
@@ -53,6 +58,7 @@ export class SimulatedEnvironment implements Environment {
     this.#what = what;
     this.#mapSizeBytes = mapSizeBytes;
     this.#disk = disk;
+    this.#space = new CommitSpace(disk.space, this);
     this.#tree = tree;
     this.#root = tree.root;
   }
@@ -98,7 +104,28 @@ export class SimulatedEnvironment implements Environment {
   }
 
   commit(bytesEstimate: number, changes: (writer: Writer) => void, removals = 0): void {
-    this.requireSpace(bytesEstimate, removals);
+    this.#check();
+    this.#space.commit(bytesEstimate, removals, () => this.#write(bytesEstimate, changes));
+  }
+
+  reserve(bytesEstimate: number, removals: number): void {
+    this.#check();
+    this.#space.reserve(bytesEstimate, removals);
+  }
+
+  measureCommit(bytesEstimate: number, removals: number): number {
+    const bytes = bytesEstimate * 2 + removals * PAGE_BYTES;
+    if (this.sizeBytes() + bytes <= this.#mapSizeBytes) return bytes;
+    throw new StorageError(StorageErrorKind.MapFull, `the ${this.#what} environment is full`);
+  }
+
+  preallocate(bytes: number): void {
+    const addedBytes = Math.max(0, this.sizeBytes() + bytes + PAGE_BYTES - this.#tree.fileBytes);
+    this.#disk.requireBlocks(addedBytes, addedBytes);
+    this.#tree.fileBytes += addedBytes;
+  }
+
+  #write(bytes: number, changes: (writer: Writer) => void): void {
     this.#state = 'writing';
     try {
       const tree = new TreeWriter(this.#root);
@@ -111,29 +138,17 @@ export class SimulatedEnvironment implements Environment {
         remove: key => tree.remove(key),
       });
       const root = tree.finish();
+      this.#disk.requireBlocks(bytes, countPages(root) * PAGE_BYTES - this.#tree.fileBytes);
       this.#disk.commit(this.#tree, root);
       this.#root = root;
     } catch (error) {
-      this.#state = 'failed';
+      this.#state = isNoSpaceError(error) ? 'open' : 'failed';
+      if (!this.failed) throw new RejectedWriteError(this.directory);
       throw asStorageError(error, `commit of the ${this.#what} failed`);
     }
     this.#state = 'open';
-    this.#tree.pages = Math.max(this.#tree.pages, this.#pagesInUse());
-  }
-
-  requireSpace(bytesEstimate: number, removals = 0): void {
-    this.#check();
-    const bytes = bytesEstimate * 2 + removals * PAGE_BYTES;
-    if (this.sizeBytes() + bytes > this.#mapSizeBytes) {
-      throw new StorageError(StorageErrorKind.MapFull, `the ${this.#what} environment is full`);
-    }
-    const shortage = this.#disk.checkSpace(this.directory, bytes);
-    if (shortage !== undefined) throw new StorageError(StorageErrorKind.NoSpace, shortage);
-  }
-
-  /** No other writer runs before the commit. */
-  reserve(bytesEstimate: number, removals: number): void {
-    this.requireSpace(bytesEstimate, removals);
+    this.#tree.pages = Math.max(this.#tree.pages, countPages(this.#root));
+    this.#tree.fileBytes = Math.max(this.#tree.fileBytes, this.sizeBytes());
   }
 
   /** Needs no copy, because the current tree is immutable. */
@@ -162,7 +177,7 @@ export class SimulatedEnvironment implements Environment {
   }
 
   sizeInUseBytes(): number {
-    return this.#pagesInUse() * PAGE_BYTES;
+    return countPages(this.#root) * PAGE_BYTES;
   }
 
   entries(): number {
@@ -170,11 +185,11 @@ export class SimulatedEnvironment implements Environment {
   }
 
   admissibleBytes(): number {
-    return Math.min((this.#mapSizeBytes - this.sizeBytes()) / 4, this.#disk.admissibleBytes());
+    return Math.min((this.#mapSizeBytes - this.sizeBytes()) / 4, this.#disk.space.admissibleBytes(this.directory));
   }
 
   explainRejection(bytes: number): string {
-    return `no space left on the disk of ${this.directory} for ${bytes} bytes`;
+    return this.#disk.space.explainRejection(this.directory, bytes) ?? `the ${this.#what} environment is nearly full`;
   }
 
   close(): Promise<void> {
@@ -199,11 +214,6 @@ export class SimulatedEnvironment implements Environment {
     });
   }
 
-  #pagesInUse(): number {
-    const { bytes, entries } = this.#root;
-    return META_PAGES + Math.ceil((bytes + entries * ENTRY_OVERHEAD_BYTES) / FILLED_BYTES);
-  }
-
   #check(): void {
     if (this.#state === 'open') return;
     assert(this.#state !== 'writing', 'environment used inside its own commit');
@@ -214,6 +224,10 @@ export class SimulatedEnvironment implements Environment {
         : `the ${this.#what} environment failed earlier and is not used again`,
     );
   }
+}
+
+function countPages({ bytes, entries }: TreeRoot): number {
+  return META_PAGES + Math.ceil((bytes + entries * ENTRY_OVERHEAD_BYTES) / FILLED_BYTES);
 }
 
 let slab = new ArrayBuffer(SLAB_BYTES);

@@ -11,6 +11,7 @@ import {
   type WalHeader,
   walRecordBytes,
 } from '../../../src/member/log/wal-file.js';
+import { lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import type { Stamp } from '../../../src/member/store/stamp.js';
 import { StorageError } from '../../../src/member/store/storage-error.js';
 import { SimulatedFiles } from './simulated-files.js';
@@ -23,7 +24,7 @@ const FIRST: WalHeader = { generation: 1, seed: 0x5eed, firstSequence: 10 };
 function fresh(): { files: SimulatedFiles; wal: WalFile } {
   const files = new SimulatedFiles();
   createWalFile(files, FILE, STAMP, FIRST, CAPACITY);
-  const wal = new WalFile(files, FILE, STAMP, CAPACITY);
+  const wal = new WalFile({ files, space: lmdbDisk.space }, FILE, STAMP, CAPACITY);
   wal.reset(FIRST);
   return { files, wal };
 }

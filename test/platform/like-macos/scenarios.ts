@@ -12,7 +12,7 @@ import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import koffi from 'koffi';
 import { startCluster } from 'kvorum';
 import { open } from 'lmdb';
-import { chooseDisk } from '../../../src/member/store/lmdb-disk.js';
+import { chooseDisk, lmdbDisk } from '../../../src/member/store/lmdb-disk.js';
 import { LmdbEnvironment } from '../../../src/member/store/lmdb-environment.js';
 import { lockFileIn } from '../../../src/member/store/lock-file.js';
 import type { MemberBoot } from '../../../src/transport/control.js';
@@ -27,7 +27,7 @@ const KEY = Uint8Array.of(1);
 const END = Uint8Array.of(2);
 
 function openStore(directory: string, flush?: SharedFlush): LmdbEnvironment {
-  return LmdbEnvironment.open({ what: 'state', directory, mapSizeBytes: 1 << 26 }, true, flush);
+  return LmdbEnvironment.open({ what: 'state', directory, mapSizeBytes: 1 << 26 }, lmdbDisk.space, true, flush);
 }
 
 function put(store: LmdbEnvironment, value: number): void {
@@ -77,7 +77,7 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
     ];
     for (const [at, read] of reads.entries()) {
       let runs = 0;
-      store.requireSpace(0);
+      store.reserve(0, 0);
       refused(() =>
         store.commit(0, writer => {
           runs += 1;
@@ -169,6 +169,7 @@ const SCENARIOS: Record<string, (directory: string) => Promise<void>> = {
   async failedFlush(directory) {
     const { files } = chooseDisk(
       { settings: { durable: true }, sharedFlush: new SharedFlush().buffer } as MemberBoot,
+      lmdbDisk.space,
       false,
     );
     const handle = files.open(`${directory}.file`, true);
