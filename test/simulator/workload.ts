@@ -128,6 +128,9 @@ class Workload {
     const isHealthy = () =>
       this.#faults.areOver && cluster.present.every(({ isUp, isReady, isStopping }) => isUp && isReady && !isStopping);
     this.#until(60_000, 'not all members are ready although everything is healed', isHealthy);
+    const hasSpace = () =>
+      cluster.up.every(({ rejections, running }) => rejections.wallMs === 0 && !running!.state.store.waitsForSpace);
+    this.#until(60_000, 'a disk still counts as full although it is healed', hasSpace);
     this.#until(60_000, 'a change of users or roles does not succeed', () => this.#logins.isIdle);
     const finalChecks = new FinalChecks(this.#context, (...args) => this.#until(...args));
     for (const check of this.#plan.finalChecks) finalChecks.run(check);

@@ -17,7 +17,7 @@
  * If they do not fit in that space, their member fails and is restarted.
  *
  * Invariants (S12):
- *   - While the disk counts as full, the member has no spare file, and begins no commit that was not reserved.
+ *   - While the disk counts as full, no commit begins unless it was reserved.
  *   - A reservation ends with the next commit, whether that succeeds or not.
  *   - A write sleeps for at most a tenth of the election timeout.
  */
